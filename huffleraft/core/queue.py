@@ -27,10 +27,10 @@ class Queue(Sequence[T]):
         self._start, self._stop = 0, len(self._items)
 
     def _view(self, items: list[T], start: int, stop: int) -> Queue[T]:
-        view = Queue[T].__new__(Queue)
-        view._items = items  # noqa: SLF001 - a second constructor
-        view._start = start  # noqa: SLF001
-        view._stop = stop  # noqa: SLF001
+        view: Queue[T] = object.__new__(Queue)
+        view._items = items
+        view._start = start
+        view._stop = stop
         return view
 
     def __add__(self, more: Sequence[T]) -> Queue[T]:
@@ -50,7 +50,7 @@ class Queue(Sequence[T]):
         """One of them, or those of a slice."""
         if isinstance(at, int):
             return self._items[range(self._start, self._stop)[at]]
-        start, stop, stride = at.indices(len(self))
+        start, stop, stride = at.indices(self._stop - self._start)
         start, stop = self._start + start, self._start + stop
         if stride != 1 or 2 * start > len(self._items):
             return Queue(self._items[start:stop:stride])
@@ -60,8 +60,7 @@ class Queue(Sequence[T]):
         return self._stop - self._start
 
     def __iter__(self) -> Iterator[T]:
-        items = self._items
-        return (items[at] for at in range(self._start, self._stop))
+        return map(self._items.__getitem__, range(self._start, self._stop))
 
     # A value among values.
 

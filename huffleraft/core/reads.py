@@ -70,7 +70,7 @@ def serve_reads(server: Server) -> Transition:
     if not ready:
         return server, ()
     server = replace(server, role=_without_served(role, server.last_applied))
-    effects: tuple[Effect, ...] = tuple(ReadReady(ref) for ref in ready)
+    effects: tuple[Effect, ...] = tuple(map(ReadReady, ready))
     return server, effects
 
 

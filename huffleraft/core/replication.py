@@ -44,6 +44,8 @@ REPEATED_ENTRIES = 16
 REPEATED_BYTES = 1024
 """Of commands in a probe that is asked again: hardly more than the heartbeat that it is."""
 
+_REPEATED_PROBE = Probe(repeats=True)
+
 # What clients offer.
 
 
@@ -204,7 +206,7 @@ def next_batch(server: Server, progress: Progress) -> tuple[Entry, ...]:
     committed keeps nobody waiting, and is caught up in far larger requests; a probe, which may be
     refused, or never heard, is not.
     """
-    if progress.mode == Probe(repeats=True):
+    if progress.mode == _REPEATED_PROBE:
         return _worth_repeating(server, progress.next_index)
     limits, log, first = server.limits, server.log, progress.next_index
     most, most_bytes = limits.entries_per_append, limits.bytes_per_append

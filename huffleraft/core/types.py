@@ -135,18 +135,22 @@ else:
     def replace(value: object, /, **changes: object) -> object:
         """A value like *value*, of a frozen class with slots, but for *changes*, by field.
 
-        `dataclasses.replace` asks at every call what the fields are and sets each by its name;
-        it was a third of a step.  Here both are looked up once a class.  It trusts the names:
-        a misspelt one is for the type checker to find, to which the two are the same.
+        `dataclasses.replace` asks at every call what the fields are and sets each by a call; it
+        would be a third of a step.  Here the copy is frozen only once it is complete.
         """
-        cls = type(value)
-        new = object.__new__(cls)
-        for name, get, put in _slots(cls):
-            put(new, changes[name] if name in changes else get(value))
+        frozen = type(value)
+        new = _thawing(frozen)(value)
+        for name, changed in changes.items():
+            setattr(new, name, changed)
+        new.__class__ = frozen
         return new
 
 
 @cache
-def _slots(cls: Any) -> tuple[tuple[str, Callable[..., Any], Callable[..., None]], ...]:
-    slots = ((field.name, getattr(cls, field.name)) for field in fields(cls))
-    return tuple((name, slot.__get__, slot.__set__) for name, slot in slots)
+def _thawing(frozen: Any) -> Callable[[object], Any]:
+    """What copies a value of the class *frozen* into one whose fields can be set."""
+    plain = {name: getattr(object, name) for name in ("__init__", "__setattr__", "__delattr__")}
+    scope = {"Thawed": type(frozen.__name__, (frozen,), {"__slots__": (), **plain})}
+    copied = "".join(f"new.{field.name} = old.{field.name}; " for field in fields(frozen))
+    exec(f"def copy(old): new = Thawed(); {copied}return new", scope)  # noqa: S102 - as dataclasses do
+    return scope["copy"]

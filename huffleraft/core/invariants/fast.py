@@ -91,7 +91,8 @@ def _effects_are_right(old: Server, event: Event, new: Server, effects: tuple[Ef
 
     All are told from one look at the effects.
     """
-    written, answered, held = list[WriteNumber](), 0, new.log.last_index
+    written: list[WriteNumber] = []
+    answered, held = 0, new.log.last_index
     for effect in effects:
         if isinstance(effect, _ANSWERS):
             answered += 1
