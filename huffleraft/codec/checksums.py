@@ -11,6 +11,7 @@ replaced by an older version of itself, or lost between two others, breaks it.
 
 from __future__ import annotations
 
+from functools import cache
 from hashlib import blake2b
 
 import msgspec
@@ -22,7 +23,14 @@ _encode = msgspec.msgpack.Encoder().encode
 
 def checksum(kind: str, *values: int | str | bytes | bool | None) -> bytes:
     """The checksum of *values* as a thing of *kind* (at most 16 bytes)."""
-    return blake2b(_encode(values), digest_size=CHECKSUM_BYTES, person=kind.encode()).digest()
+    hasher = _begun(kind).copy()
+    hasher.update(_encode(values))
+    return hasher.digest()
+
+
+@cache
+def _begun(kind: str) -> blake2b:
+    return blake2b(digest_size=CHECKSUM_BYTES, person=kind.encode())
 
 
 def chain(previous: bytes, first_index: int, last_index: int, blob: bytes) -> bytes:

@@ -19,7 +19,7 @@ from huffleraft.codec.snapshots import (
     configuration_of,
 )
 from huffleraft.core.configuration import Configuration
-from huffleraft.core.log import Entry, Payload
+from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex, Term
 from huffleraft.errors import FrameInvalid
 
@@ -36,13 +36,14 @@ _encode = msgspec.msgpack.Encoder().encode
 _decoder = msgspec.msgpack.Decoder(BatchFields)
 
 
-def _payload_fields(payload: Payload) -> PayloadFields:
-    return configuration_fields(payload) if isinstance(payload, Configuration) else payload
-
-
 def entry_fields(entries: Iterable[Entry]) -> list[tuple[Term, PayloadFields]]:
     """What stands for *entries* among bytes."""
-    return [(entry.term, _payload_fields(entry.payload)) for entry in entries]
+    return [
+        (one.term, configuration_fields(one.payload))
+        if isinstance(one.payload, Configuration)
+        else (one.term, one.payload)
+        for one in entries
+    ]
 
 
 def entries_of(

@@ -111,6 +111,7 @@ class Database:
         self.pragma("synchronous=FULL")
         self.pragma("fullfsync=ON")  # means something on macOS alone
         self.pragma("wal_autocheckpoint=0")
+        self.pragma("secure_delete=FAST")  # some builds would write all that is dropped once more
         self.pragma("cell_size_check=ON")
         self.pragma("temp_store=MEMORY")  # no file is opened, or fills another disk, while it runs
         self.pragma(f"cache_size=-{_CACHE_KIB}")
@@ -135,6 +136,13 @@ class Database:
         """
         try:
             self._driver.executescript(statement)
+        except sqlite3.Error as error:
+            raise DBAPIError(statement, None, error) from error
+
+    def execute(self, statement: str, parameters: tuple[object, ...]) -> None:
+        """Run a compiled *statement* by the driver itself: SQLAlchemy's way there costs as much."""
+        try:
+            self._driver.execute(statement, parameters)
         except sqlite3.Error as error:
             raise DBAPIError(statement, None, error) from error
 

@@ -6,12 +6,15 @@ written, or an error.
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Collection, Generator, Iterable, Iterator, Mapping
-from contextlib import closing
+from contextlib import contextmanager
 from functools import cache
-from typing import Any
+from itertools import chain
+from typing import Any, cast
 
 from sqlalchemy import BLOB, Connection, bindparam, delete, insert, select
+from sqlalchemy.exc import DBAPIError
 
 from huffleraft.codec.checksums import checksum
 from huffleraft.codec.digest import KeyRow, SessionRecord, digest
@@ -28,8 +31,8 @@ from huffleraft.store.snapshots.format import Page, RowsPage
 _FETCH_KEYS = 512
 """Keys in one query; a power of two."""
 
-_SCAN_ROWS = 64
-"""Rows of a scan held at a time; a value may have a mebibyte."""
+_INSERTED_AT_ONCE = (192, 16, 1)
+"""Rows in one statement, in few sizes, which stay prepared.  Any SQLite takes 999 parameters."""
 
 _BELOW_ALL = -(1 << 63)
 """No id is as low; and SQLite orders every number before every BLOB."""
@@ -152,24 +155,30 @@ def verify(connection: Connection) -> None:
 def rows_after(connection: Connection, key: bytes | None = None) -> Generator[KeyRow]:
     """The rows above *key* in key order, or all; read while they are taken."""
     above = _BELOW_ALL if key is None else key
-    with closing(connection.exec_driver_sql(_rows_after, (above,))) as result:
-        for part in result.partitions(_SCAN_ROWS):
-            for found, value, version, changed_index, stored in part:
-                _check_row(found, value, version, changed_index, stored)
-                yield found, value, version, changed_index
+    with _cursor(connection, _rows_after, above) as result:
+        for found, value, version, changed_index, stored in result:
+            _check_row(found, value, version, changed_index, stored)
+            yield found, value, version, changed_index
 
 
 def sessions_after(connection: Connection, id_: LogIndex | None = None) -> Generator[SessionRecord]:
     """The sessions above *id_* in id order, or all; read while they are taken."""
     above = _BELOW_ALL if id_ is None else id_
-    with closing(connection.exec_driver_sql(_sessions_after, (above,))) as result:
-        for part in result.partitions(_SCAN_ROWS):
-            for found, sequence, used_index, answer, stored in part:
-                if checksum("session", found, sequence, used_index, answer) != stored:
-                    raise StorageCorrupt(
-                        DATABASE, f"session {found}", "it does not match its checksum"
-                    )
-                yield found, sequence, used_index, answer
+    with _cursor(connection, _sessions_after, above) as result:
+        for found, sequence, used_index, answer, stored in result:
+            if checksum("session", found, sequence, used_index, answer) != stored:
+                raise StorageCorrupt(DATABASE, f"session {found}", "it does not match its checksum")
+            yield found, sequence, used_index, answer
+
+
+@contextmanager
+def _cursor(connection: Connection, sql: str, *parameters: object) -> Iterator[sqlite3.Cursor]:
+    """The driver's own: it reads no row ahead, which may be long, and wraps none."""
+    with connection.exec_driver_sql(sql, parameters) as result:
+        try:
+            yield cast("sqlite3.Cursor", result.cursor)
+        except sqlite3.Error as error:
+            raise DBAPIError(sql, None, error) from error
 
 
 def _check_row(key: bytes, value: bytes, version: int, changed: int, stored: bytes) -> None:
@@ -185,5 +194,15 @@ def _with_checksums(
 
 
 def _execute_many(connection: Connection, sql: str, rows: list[tuple[object, ...]]) -> None:
-    if rows:
-        connection.exec_driver_sql(sql, rows)
+    """Run *sql* for each of *rows*; an INSERT for many at once.
+
+    The driver lets go of the interpreter for each statement, and has to wait for a busy event loop
+    to get it back.
+    """
+    into, values, one = sql.partition(" VALUES ")
+    done = 0
+    for count in _INSERTED_AT_ONCE if values else (1,):
+        starts = range(done, len(rows) - count + 1, count)
+        if parts := [tuple(chain.from_iterable(rows[at : at + count])) for at in starts]:
+            connection.exec_driver_sql(into + values + ", ".join([one] * count), parts)
+            done += count * len(parts)

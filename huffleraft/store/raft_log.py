@@ -17,11 +17,11 @@ from sqlalchemy import Connection, bindparam, delete, insert, select, update
 
 from huffleraft.codec.checksums import chain
 from huffleraft.codec.entries import ENTRIES_MAX, pack_entries, unpack_entries
-from huffleraft.core.log import Entry
+from huffleraft.core.log import Entry, bytes_of
 from huffleraft.core.types import EntryId, LogIndex, Term
 from huffleraft.errors import FrameInvalid, StorageCorrupt
 from huffleraft.store import metadata
-from huffleraft.store.database import PAGE_BYTES
+from huffleraft.store.database import PAGE_BYTES, Database
 from huffleraft.store.directory import DATABASE
 from huffleraft.store.schema import base as base_table
 from huffleraft.store.schema import compiled, log
@@ -66,6 +66,9 @@ _rewrite = (
 
 def split(entries: tuple[Entry, ...]) -> Iterator[tuple[Entry, ...]]:
     """*entries* in batches that a row may hold; nearly always one."""
+    if len(entries) <= ENTRIES_MAX and bytes_of(entries) <= BATCH_BYTES_MAX:
+        yield entries
+        return
     start = size = 0
     for position, entry in enumerate(entries):
         size += entry.size
@@ -75,7 +78,7 @@ def split(entries: tuple[Entry, ...]) -> Iterator[tuple[Entry, ...]]:
     yield entries[start:]
 
 
-def append(connection: Connection, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
+def append(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
     """Write *entries* as one row after *tail*; the new tail, and about how many pages it took.
 
     Raises ValueError if they do not follow.
@@ -85,7 +88,7 @@ def append(connection: Connection, tail: Tail, entries: tuple[Entry, ...]) -> tu
         raise ValueError(f"entry {first} does not follow the log's last, {tail.index}")
     blob = pack_entries(entries)
     checksum = chain(tail.checksum, first, last, blob)
-    connection.exec_driver_sql(_append, (first, last, blob, checksum))
+    database.execute(_append, (first, last, blob, checksum))
     return Tail(last, checksum), 2 + len(blob) // PAGE_BYTES
 
 

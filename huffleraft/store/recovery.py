@@ -207,14 +207,14 @@ def _create(database: Database, found: Founding) -> None:
         metadata.insert_row(connection, schema.base, ORIGIN.term, ORIGIN.index, origin)
         metadata.insert_row(connection, schema.machine, 0)
         if found.entries:
-            raft_log.append(connection, Tail(0, origin), found.entries)
+            raft_log.append(database, Tail(0, origin), found.entries)
         database.pragma(f"application_id={schema.APPLICATION_ID}")
         level = 1 if found.configuration is None else found.configuration.level
         database.pragma(f"user_version={level}")
 
 
 def _require_structure(database: Database) -> None:
-    verdict = database.pragma("quick_check(1)")
+    verdict = database.pragma("integrity_check(1)")  # also that the index of keys fits its table
     if verdict != "ok":
         raise StorageCorrupt(DATABASE, "its structure", str(verdict))
 

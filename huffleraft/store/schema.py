@@ -78,6 +78,8 @@ log = Table(
 )
 
 # The key is its UTF-8 bytes: BLOBs are compared byte by byte, which is the order of text.
+# Keys stand in an index of their own: WITHOUT ROWID, as older directories have this table, SQLite
+# reads the whole value of each key that a search passes.  The same statements serve both.
 rows = Table(
     "kv",
     tables,
@@ -86,7 +88,6 @@ rows = Table(
     Column("version", INTEGER, nullable=False),
     Column("changed_index", INTEGER, nullable=False),
     Column("seal", BLOB, nullable=False),
-    sqlite_with_rowid=False,
 )
 
 sessions = Table(

@@ -122,7 +122,7 @@ class SqliteStore(FileSnapshotStore):
             # The common case: a single statement is its own transaction.
             if parts:
                 with self._database.errors():
-                    tail, frames = raft_log.append(self._database.connection, self._tail, parts[0])
+                    tail, frames = raft_log.append(self._database, self._tail, parts[0])
                 self._tail = tail
                 self._database.wrote(frames)
             return
@@ -138,7 +138,7 @@ class SqliteStore(FileSnapshotStore):
             if group.truncate_from is not None and group.truncate_from <= tail.index:
                 tail = raft_log.truncate(connection, group.truncate_from)
             for part in parts:
-                tail, pages = raft_log.append(connection, tail, part)
+                tail, pages = raft_log.append(self._database, tail, part)
                 frames += pages
             if level > self._level:
                 self._database.pragma(f"user_version={level}")

@@ -58,11 +58,9 @@ def _replace_thread() -> None:
         disk_in_use().require_room()
         return transaction(database, frames)
 
-    def appended(
-        connection: Connection, tail: Tail, entries: tuple[Entry, ...]
-    ) -> tuple[Tail, int]:
+    def appended(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
         disk_in_use().require_room()
-        return append(connection, tail, entries)
+        return append(database, tail, entries)
 
     def committed(database: Database, frames: int) -> None:
         wrote(database, frames)

@@ -8,9 +8,11 @@ import re
 import sqlite3
 from pathlib import Path
 
+import anyio
 import pytest
 
 from huffleraft.errors import HuffleraftError, IdentityMismatch, SchemaNewer, StorageCorrupt
+from huffleraft.ports import Flush, Row
 from huffleraft.store import wal
 from huffleraft.store.directory import (
     DATABASE,
@@ -21,6 +23,7 @@ from huffleraft.store.directory import (
 )
 from huffleraft.store.identity import Founding, read_identity
 from huffleraft.store.recovery import open_directory
+from huffleraft.store.sqlite import open_sqlite
 from tests.store import directories
 from tests.store.directories import contents, copy, flip, size
 
@@ -375,3 +378,23 @@ def test_a_log_kept_by_a_killed_process_is_not_read_over_what_another_tool_wrote
 
 def test_errors_are_one_kind_for_callers() -> None:
     assert issubclass(StorageCorrupt, HuffleraftError)
+
+
+def test_damage_to_any_copy_of_a_key_is_refused(closed_image: Path, tmp_path: Path) -> None:
+    """One stands in the table, one in its index."""
+    image, key = copy(closed_image, tmp_path / "image"), "a key like no other"
+
+    async def add() -> None:
+        store, recovered = await open_sqlite(image)
+        await store.flush(Flush(recovered.last_applied, {key: Row(b"", 1, 1)}, {}))
+        await store.close()
+
+    anyio.run(add)
+    places = [one.end() - 1 for one in re.finditer(key.encode(), (image / DATABASE).read_bytes())]
+
+    assert len(places) == 2
+    for place in places:
+        path = copy(image, tmp_path / "node")
+        flip(path, DATABASE, place, 0)
+        with pytest.raises(StorageCorrupt):
+            contents(path)
