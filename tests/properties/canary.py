@@ -189,7 +189,8 @@ def _run(arguments: argparse.Namespace) -> str | None:
     try:
         run_state_machine_as_test(machine, settings=profile)
     except InvariantViolation as violation:
-        return _retold(violation) if arguments.retell else violation.name
+        is_retold = not arguments.retell or _retold(violation) == violation.name
+        return violation.name if is_retold else None
     return None
 
 

@@ -81,9 +81,18 @@ SOON = {"no-snapshot-from-an-empty-log", "no-quorum-is-looked-for"}
 """Found within seconds.  `make properties` looks for all, and the tests of scripts for one of each
 other machine."""
 
+RETOLD = {
+    "counts-replicas-of-an-older-term",
+    "a-request-of-any-size",
+    "configuration-in-force-at-commit",
+    "told-at-every-step",
+    "a-lease-by-anybodys-answer",
+}
+"""The script that their failure prints has to break the same property again."""
+
 CAUGHT = [
     pytest.param(
-        (bug, "--machine", machine),
+        (bug, "--machine", machine, *["--retell"] * (bug in RETOLD)),
         broken,
         marks=[] if bug in SOON else [pytest.mark.deep],
     )
@@ -124,27 +133,6 @@ def sing(canary: Arguments) -> str:
 
 @pytest.mark.parametrize("canary,broken", CAUGHT, ids=name)
 def test_a_planted_bug_is_caught(canary: Arguments, broken: str) -> None:
-    assert f"{canary[0]}: {broken} " in sing(canary)
-
-
-@pytest.mark.deep
-@pytest.mark.parametrize(
-    "canary,broken",
-    [
-        (("counts-replicas-of-an-older-term", "--retell"), "CommitOwnTerm"),
-        (("a-request-of-any-size", "--retell", "--machine", "batches"), "RequestKeepsItsLimits"),
-        (
-            ("configuration-in-force-at-commit", "--retell", "--machine", "members"),
-            "ConfigIsLatestInLog",
-        ),
-        (("told-at-every-step", "--retell", "--machine", "transfers"), "TimeoutNowOnce"),
-        (("a-lease-by-anybodys-answer", "--retell", "--machine", "reads"), "LeaseByQuorum"),
-    ],
-    ids=name,
-)
-def test_the_script_that_a_failure_prints_breaks_the_same_again(
-    canary: Arguments, broken: str
-) -> None:
     assert f"{canary[0]}: {broken} " in sing(canary)
 
 

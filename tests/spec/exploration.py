@@ -60,7 +60,7 @@ class Model:
 
     def allows(self, world: World) -> bool:
         """Whether a step may lead there."""
-        late = (len(json.loads(knows)["writes"]) for knows in world.nodes)
+        late = map(_writes_under_way, world.nodes)
         return len(world.messages) <= self.most_messages and max(late) <= self.most_writes
 
     def successors(self, world: World) -> Iterator[World]:
@@ -69,11 +69,11 @@ class Model:
             for step in self._own_steps(name, world.nodes[place]):
                 yield from placed(world, place, step)
         for message in world.messages:
-            rest = replace(world, messages=tuple(one for one in world.messages if one != message))
+            rest = world if self.repeats else _without(message, world)
             place = _receiver(message)
             knows = world.nodes[place]
             done = taken(SERVERS[place], knows, "Receive", message, prompt=self.prompt)
-            yield from placed(world if self.repeats else rest, place, done)
+            yield from placed(rest, place, done)
 
     def _own_steps(self, name: str, knows: Text) -> Iterator[Taken]:
         """What a server may do without a message."""
@@ -96,7 +96,7 @@ class Model:
 def explored(model: Model) -> tuple[set[World], Counts]:
     """All worlds of *model*, and their counts; those that differ in names alone are one."""
     disks = model.scene or [image(1, None, [FIRST])] * len(SERVERS)
-    named = (lambda world: world) if model.scene else canonical
+    named = (lambda world: world) if model.scene else cache(canonical)
     first = named(World(tuple(beginning(disk) for disk in disks)))
     seen, level = {first}, [first]
     generated, depth = 1, 0
@@ -155,8 +155,17 @@ def image(term: int, voted_for: str | None, log: list[Json]) -> Json:
 
 
 @cache
+def _writes_under_way(knows: Text) -> int:
+    return len(json.loads(knows)["writes"])
+
+
+@cache
 def _receiver(message: Text) -> int:
     return SERVERS.index(json.loads(message)["to"])
+
+
+def _without(message: Text, world: World) -> World:
+    return replace(world, messages=tuple(one for one in world.messages if one != message))
 
 
 def placed(world: World, place: int, step: Taken) -> Iterator[World]:
