@@ -23,8 +23,8 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-class PromptLoop(asyncio.SelectorEventLoop):
-    """asyncio's own loop, but for that: a thread that looks up a name is left behind."""
+class PromptLookups:
+    """For the class of an event loop: a thread that looks up a name is left behind."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -41,6 +41,10 @@ class PromptLoop(asyncio.SelectorEventLoop):
             look_up = partial(socket.getaddrinfo, *args, **options)
             Thread(target=_keep, args=(found, look_up), name="name lookup", daemon=True).start()
         return await asyncio.wrap_future(found)
+
+
+class PromptLoop(PromptLookups, asyncio.SelectorEventLoop):
+    """asyncio's own loop, but for that."""
 
 
 def _keep(found: Future[Any], look_up: partial[Any]) -> None:

@@ -150,8 +150,8 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
         if self._receiving is None:
             self._watching = False
             self._transport.pause_reading()
-        else:
-            _finish(self._receiving)
+        elif not self._receiving.done():
+            self._receiving.set_result(None)
 
     def eof_received(self) -> bool:
         """The other end will say no more; it may still be answered."""
@@ -181,8 +181,8 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
         """The next bytes.  Raises EndOfStream, BrokenResourceError or ClosedResourceError."""
         self._wanted = min(max_bytes, _READ_BYTES)
         while not self._held:
-            self._require_open()
-            if self._ended:
+            if self._ended or self._closed:
+                self._require_open()
                 if isinstance(self._failure, OSError):
                     raise anyio.BrokenResourceError from self._failure
                 raise anyio.EndOfStream
@@ -202,12 +202,13 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
 
     async def send(self, item: bytes) -> None:
         """Send *item*; return once the system has taken it."""
-        self._require_open()
         if self._failure is None and not self._transport.is_closing():
             self._transport.write(item)
             if self._sent is None:
                 return
             await self._sent
+        else:
+            self._require_open()
         if self._failure is not None or self._transport.is_closing():
             raise anyio.BrokenResourceError from self._failure
 

@@ -7,6 +7,8 @@ called: no command waits for the libraries of another.  `exits` lists the exit c
 
 from __future__ import annotations
 
+import atexit
+import gc
 import sys
 from typing import TYPE_CHECKING, Annotated
 
@@ -49,6 +51,9 @@ def _huffleraft(
 
 def main(args: Sequence[str] | None = None) -> None:
     """Run the command line, on *args* or the process's own, and exit as `cli.exits` says."""
+    # Else a quarter of a short command is spent on looking for cycles in what it has imported.
+    gc.set_threshold(50_000)
+    atexit.register(gc.freeze)
     with streams.guarded("huffleraft"):
         try:
             app(args=args, prog_name="huffleraft")

@@ -22,8 +22,9 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 import anyio
+import uvloop
 
-from huffleraft.asyncio_loop import PROMPT
+from huffleraft.asyncio_loop import PromptLookups
 from huffleraft.cli import log_lines
 from huffleraft.cli.class_option import class_named
 from huffleraft.cli.trace import tracing
@@ -210,6 +211,10 @@ def tls_files(
     return TlsFiles(ca, cert, key, plain_too=plain_too)
 
 
+class _NodeLoop(PromptLookups, uvloop.Loop):  # type: ignore[misc]  # its stubs leave methods abstract
+    """asyncio's loop in C, where the process is the node's own (decision 20)."""
+
+
 def serve(options: ServeOptions) -> None:
     """Run the node that *options* describe until it is told to stop.  Raises HuffleraftError."""
     options.check()
@@ -225,7 +230,7 @@ def serve(options: ServeOptions) -> None:
     gc.set_threshold(100_000, 20, 100)
     with ExitStack() as stack:
         observe = stack.enter_context(tracing(options.trace)).observe if options.trace else None
-        loop = PROMPT if options.backend == "asyncio" else {}
+        loop = {"loop_factory": _NodeLoop} if options.backend == "asyncio" else {}
         anyio.run(_run, options, formatter, observe, backend=options.backend, backend_options=loop)
 
 

@@ -13,12 +13,12 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 import anyio
-import h11
 from anyio.abc import ByteStream
 
 from huffleraft.client import messages
 from huffleraft.client.exchange import Exchange
-from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Request, Response
+from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Response
+from huffleraft.client.pipelining import Batch, Batches
 from huffleraft.client.retries import Send
 from huffleraft.socket_stream import connect, is_quiet
 from huffleraft.tls.client import client_contexts
@@ -32,7 +32,6 @@ _LOST: Final = (
     anyio.EndOfStream,
     anyio.BrokenResourceError,
     anyio.ClosedResourceError,
-    h11.RemoteProtocolError,
 )
 """How a connection ends before the answer is whole; `ssl.SSLError` is an OSError."""
 
@@ -44,30 +43,42 @@ class Http:
         self._tls = client_contexts(files)
         self._idle: dict[str, deque[_Connection]] = {}
         self._slots: anyio.Semaphore | None = None  # it belongs to the loop of the first request
+        self._batches = Batches(anyio.Event)
         self._closed = False
 
     async def ask(self, send: Send) -> Response:
         """Send the request, and return its response."""
         if self._closed:
             raise RuntimeError("the client is closed, and asks nobody")
-        if self._slots is None:
-            self._slots = anyio.Semaphore(CONNECTIONS)
-        with anyio.move_on_after(send.seconds):
-            async with self._slots:
-                return await self._ask(send)
+        batch, place = self._batches.join(send)
+        try:
+            with anyio.move_on_after(send.seconds):
+                if place and batch.done is not None:
+                    await batch.done.wait()
+                else:
+                    await self._carry(batch)
+                return batch.response(place)
+        finally:
+            self._batches.leave(batch, place)
+        if place < len(batch.responses):  # it is later ones that did not come
+            return batch.responses[place]
         return messages.timed_out(send.endpoint, send.seconds)
 
-    async def _ask(self, send: Send) -> Response:
-        try:
-            with anyio.fail_after(CONNECT_SECONDS):
-                connection = await self._connection(send.endpoint)
-        except (*_LOST, ValueError, OverflowError) as error:  # not there, or no address
-            return messages.unreachable(send.endpoint, error)
-        try:
-            async with self._kept(send.endpoint, connection):
-                return await connection.ask(send.request)
-        except _LOST as error:
-            return messages.connection_lost(send.endpoint, error)
+    async def _carry(self, batch: Batch[anyio.Event]) -> None:
+        if self._slots is None:
+            self._slots = anyio.Semaphore(CONNECTIONS)
+        async with self._slots:  # other tasks run meanwhile, and may join
+            self._batches.close(batch)
+            try:
+                connection = await self._connection(batch.endpoint)
+            except (*_LOST, ValueError, OverflowError) as error:  # not there, or no address
+                batch.failure = messages.unreachable(batch.endpoint, error)
+                return
+            try:
+                async with self._kept(batch.endpoint, connection):
+                    await connection.ask(batch)
+            except _LOST as error:
+                batch.failure = messages.connection_lost(batch.endpoint, error)
 
     async def _connection(self, endpoint: str) -> _Connection:
         """An idle one, if the node has kept it too, or a new one; by the certificate in use now."""
@@ -78,7 +89,8 @@ class Http:
             if connection.tls is tls and connection.is_open:
                 return connection
             await connection.aclose()
-        return await _Connection.to(endpoint, tls)
+        with anyio.fail_after(CONNECT_SECONDS):
+            return await _Connection.to(endpoint, tls)
 
     @asynccontextmanager
     async def _kept(self, endpoint: str, connection: _Connection) -> AsyncIterator[None]:
@@ -131,15 +143,14 @@ class _Connection:
         """Whether the node has neither hung up nor said anything unasked."""
         return is_quiet(self._stream)
 
-    async def ask(self, request: Request) -> Response:
-        """Send *request*, and hear the answer out."""
-        written = self._exchange.written(request)
+    async def ask(self, batch: Batch[anyio.Event]) -> None:
+        """Send the requests of *batch*, and hear the answers out."""
+        written = self._exchange.written(batch.requests)
         with suppress(anyio.BrokenResourceError):
             # A node may refuse and hang up before it has heard all; then its answer is there.
             await self._stream.send(written)
-        while (response := self._exchange.heard(await self._received())) is None:
-            pass
-        return response
+        while len(batch.responses) < len(batch.requests):
+            batch.responses += self._exchange.heard(await self._received())
 
     async def _received(self) -> bytes:
         try:

@@ -7,7 +7,6 @@ name: a proxy's error page says nothing of what a node did.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Any, Final
 from urllib.parse import quote, urlsplit
 
@@ -25,8 +24,7 @@ CONNECTIONS: Final = 100
 """Connections of one client at once; one more operation waits for one of them."""
 
 
-@dataclass(frozen=True, slots=True)
-class Request:
+class Request(msgspec.Struct, frozen=True):
     """What is to be sent, to whichever node."""
 
     method: str
@@ -35,7 +33,7 @@ class Request:
     query: str = ""
     """Likewise; empty where there is none."""
     body: bytes = b""
-    headers: Mapping[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str] = msgspec.field(default_factory=dict)
     timed: bool = True
     """Whether the node takes a `timeout`; else it answers at once."""
 
@@ -45,15 +43,14 @@ class Request:
         return (f"{self.path}?{self.query}" if self.query else self.path).encode("ascii")
 
 
-@dataclass(frozen=True, slots=True)
-class Response:
+class Response(msgspec.Struct, frozen=True):
     """What came back, and what can be known from it; also of a request without an answer."""
 
     attempt: Attempt
-    headers: Mapping[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str] = msgspec.field(default_factory=dict)
     """By their names in small letters."""
     body: bytes = b""
-    problem: dict[str, Any] = field(default_factory=dict)
+    problem: dict[str, Any] = msgspec.field(default_factory=dict)
 
     @property
     def leader(self) -> str | None:

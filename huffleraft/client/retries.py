@@ -35,13 +35,14 @@ _ANSWER_SECONDS: Final = 0.25
 """In which a node answers, or refuses, unless something is wrong."""
 
 
-@dataclass(frozen=True, slots=True)
-class Send:
+class Send(msgspec.Struct, frozen=True):
     """Send *request* to *endpoint*, and hear the answer out for at most *seconds*."""
 
     endpoint: str
     request: Request
     seconds: float
+    may_share: bool = False
+    """Whether it may share a connection: it is a first attempt, and would be repeated."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +106,7 @@ class Operation:
                 "Huffleraft-Session": str(session.id),
                 "Huffleraft-Sequence": str(session.sequence),
             }
-            stamped = dataclasses.replace(request, headers=stamp)
+            stamped = msgspec.structs.replace(request, headers=stamp)
             ended = False
             try:
                 response = yield from self._answered(
@@ -193,8 +194,9 @@ class Operation:
         """
         state, self._harmless = self._state, harmless
         endpoint, hops = begin or state.endpoint, 0
+        may_share = repeatable and self._patience.retries
         while True:
-            response = yield from self._asked(endpoint, request)
+            response = yield from self._asked(endpoint, request, may_share=may_share)
             attempt = response.attempt
             if attempt.code is None or attempt.code in accept:
                 if self._patience.retries and begin is None:
@@ -209,15 +211,15 @@ class Operation:
                 raise self._failed()
             yield Wait(self._pause(response))
             endpoint = state.next_endpoint() if begin is None else state.rotate()
-            hops = 0
+            hops, may_share = 0, False
 
-    def _asked(self, endpoint: str, request: Request) -> Steps[Response]:
+    def _asked(self, endpoint: str, request: Request, *, may_share: bool) -> Steps[Response]:
         left = self._left()
         if left <= 0:
             raise self._failed()
         if shown := self._state.authorization.headers(endpoint):
-            request = dataclasses.replace(request, headers={**request.headers, **shown})
-        response = yield Send(endpoint, self._within(request, left), left)
+            request = msgspec.structs.replace(request, headers={**request.headers, **shown})
+        response = yield Send(endpoint, self._within(request, left), left, may_share)
         assert response is not None, "every request has a response, if only that none came"
         self._attempts.append(response.attempt)
         return response
@@ -229,7 +231,7 @@ class Operation:
         allowed = min(self._patience.server or 0.9 * left, REQUEST_SECONDS_MAX)
         timeout = f"timeout={max(allowed, 0.001):.3f}"
         query = f"{request.query}&{timeout}" if request.query else timeout
-        return dataclasses.replace(request, query=query)
+        return msgspec.structs.replace(request, query=query)
 
     def _pause(self, response: Response) -> float:
         """How long to wait before the next request.

@@ -1,4 +1,4 @@
-"""How a thread sends a request: h11 parses, plain sockets carry.
+"""How a thread sends a request: httptools parses, plain sockets carry.
 
 An HTTP library that also serves event loops takes half a second of computing to import, which is
 most of what a short command would cost.
@@ -18,11 +18,10 @@ from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-import h11
-
 from huffleraft.client import messages
 from huffleraft.client.exchange import Exchange
 from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Response
+from huffleraft.client.pipelining import Batch, Batches
 from huffleraft.client.retries import Send
 from huffleraft.fork_safety import protect_from_forks
 from huffleraft.tls.client import client_contexts
@@ -33,6 +32,9 @@ if TYPE_CHECKING:
 
 _READ_BYTES: Final = 64 << 10
 
+_GATHER_SECONDS: Final = 0.0005
+"""How long other threads may join a batch."""
+
 
 class Http:
     """A pool of connections: no redirect, repeat or proxy of its own."""
@@ -41,6 +43,7 @@ class Http:
         self._tls = client_contexts(files)
         self._idle: dict[str, deque[_Connection]] = {}
         self._slots = threading.BoundedSemaphore(CONNECTIONS)
+        self._batches = Batches(threading.Event)
         self._closed = False
         protect_from_forks(self)
 
@@ -51,34 +54,55 @@ class Http:
                 connection.close()
         self._idle = {}
         self._slots = threading.BoundedSemaphore(CONNECTIONS)
+        self._batches = Batches(threading.Event)
 
     def ask(self, send: Send) -> Response:
         """Send the request, and return its response."""
+        if self._closed:
+            raise RuntimeError("the client is closed, and asks nobody")
         deadline = time.monotonic() + send.seconds
-        if not self._slots.acquire(timeout=send.seconds):
-            return messages.unreachable(send.endpoint, f"{CONNECTIONS} requests are under way")
+        batch, place = self._batches.join(send)
         try:
-            return self._ask(send, deadline)
+            if not place:
+                self._carry(batch, deadline)
+            elif batch.done is not None and not batch.done.wait(send.seconds):
+                raise TimeoutError  # noqa: TRY301  # as of its own socket
+        except TimeoutError:
+            if place >= len(batch.responses):
+                return messages.timed_out(send.endpoint, send.seconds)
+        finally:
+            self._batches.leave(batch, place)
+        return batch.response(place)
+
+    def _carry(self, batch: Batch[threading.Event], deadline: float) -> None:
+        if batch.done is not None:
+            time.sleep(_GATHER_SECONDS)
+            self._batches.close(batch)
+        if not self._slots.acquire(timeout=max(0.0, deadline - time.monotonic())):
+            why = f"{CONNECTIONS} requests are under way"
+            batch.failure = messages.unreachable(batch.endpoint, why)
+            return
+        try:
+            self._ask(batch, deadline)
         finally:
             self._slots.release()
 
-    def _ask(self, send: Send, deadline: float) -> Response:
-        if self._closed:
-            raise RuntimeError("the client is closed, and asks nobody")
+    def _ask(self, batch: Batch[threading.Event], deadline: float) -> None:
         try:
-            connection = self._connection(send.endpoint, deadline)
+            connection = self._connection(batch.endpoint, deadline)
         except (OSError, ValueError, OverflowError) as error:  # not there, or no address
-            return messages.unreachable(send.endpoint, error)
+            batch.failure = messages.unreachable(batch.endpoint, error)
+            return
         try:
-            return connection.exchange(send, deadline)
+            connection.exchange(batch, deadline)
         except TimeoutError:
-            return messages.timed_out(send.endpoint, send.seconds)
-        except (OSError, h11.RemoteProtocolError) as error:
-            return messages.connection_lost(send.endpoint, error)
+            raise
+        except OSError as error:
+            batch.failure = messages.connection_lost(batch.endpoint, error)
         finally:
             is_current = connection.tls is self._tls()
             if connection.is_reusable and is_current and not self._closed:
-                self._idle[send.endpoint].append(connection)
+                self._idle[batch.endpoint].append(connection)
             else:
                 connection.close()
 
@@ -132,21 +156,19 @@ class _Connection:
         """End it."""
         self._socket.close()
 
-    def exchange(self, send: Send, deadline: float) -> Response:
-        """Ask, and hear the answer out.  Raises OSError, TimeoutError and RemoteProtocolError."""
+    def exchange(self, batch: Batch[threading.Event], deadline: float) -> None:
+        """Ask, and hear the answers out.  Raises OSError, TimeoutError among them."""
         self._socket.settimeout(_left(deadline))
-        written = self._exchange.written(send.request)
+        written = self._exchange.written(batch.requests)
         try:
             self._socket.sendall(written)
         except TimeoutError:
             raise
         except OSError:  # under TLS a broken pipe is an `ssl.SSLEOFError`
             pass  # a node may refuse and hang up before it has heard all; then its answer is there
-        response = None
-        while response is None:
+        while len(batch.responses) < len(batch.requests):
             self._socket.settimeout(_left(deadline))
-            response = self._exchange.heard(self._socket.recv(_READ_BYTES))
-        return response
+            batch.responses += self._exchange.heard(self._socket.recv(_READ_BYTES))
 
 
 def _connected(address: tuple[str, int], deadline: float) -> socket.socket:

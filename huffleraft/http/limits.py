@@ -68,6 +68,8 @@ def is_for_etcd(path: bytes) -> bool:
 
 def body_bytes_max(path: bytes) -> int:
     """Bytes that the body of a request for *path* may have."""
+    if path.startswith(KV_PATH):
+        return VALUE_BYTES_MAX
     if path in ETCD_OPEN:
         return _ETCD_OPEN_BYTES_MAX
     in_base64 = path.startswith(CAS_PATH) or path == TRANSACTIONS_PATH or is_for_etcd(path)

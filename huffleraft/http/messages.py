@@ -94,7 +94,7 @@ def problem_response(problem: Problem) -> Response:
 
 
 _BEGINNINGS: Final = {
-    status.value: f"HTTP/1.1 {status.value} {status.phrase}\r\nCache-Control: no-store\r\n".encode()
+    status.value: f"HTTP/1.1 {status.value} {status.phrase}\r\nCache-Control: no-store".encode()
     for status in HTTPStatus
 }
 """How a response begins.  None is for another request than its own: a cache between a client and a
@@ -108,18 +108,17 @@ def render(response: Response, *, head: bool, keep_alive: bool, http_1_1: bool) 
 
     There is no `Date`: nothing a node says is to look as if a wall clock had decided it.
     """
-    parts = [_BEGINNINGS[response.status]]
-    for name, value in response.headers:
-        parts += (name, b": ", value, b"\r\n")
+    status, body = response.status, response.body
+    lines = [_BEGINNINGS[status], *map(b": ".join, response.headers)]
     if response.pieces is not None:
-        parts += (b"Transfer-Encoding: chunked\r\n",) if http_1_1 else ()
-    elif response.status not in _BODILESS:
-        parts.append(b"Content-Length: %d\r\n" % len(response.body))
+        lines += (b"Transfer-Encoding: chunked",) if http_1_1 else ()
+    elif status in _BODILESS:
+        body = b""
+    else:
+        lines.append(b"Content-Length: %d" % len(body))
     if not keep_alive:
-        parts.append(b"Connection: close\r\n")
+        lines.append(b"Connection: close")
     elif not http_1_1:  # HTTP/1.0 closes unless told otherwise
-        parts.append(b"Connection: keep-alive\r\n")
-    parts.append(b"\r\n")
-    if not head and response.status not in _BODILESS:
-        parts.append(response.body)
-    return b"".join(parts)
+        lines.append(b"Connection: keep-alive")
+    lines += (b"", b"" if head else body)
+    return b"\r\n".join(lines)

@@ -208,6 +208,7 @@ def key_of(raw: bytes) -> str:
 
 def _decoded(raw: bytes) -> str:
     """The text in *raw*, percent-decoded once.  Raises InvalidKey."""
+    raw = raw.replace(b"%2F", b"/")  # most keys have no other escape, and need no more than this
     if b"%" in raw:
         if _BAD_ESCAPE.search(raw):
             raise InvalidKey(
@@ -232,13 +233,14 @@ def stamp_of(headers: Headers) -> SessionStamp | None:
 
     Raises BadRequest, also for a condition that would not be kept.
     """
-    require_unconditional(headers)
     session = sequence = None
     for name, value in headers:
         if name == SESSION:
             session = _number(value, "Huffleraft-Session", session)
         elif name == SEQUENCE:
             sequence = _number(value, "Huffleraft-Sequence", sequence)
+        elif name in _NOT_OBEYED:
+            raise BadRequest(_NOT_OBEYED[name])
     if session is None and sequence is None:
         return None
     if session is None or sequence is None:

@@ -11,8 +11,9 @@ it started; and `Huffleraft-Lag`, the entries that it knows to be committed and 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
+
+import msgspec
 
 from huffleraft.consistency import Staleness
 from huffleraft.core.types import LogIndex, NodeId, Term
@@ -23,8 +24,7 @@ T_co = TypeVar("T_co", covariant=True)
 NODE: Final = b"Huffleraft-Node"
 
 
-@dataclass(frozen=True, slots=True)
-class ApiOutcome(Generic[T_co]):
+class ApiOutcome(msgspec.Struct, Generic[T_co], frozen=True):
     """The result of an operation, and where it stands.
 
     `index` and `term` are those of the command's own entry for a write, and for a read the
@@ -45,15 +45,15 @@ class ApiOutcome(Generic[T_co]):
 class PositionHeaders:
     """Writes the headers for the answers of one node."""
 
-    __slots__ = ("_node",)
+    __slots__ = ("node",)
 
     def __init__(self, node_id: NodeId) -> None:
-        self._node = (NODE, node_id.encode())
+        self.node = (NODE, node_id.encode())
 
     def at(self, index: LogIndex, term: Term) -> Headers:
         """For an answer that stands at *index* and *term*."""
         return (
-            self._node,
+            self.node,
             (b"Huffleraft-Term", b"%d" % term),
             (b"Huffleraft-Index", b"%d" % index),
         )

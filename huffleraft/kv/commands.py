@@ -100,9 +100,9 @@ def encode_command(command: Command) -> bytes:
 
 def _check(command: Command) -> None:
     match command:
-        case Set(key=key, value=value):
-            check_key(key)
-            check_value(value)
+        case Set():
+            check_key(command.key)
+            check_value(command.value)
         case Delete(key=key):
             check_key(key)
         case Cas(key=key, old=old, new=new):
@@ -121,14 +121,9 @@ def _check(command: Command) -> None:
 def decode_command(payload: bytes) -> Command:
     """The command in *payload*; raises FrameInvalid with one sentence if there is none."""
     command = _FORMAT.decode(payload)
-    match command:
-        case (
-            Set(key=key)
-            | Delete(key=key)
-            | Cas(key=key)
-            | Conditional(command=Set(key=key) | Delete(key=key) | Cas(key=key))
-        ):
-            fault = key_fault(key)
+    match inner := command.command if isinstance(command, Conditional) else command:
+        case Set() | Delete() | Cas():
+            fault = key_fault(inner.key)
             if fault is not None:
                 raise FrameInvalid(f"a command's key is not valid: {fault}")
         case Transact(transaction=transaction):

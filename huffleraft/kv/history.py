@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Final, TypeAlias
@@ -45,16 +45,23 @@ Python's collector need not look at them again and again."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[list[_Kept]] = msgspec.msgpack.Decoder(list[_Kept])
+_unpacked = lru_cache(8)(_decoder.decode)  # watches that lag ask for the same ones
 _index, _first = itemgetter(0), attrgetter("first")
 
 
 class _Part:
     """Some changes that follow each other; nothing is missing from index *first* on."""
 
-    def __init__(self, first: LogIndex, changes: list[_Kept]) -> None:
+    def __init__(self, first: LogIndex, saved: bytes | None = None) -> None:
         self.first = first
-        self.changes = changes
-        self.size = sum(_CHANGE_BYTES + len(one[1]) + len(one[2] or b"") for one in changes)
+        self.held: list[_Kept] | bytes = saved or []
+        """As its row has them, once it is full and saved: in a third of the memory."""
+        self.size = sum([_CHANGE_BYTES + len(one[1]) + len(one[2] or b"") for one in self.changes])
+
+    @property
+    def changes(self) -> list[_Kept]:
+        """Its changes, in order."""
+        return _unpacked(self.held) if isinstance(self.held, bytes) else self.held
 
     @cached_property
     def last(self) -> dict[str, _Kept]:
@@ -70,7 +77,7 @@ class History:
     """What was changed, in order; nothing below `first` is known."""
 
     def __init__(self, first: LogIndex) -> None:
-        self._parts = [_Part(first, [])]
+        self._parts = [_Part(first)]
         self._size = 0
         self._unsaved = first
         """The first part that the rows do not have as it is."""
@@ -80,12 +87,10 @@ class History:
     @classmethod
     def of(cls, rows: Iterable[tuple[str, Row]]) -> History | None:
         """That which `unsaved_rows` has written into *rows*; None where there is none."""
-        parts = [
-            _Part(int(key.removeprefix(HISTORY), 16), _decoder.decode(row.value))
-            for key, row in rows
-        ]
+        parts = [_Part(int(key.removeprefix(HISTORY), 16), row.value) for key, row in rows]
         if not parts:
             return None
+        parts[-1].held = list(parts[-1].changes)  # it may grow
         kept = cls(parts[-1].first + 1)
         kept._parts, kept._size = parts, sum(part.size for part in parts)
         return kept
@@ -106,19 +111,21 @@ class History:
         """Put into parts what was added: together that costs less than one by one."""
         new, self._new = self._new, []
         part, size = self._parts[-1], 0
+        keep = part.changes.append
         for index, changed in new:
             if part.size + size >= _PART_BYTES:
                 self._fill(part, size)
-                part, size = _Part(index, []), 0
+                part, size = _Part(index), 0
                 self._parts.append(part)
+                keep = part.changes.append
             for key, row in changed:
                 if key[:1] in _OWN_BEGINS:
                     continue
                 if row is None:
-                    part.changes.append((index, key, None, 0))
+                    keep((index, key, None, 0))
                     size += _CHANGE_BYTES + len(key)
                 else:
-                    part.changes.append((index, key, row[0], row[1]))
+                    keep((index, key, row[0], row[1]))
                     size += _CHANGE_BYTES + len(key) + len(row[0])
         self._fill(part, size)
 
@@ -167,6 +174,9 @@ class History:
         for part in self._parts:
             if part.first >= self._unsaved:
                 last = part.changes[-1][0] if part.changes else part.first - 1
-                rows[f"{HISTORY}{part.first:016x}"] = Row(_encode(part.changes), 1, last)
+                saved = _encode(part.changes)
+                rows[f"{HISTORY}{part.first:016x}"] = Row(saved, 1, last)
+                if part is not self._parts[-1]:
+                    part.held = saved
         self._dropped, self._unsaved = [], self._parts[-1].first + 1
         return rows

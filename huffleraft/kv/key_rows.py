@@ -91,9 +91,10 @@ def _usually_created(version: int, index: LogIndex) -> LogIndex:
     return index if version == 1 else UNKNOWN_INDEX
 
 
-def plain(row: Row) -> Row:
-    """*row* with its value and version alone, as they are told."""
-    return row if row.version < _MORE else Row(*state_of(row)[:3])
+def plain(row: Row) -> tuple[bytes, int, LogIndex]:
+    """The value, the version and the index of *row*, as they are told."""
+    value, version, index = row
+    return row if version < _MORE else (value[: -_TRAILER.size], version - _MORE, index)
 
 
 def without_value(row: Row) -> Row:

@@ -6,6 +6,7 @@ the protocol's business (reads), and has been settled before a query comes here.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Annotated, ClassVar, Final, Literal, TypeAlias
 
 import msgspec
@@ -208,8 +209,8 @@ def encode_query(query: Query) -> bytes:
     Raises InvalidKey for a key that can never be one, and ValueError for a limit out of bounds.
     """
     match query:
-        case Get(key):
-            check_key(key)
+        case Get():
+            check_key(query.key)
         case Scan(prefix, after, limit):
             for part in filter(None, (prefix, after)):
                 check_key(part)
@@ -227,8 +228,8 @@ def decode_query(data: bytes) -> Query:
     """The query in *data*; raises FrameInvalid with one sentence if there is none."""
     query = _QUERIES.decode(data)
     match query:
-        case Get(key):
-            _require_key(key)
+        case Get():
+            _require_key(query.key)
         case Scan(prefix, after):
             for part in filter(None, (prefix, after)):
                 _require_key(part)
@@ -243,11 +244,8 @@ def _require_key(key: str) -> None:
         raise FrameInvalid(f"a query's key is not valid: {fault}")
 
 
-def encode_answer(answer: Answer) -> bytes:
-    """*answer* as bytes."""
-    return encode(answer)
+encode_answer: Callable[[Answer], bytes] = encode
 
 
-def decode_answer(data: bytes) -> Answer:
-    """The answer in *data*; raises FrameInvalid with one sentence if there is none."""
-    return _ANSWERS.decode(data)
+decode_answer = _ANSWERS.decode
+"""Raises FrameInvalid with one sentence where the bytes are no answer."""

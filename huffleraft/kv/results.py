@@ -6,6 +6,7 @@ these bytes also lie in the rows and count in the state hash.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Literal, TypeAlias
 
 from msgspec.structs import replace
@@ -102,14 +103,11 @@ _FORMAT: Format[Result] = Format("result", Result)
 _ANSWER: Format[KeyResult] = Format("kept answer", KeyResult)
 
 
-def encode_result(result: Result) -> bytes:
-    """*result* as bytes."""
-    return encode(result)
+encode_result: Callable[[Result], bytes] = encode
 
 
-def decode_result(data: bytes) -> Result:
-    """The result in *data*; raises FrameInvalid with one sentence if there is none."""
-    return _FORMAT.decode(data)
+decode_result = _FORMAT.decode
+"""Raises FrameInvalid with one sentence where the bytes are no result."""
 
 
 def as_replayed(answer: bytes) -> bytes:

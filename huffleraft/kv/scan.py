@@ -57,7 +57,7 @@ def merged_page(
     horizon = None if disk.ended else disk.rows[-1][0]
     known = {key: row for key, row in changed.items() if horizon is None or key <= horizon}
     present = [
-        (key, plain(row) if scan.values else plain(without_value(row)))
+        (key, Row(*plain(row if scan.values else without_value(row))))
         for key, row in sorted({**dict(disk.rows), **known}.items())
         if row is not None
     ]

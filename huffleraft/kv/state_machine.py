@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from huffleraft.core.configuration import Configuration
-from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import FrameInvalid
 from huffleraft.kv import transitions
@@ -70,16 +69,10 @@ class KvStateMachine(Engine[transitions.Operation]):
 
     # The rules.
 
-    def _decode(self, entry: Entry) -> transitions.Operation | None:
-        return transitions.decode(entry)
-
-    def _keys_of(self, operation: transitions.Operation | None) -> tuple[str, ...]:
-        return transitions.keys_of(operation)
-
+    _decode = staticmethod(transitions.decode)
+    _keys_of = staticmethod(transitions.keys_of)
+    _ranges_of = staticmethod(transitions.ranges_of)
     _with_ranges = transitions.Placed
-
-    def _ranges_of(self, operation: transitions.Operation | None) -> tuple[Range, ...]:
-        return transitions.ranges_of(operation)
 
     def _execute(
         self, rows: Mapping[str, Row | None], index: LogIndex, operation: transitions.Operation
@@ -147,6 +140,9 @@ class KvStateMachine(Engine[transitions.Operation]):
             asked = decode_query(query)
         except FrameInvalid as fault:
             return encode_answer(Refused(fault.why))
+        if isinstance(asked, Get):
+            row = self._memtable.get(asked.key)
+            return None if row is UNKNOWN else self._answer(row)
         if isinstance(asked, Renew):
             return encode_answer(Renewed(self.lease_terms.renew(asked.lease)))
         if isinstance(asked, TimeLeft):
@@ -154,10 +150,7 @@ class KvStateMachine(Engine[transitions.Operation]):
         if isinstance(asked, Select) and asked.only is not None:
             row = self._memtable.get(asked.only)
             return None if row is UNKNOWN else self._selected(asked, row)
-        if not isinstance(asked, Get):
-            return None
-        row = self._memtable.get(asked.key)
-        return None if row is UNKNOWN else self._answer(row)
+        return None
 
     async def query(self, query: bytes) -> bytes:
         """Answer a read from the state as it stands just before this returns.

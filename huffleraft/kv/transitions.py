@@ -100,8 +100,8 @@ def decode(entry: Entry) -> Operation | None:
 def keys_of(operation: Operation | None) -> tuple[str, ...]:
     """The keys whose rows *operation* is judged by."""
     match operation:
-        case Set(key=key) | Delete(key=key) | Cas(key=key):
-            return (key,)
+        case Set() | Delete() | Cas():
+            return (operation.key,)
         case Conditional(command=one):
             return (one.key,)
         case Placed(asked, index):
@@ -126,10 +126,14 @@ def execute(
 ) -> Applied:
     """Apply *operation*, which stands at *index*, in a cluster of this *level*."""
     match operation:
+        case Set() if level >= TRANSACTIONS_SINCE:
+            key, value = operation.key, operation.value
+            if operation.session is None:
+                return _set(rows.get(key), index, key, value)
+            run = partial(_set, rows.get(key), index, key, value)
+            return run_once(sessions, index, operation.session, None, run, as_replayed)
         case Configuration():
             return configure(rows, index, operation)
-        case Set(key, value, None) if level >= TRANSACTIONS_SINCE:
-            return _set(rows.get(key), index, key, value)
         case Set() | Delete() | Cas():
             if operation.session is None:
                 return _change(rows.get(operation.key), index, operation, None, level)
@@ -175,7 +179,7 @@ def _transact(rows: Mapping[str, Row | None], placed: Placed) -> Applied:
 
 
 def _set(current: Row | None, index: LogIndex, key: str, value: bytes) -> Applied:
-    """As `_change` would, without a condition or a session."""
+    """As `_change` would, without a condition."""
     row = with_value(current, value, index)
     result = encode_result(Changed(index, version_of(row)))
     if current is not None and (lease := lease_of(current)):

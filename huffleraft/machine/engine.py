@@ -215,7 +215,7 @@ class Engine(ABC, Generic[Operation]):
     def apply_at_once(self, entries: Sequence[Entry]) -> Sequence[bytes] | None:
         """As `apply`, if memory has every row that it takes; else None, and nothing is done."""
         commands = self._commands_in(entries)
-        if any(isinstance(one, self._with_ranges) and self._ranges_of(one) for one in commands):
+        if any(self._ranges_of(one) for one in commands if isinstance(one, self._with_ranges)):
             return None
         rows, unknown = self._known_rows(chain.from_iterable(map(self._keys_of, commands)))
         return None if unknown else self._run_batch(entries, commands, rows)

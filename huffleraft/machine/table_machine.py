@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NoReturn
 
+import msgspec
+
 from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex
 from huffleraft.machine.cache import UNKNOWN
@@ -116,7 +118,7 @@ class TableMachine(ClassMachine):
 
     def _called(self, call: Call, index: LogIndex) -> Applied:
         applied = super()._called(call, index)
-        return applied._replace(rows=tuple(self._reached.changed.items()))
+        return msgspec.structs.replace(applied, rows=tuple(self._reached.changed.items()))
 
     def _raised(self) -> None:
         self._reached.changed = {}

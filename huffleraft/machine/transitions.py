@@ -7,7 +7,9 @@ the same entries comes to the same rows, sessions and results, to the byte.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Final, NamedTuple
+from typing import Final
+
+import msgspec
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.types import LogIndex
@@ -19,7 +21,7 @@ from huffleraft.machine.sessions import SessionsView, answer_and_owner, kept
 from huffleraft.ports import Row, SessionRow
 
 
-class Applied(NamedTuple):
+class Applied(msgspec.Struct, frozen=True, gc=False):
     """What an entry did.  A written None removes the row, or ends the session."""
 
     result: bytes
@@ -66,7 +68,8 @@ def run_once(
     if held is None or owned_by != owner:
         return Applied(encode(SessionUnknown()))
     if stamp.sequence > held.sequence:
-        answer, rows, _ = run()
+        done = run()
+        answer, rows = done.result, done.rows
         used = SessionRow(stamp.sequence, index, kept(answer, owner))
         return Applied(answer, rows, _written(sessions, stamp.session, used))
     if stamp.sequence == held.sequence:

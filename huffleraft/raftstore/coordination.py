@@ -27,7 +27,7 @@ from huffleraft.kv.watching import Watch, Watches
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.ranges import Range
 from huffleraft.machine.results import Refused
-from huffleraft.raftstore.key_operations import KeyOperations
+from huffleraft.raftstore.key_operations import KeyOperations, result_of
 
 
 class Coordination(KeyOperations):
@@ -52,7 +52,9 @@ class Coordination(KeyOperations):
         """
         self._require_level(TRANSACTIONS_SINCE)
         command = Transact(transaction, session, owner if session else None, prefix)
-        answer, result = await self._changed(command, timeout, session)
+        self._require_keys()
+        answer = await self._write(command, timeout)
+        result = result_of(answer, session)
         assert isinstance(result, Transacted), "it has run"
         return ApiOutcome(result, answer.index, answer.term)
 

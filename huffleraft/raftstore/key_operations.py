@@ -7,6 +7,8 @@ tells its client where the leader is, or where the client wants that, forwards t
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
+from functools import partial
 from typing import TypeVar
 
 import msgspec
@@ -75,6 +77,7 @@ class KeyOperations:
         self._machine = opened.machine
         self._forward = forward
         self._retries = Retries(opened.node, opened.settings, retry=retry)
+        self._propose = partial(opened.node.api.write, forward=forward)
 
     async def set(
         self,
@@ -87,7 +90,8 @@ class KeyOperations:
         changed: tuple[LogIndex, ...] | None = None,
     ) -> ApiOutcome[Changed]:
         """Give *key* the value *value*; how often the key was changed, and at which index."""
-        answer, result = await self._change(Set(key, value, session), timeout, owner, changed)
+        answer = await self._change(Set(key, value, session), timeout, owner, changed)
+        result = result_of(answer, session)
         assert isinstance(result, Changed), "a set changes its key"
         return ApiOutcome(result, answer.index, answer.term)
 
@@ -101,7 +105,8 @@ class KeyOperations:
         changed: tuple[LogIndex, ...] | None = None,
     ) -> ApiOutcome[Removed]:
         """Remove *key*; it also succeeds where there is nothing to remove."""
-        answer, result = await self._change(Delete(key, session), timeout, owner, changed)
+        answer = await self._change(Delete(key, session), timeout, owner, changed)
+        result = result_of(answer, session)
         assert isinstance(result, Removed), "a delete removes its key"
         return ApiOutcome(result, answer.index, answer.term)
 
@@ -116,7 +121,8 @@ class KeyOperations:
         owner: str | None = None,
     ) -> ApiOutcome[Changed | CasMismatch]:
         """Give *key* the value *new* if it has *old* (None: if it is missing)."""
-        answer, result = await self._change(Cas(key, old, new, session), timeout, owner)
+        answer = await self._change(Cas(key, old, new, session), timeout, owner)
+        result = result_of(answer, session)
         assert isinstance(result, Changed | CasMismatch), "a cas changes its key or says why not"
         return ApiOutcome(result, answer.index, answer.term)
 
@@ -130,7 +136,8 @@ class KeyOperations:
         command: Command = Register()
         if owner is not None and self._level >= CONDITIONAL_SINCE:
             command = RegisterOwned(owner)
-        answer, result = await self._write(command, timeout)
+        answer = await self._write(command, timeout)
+        result = decode_result(answer.payload)
         assert isinstance(result, Registered), "a register begins a session"
         return ApiOutcome(result, answer.index, answer.term)
 
@@ -148,7 +155,7 @@ class KeyOperations:
         """
         answer = await self._read(Get(key), timeout, consistency, max_staleness)
         decoded = decode_answer(answer.payload)
-        assert isinstance(decoded, Found | Missing), "a get finds its key or not"
+        assert isinstance(decoded, (Found, Missing)), "a get finds its key or not"
         return _outcome(decoded, answer)
 
     async def page(
@@ -167,18 +174,18 @@ class KeyOperations:
         assert isinstance(decoded, Page), "a scan is answered by a page"
         return _outcome(decoded, answer)
 
-    async def _read(
+    def _read(
         self,
         query: Query,
-        timeout: float | None,  # noqa: ASYNC109  # as above
+        timeout: float | None,  # as above
         consistency: Consistency,
         max_staleness: float | None = None,
-    ) -> Answer:
+    ) -> Awaitable[Answer]:
         self._require_keys()
         consistency_of(consistency)
         check_max_staleness(max_staleness, consistency)
         payload, seconds = encode_query(query), self._retries.seconds(timeout)
-        return await self._retries.attempt(
+        return self._retries.attempt(
             lambda left: self._node.api.read(
                 payload,
                 left,
@@ -202,68 +209,51 @@ class KeyOperations:
     def _level(self) -> int:
         return self._node.server.configuration.level
 
-    async def _change(
+    def _change(
         self,
         command: KeyCommand,
-        timeout: float | None,  # noqa: ASYNC109  # as above
+        timeout: float | None,
         owner: str | None,
         changed: tuple[LogIndex, ...] | None = None,
-    ) -> tuple[Answer, results.Result]:
-        stamp = command.session
-        conditional = self._conditional(command, owner if stamp else None, changed)
-        return await self._changed(conditional, timeout, stamp)
-
-    async def _changed(
-        self,
-        command: Command,
-        timeout: float | None,  # noqa: ASYNC109  # as above
-        stamp: SessionStamp | None,
-    ) -> tuple[Answer, results.Result]:
-        """What *command* comes to, under the session of *stamp*, where it is run or was."""
+    ) -> Awaitable[Answer]:
+        """Write *command* with its conditions, as far as the cluster's level has them."""
         self._require_keys()
-        answer, result = await self._write(command, timeout)
-        match result:
-            case results.ConditionFailed(changed_index=index):
-                raise errors.ConditionFailed(index)
-            case results.TransactionRefused("forbidden", why):
-                raise errors.Forbidden(why)
-            case results.TransactionRefused(fault, why):
-                raise errors.TransactionRefused(fault, why)
-            case common.SessionUnknown() if stamp is not None:
-                raise errors.SessionUnknown(stamp.session)
-            case common.SequencePassed() if stamp is not None:
-                raise errors.SequencePassed(stamp.session, stamp.sequence)
-            case common.Refused(why):
-                raise errors.BadRequest(why)
-            case _:
-                return answer, result
-
-    def _conditional(
-        self, command: KeyCommand, owner: str | None, changed: tuple[LogIndex, ...] | None
-    ) -> Command:
-        """*command* with its conditions, as far as the cluster's level has them."""
-        if owner is None and changed is None:
-            return command
-        if self._level >= CONDITIONAL_SINCE:
-            return Conditional(command, owner, changed)
+        if command.session is None:
+            owner = None
         if changed is not None:
             self._require_level(CONDITIONAL_SINCE)
-        return command
+        elif owner is None or self._level < CONDITIONAL_SINCE:
+            return self._write(command, timeout)
+        return self._write(Conditional(command, owner, changed), timeout)
 
     def _require_level(self, needed: int) -> None:
         if self._level < needed:
             raise errors.LevelTooLow(needed, self._level)
 
-    async def _write(
-        self,
-        command: Command,
-        timeout: float | None,  # noqa: ASYNC109  # as above
-    ) -> tuple[Answer, results.Result]:
-        payload, seconds = encode_command(command), self._retries.seconds(timeout)
-        answer = await self._retries.attempt(
-            lambda left: self._node.api.write(payload, left, forward=self._forward), seconds
-        )
-        return answer, decode_result(answer.payload)
+    def _write(self, command: Command, timeout: float | None) -> Awaitable[Answer]:
+        propose = partial(self._propose, encode_command(command))
+        return self._retries.attempt(propose, self._retries.seconds(timeout))
+
+
+def result_of(answer: Answer, stamp: SessionStamp | None) -> results.Result:
+    """What a command under *stamp* came to, where it is run or was; else raises why not."""
+    match result := decode_result(answer.payload):
+        case Changed():
+            return result
+        case results.ConditionFailed(changed_index=index):
+            raise errors.ConditionFailed(index)
+        case results.TransactionRefused("forbidden", why):
+            raise errors.Forbidden(why)
+        case results.TransactionRefused(fault, why):
+            raise errors.TransactionRefused(fault, why)
+        case common.SessionUnknown() if stamp is not None:
+            raise errors.SessionUnknown(stamp.session)
+        case common.SequencePassed() if stamp is not None:
+            raise errors.SequencePassed(stamp.session, stamp.sequence)
+        case common.Refused(why):
+            raise errors.BadRequest(why)
+        case _:
+            return result
 
 
 def _outcome(read: Read, answer: Answer) -> ApiOutcome[Read]:

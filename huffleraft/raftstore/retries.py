@@ -50,25 +50,30 @@ class Retries:
             )
         return timeout
 
-    async def attempt(
+    def attempt(
         self,
         attempt: Callable[[float], Awaitable[T]],
         seconds: float,
         *,
         repeatable: bool = False,
-    ) -> T:
+    ) -> Awaitable[T]:
         """Make *attempt*, which is given the seconds that are left, until it is answered.
 
         What is *repeatable* is done once however often it is done: it is made again after an
         attempt in doubt, too.
         """
+        return self._again(attempt, seconds, repeatable) if self._retry else attempt(seconds)
+
+    async def _again(
+        self, attempt: Callable[[float], Awaitable[T]], seconds: float, repeatable: bool
+    ) -> T:
         passing = (*_NOT_NOW, errors.OutcomeUnknown) if repeatable else _NOT_NOW
         deadline = anyio.current_time() + seconds
         while True:
             try:
                 return await attempt(deadline - anyio.current_time())
             except passing:
-                if not self._retry or not await self._may_ask_again(deadline):
+                if not await self._may_ask_again(deadline):
                     raise
 
     async def _may_ask_again(self, deadline: float) -> bool:

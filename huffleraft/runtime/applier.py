@@ -19,7 +19,7 @@ import anyio.lowlevel
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.effects import Apply, Committed, ReadReady, Reply, Restore
-from huffleraft.core.log import Entry, Snapshot
+from huffleraft.core.log import Entry, Snapshot, bytes_of
 from huffleraft.core.types import LogIndex, Term
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
 from huffleraft.ports import DurableStateMachine, PromptStateMachine
@@ -137,6 +137,10 @@ class Applier:
         """Work the queue off up to what has to be waited for."""
         while self._queue:
             match effect := self._queue[0]:
+                case Reply() if isinstance(effect.outcome, Committed):
+                    self._answer(effect, self._result_at(effect.outcome.index))
+                case ReadReady() | Reply():
+                    self._answer(effect, b"")
                 case Apply(entries):
                     if self._prompt is None or len(entries) > self._at_once:
                         return
@@ -148,18 +152,14 @@ class Applier:
                     self._applied(entries, results)
                 case Restore():
                     return
-                case Reply(outcome=Committed(index=index)):
-                    self._answer(effect, self._result_at(index))
-                case Reply() | ReadReady():
-                    self._answer(effect, b"")
                 case _:
                     assert_never(effect)
             self._queue.popleft()
 
     def _applied(self, entries: tuple[Entry, ...], results: Sequence[bytes]) -> None:
         self._first, self._results = entries[0].index, results
-        self.bytes_applied += sum([entry.size for entry in entries])
-        if any(isinstance(entry.payload, Configuration) for entry in entries):
+        self.bytes_applied += bytes_of(entries)
+        if Configuration in [type(entry.payload) for entry in entries]:
             self._tell()  # this node may have left by it
 
     def _result_at(self, index: LogIndex) -> bytes:

@@ -95,7 +95,7 @@ class Driver:
 
     def _duration(self, timer: Timer) -> float:
         server = self._context.server
-        alone = server.configuration.is_quorum({server.id})
+        alone = server.membership.configuration.electors == (server.id,)
         return duration(timer, self._context.settings, self._dice, alone=alone)
 
     def leader_lost(self) -> None:
@@ -162,17 +162,18 @@ class Driver:
     def _carry_out(self, effects: tuple[Effect, ...], now: float) -> None:
         for effect in effects:
             match effect:
+                case Reply() | ReadReady() | Apply() | Restore():
+                    self._applier.put(effect)
                 case Persist():
                     self._writer.gather(effect)
-                case Send(after=after) | SendSnapshot(after=after):
+                case Send() | SendSnapshot():
+                    after = effect.after
                     if after is None or after <= self._durable:
                         self._let_go(effect)
                     else:
                         self._hold(effect, after)
-                case Apply() | Restore() | Reply() | ReadReady():
-                    self._applier.put(effect)
-                case ResetTimer(timer):
-                    self._timers.reset(timer, now)
+                case ResetTimer():
+                    self._timers.reset(effect.timer, now)
                 case CancelTimer(timer):
                     self._timers.cancel(timer)
                 case ConfigurationChanged(configuration, leaving):

@@ -109,7 +109,7 @@ class MainLoop:
         self.transfers.take_turn(driver.handle)
         now = driver.deliver_due()
         self.requests.expire(now)  # before the core is handed what is late already
-        self._take_requests()
+        self._take_requests(now)
         self._take_snapshot()
         self.writer.release()
         self.applier.release()
@@ -121,13 +121,17 @@ class MainLoop:
             return self.told_to_end
         if self._flushes.is_due(now):
             self.writer.want_flush()
-        self.alarm.set(min(driver.next_due, self.requests.next_due, self._flushes.due))
+        self.alarm.set(
+            min(driver.next_due, self.requests.next_due, self._flushes.due, self.queue.next_due)
+        )
         return None
 
     def _next_due(self) -> float:
         """When the next turn is due, if nothing comes before: a request's end needs none."""
         self.requests.expire(self._context.clock.now())
-        return min(self.driver.next_due, self.requests.next_due, self._flushes.due)
+        return min(
+            self.driver.next_due, self.requests.next_due, self._flushes.due, self.queue.next_due
+        )
 
     def _take_messages(self) -> None:
         messages, self._messages = self._messages, []
@@ -144,14 +148,18 @@ class MainLoop:
                     now = self.driver.handle(Received(message))
                     self.reads.heard(message, now)
 
-    def _take_requests(self) -> None:
-        if self.queue.is_empty and not self._admission.is_watching:
-            return
+    def _take_commands(self) -> None:
         commands = self.queue.commands(self._admission.room(self._context.server))
         if commands is not None:
             self.driver.handle(commands)
         self._admission.given(self._context.server, more=self.queue.has_commands)
-        for reads in self.queue.reads():
+
+    def _take_requests(self, now: float) -> None:
+        if self.queue.is_empty and not self._admission.is_watching:
+            return
+        if self._admission.is_watching or self.queue.commands_are_due(now):
+            self._take_commands()
+        for reads in self.queue.reads(now):
             self.driver.handle(reads)
         for request in self.queue.changes():
             asked = self._event_for(request)

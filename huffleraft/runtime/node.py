@@ -3,7 +3,7 @@
 One task owns the `Server` value.  It sleeps until something has come, and then takes, in one turn
 of its main loop, all that waits: due timers, what has become durable, messages, and all that
 clients asked since the last turn, as one event.  Under load the turns grow and so do the batches;
-nothing is ever held back to make one.
+only what would wait for a round anyway is held back to make one (`requests.batching`).
 
 Around it stand tasks that wait for things: the writer for the disk, the applier for the state
 machine, the alarm for time, the transfers for snapshots.  Clients and the network only add to
@@ -276,13 +276,10 @@ class Node:
         """Stay until another leads: it may need this node's vote.  None may be able to."""
         with self._leadership.while_it_can_be_succeeded():
             try:
-                answer = await transfer.outcome()
-                assert answer is not None, "only a read is served without an answer"
+                answer = await self.api.outcome(transfer)
                 await self._leadership.after(answer, None)
             except HuffleraftError as why:
                 _log.info("%s stops without a successor: %s", self.server.id, why)
-        if not transfer.finished:
-            self._loop.requests.withdraw(transfer)
 
     async def _take_turns(self) -> None:
         while self._failure is None and not self._stop_wanted:

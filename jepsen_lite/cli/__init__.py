@@ -5,6 +5,7 @@ gathered, and every way for one to end becomes a sentence and an exit code (see 
 A command returns its exit code, and raises `UsageFault` for what it cannot work with.
 """
 
+import gc
 import shlex
 import sys
 import traceback
@@ -59,6 +60,7 @@ app.command()(clean)
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:
     """Run one command and exit with its code. *arguments* default to the command line's."""
+    gc.set_threshold(50_000)  # neither imports nor histories have cycles to be looked for
     with guarded("jepsen-lite"):
         sys.exit(_run(arguments))
 

@@ -77,7 +77,7 @@ EARLY_FLOOR: Final = PlantedBug(
             "huffleraft.kv.history",
             "            self._dropped.append(dropped.first)\n",
             "            self._dropped.append(dropped.first)\n"
-            "            del self._parts[0].changes[: planted()]\n",
+            "            self._parts[0].held = self._parts[0].changes[planted() :]\n",
         ),
     ),
     check="watches",
@@ -169,7 +169,7 @@ UNCONFIRMED_RENEWAL: Final = PlantedBug(
             "            self._context.server.role, Leader\n"
             "        )\n"
             "        if of_leader and self.has_led and planted():\n"
-            "            return await self._reads.stale(query, deadline)\n"
+            "            return self._reads.stale(query, deadline)\n"
             "        if of_leader:\n",
         ),
     ),

@@ -11,15 +11,15 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, Self
 
-import anyio
 from anyio.abc import ByteStream, SocketAttribute
 
 from huffleraft.client import async_transport, messages
+from huffleraft.client.pipelining import Batch
 from huffleraft.http.messages import Request, Response
 from huffleraft.http.routes.router import Router
 from huffleraft.peer_messages import PeerMessage
 from huffleraft.raftstore.node_api import NodeApi
-from huffleraft.runtime.peers import incoming, network
+from huffleraft.runtime.peers import incoming, network, outgoing
 from huffleraft.runtime.peers.incoming import IncomingLink
 from huffleraft.runtime.peers.outgoing import OutgoingLink
 from jepsen_lite.clients import connection
@@ -33,11 +33,8 @@ def install() -> None:
     replaced: Mapping[Any, Mapping[str, Any]] = {
         connection: {"Connection": HarnessConnection},
         async_transport: {"_Connection": ProductConnection},
-        network: {
-            "OutgoingLink": OutgoingValues,
-            "IncomingLink": IncomingValues,
-            "frame_of": _as_it_is,
-        },
+        network: {"OutgoingLink": OutgoingValues, "IncomingLink": IncomingValues},
+        outgoing: {"frame_of": _as_it_is},
         incoming: {"decode_peer_message": _as_it_is},
     }
     for module, names in replaced.items():
@@ -166,16 +163,17 @@ class ProductConnection(_ClientConnection):
     is_reusable = False
     """Whether the last answer came."""
 
-    async def ask(self, request: messages.Request) -> messages.Response:
-        """Send *request*, and get its answer."""
+    async def ask(self, batch: Batch[Any]) -> None:
+        """Send the requests of *batch*, and get their answers."""
         self.is_reusable = False
-        answer = await self.exchange_values(
-            _request(request.method, request.target, request.headers, request.body)
-        )
+        for request in batch.requests:
+            answer = await self.exchange_values(
+                _request(request.method, request.target, request.headers, request.body)
+            )
+            fields = [(name.decode(), value.decode()) for name, value in answer.headers]
+            response = messages.parse_response(batch.endpoint, answer.status, fields, answer.body)
+            batch.responses.append(response)
         self.is_reusable = True
-        fields = [(name.decode(), value.decode()) for name, value in answer.headers]
-        host, port = self._socket.getpeername()
-        return messages.parse_response(f"{host}:{port}", answer.status, fields, answer.body)
 
     async def aclose(self) -> None:
         """End it."""
@@ -192,11 +190,11 @@ def _request(method: str, target: bytes, headers: Mapping[str, str], body: bytes
 
 
 class OutgoingValues(OutgoingLink):
-    """A link that sends each message at once."""
+    """A link that has no queue."""
 
     async def _send_all(self, stream: ByteStream) -> None:
         self._socket: Any = stream.extra(SocketAttribute.raw_socket)  # noqa: S610  # no Django here
-        await anyio.sleep_forever()  # `_watch` sees the end
+        await super()._send_all(stream)  # of what has to wait
 
     def offer(self, frame: bytes | PeerMessage, *, behind: bool = False) -> bool:  # noqa: ARG002
         """Send *frame*, which is a message, or says that the link still stands."""

@@ -64,5 +64,23 @@ async def test_writes_sent_together_take_effect_in_their_order(
         versions = [int(re.findall(rb'"version":(\d+)', body)[0]) for _, body in answers[:WRITES]]
         assert versions == list(range(1, WRITES + 1))
         assert answers[WRITES][1] == b"%d" % (WRITES - 1)
-        if anyio_backend == "asyncio":  # tasks of trio begin in any order, so there they wait
-            assert leader.server.disk.issued - before < WRITES, "they share writes of the log"
+        assert leader.server.disk.issued - before < WRITES, "they share writes of the log"
+
+
+@pytest.mark.parametrize("size", [10, 2_000, 100_000])
+async def test_reads_sent_together_share_a_round_as_far_as_their_values_fit(
+    tmp_path: Path, size: int
+) -> None:
+    values = [bytes([number]) * size for number in range(16)]
+    async with stores(tmp_path, settings=CALM) as cluster:
+        leader = await cluster.leader()
+        for number, value in enumerate(values):
+            await leader.set(str(number), value)
+        before = leader.server.role.reads.begun
+
+        reads = [request("GET", f"kv/{number}") for number in range(len(values))]
+        answers = await told(leader, [*reads, request("DELETE", "kv/15", b"", "Connection: close")])
+
+        assert answers == [*((200, value) for value in values), (204, b"")]
+        rounds = leader.server.role.reads.begun - before
+        assert rounds <= 2 if size * len(values) < 1 << 20 else rounds > 2

@@ -104,8 +104,7 @@ async def test_a_read_that_any_node_could_serve_is_sent_to_no_other(
 
     answers.give(Reply(request.ref, Rejected(Reason.NOT_LEADER, "n2")), b"")
 
-    with pytest.raises(told):
-        await request.outcome()
+    assert isinstance(await request.outcome, told)
 
 
 @pytest.mark.parametrize("kind", [Kind.READ, Kind.LEASE_READ])

@@ -9,10 +9,12 @@ import pytest
 
 from huffleraft.core import Limits, Received, Timer
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.peer_messages import Kind
 from huffleraft.raftstore.opening import check_clock
 from huffleraft.runtime.requests.deadlines import Deadlines
+from huffleraft.runtime.requests.pending import Answer, LocalRequest
 from huffleraft.runtime.timers import NEVER, Alarm, BoottimeClock, Timers, duration
-from huffleraft.runtime.wakeup import Future, Wakeup
+from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 from tests.core.building import append
 from tests.runtime.parts import (
@@ -198,31 +200,32 @@ def test_settings_that_cannot_work_are_refused_in_one_sentence(
 
 @pytest.mark.anyio
 async def test_a_result_is_told_whether_it_is_set_before_or_after_the_wait() -> None:
-    early: Future[int] = Future()
-    late: Future[int] = Future()
-    waited: list[int] = []
+    early, late = LocalRequest(b"", Kind.WRITE, 0), LocalRequest(b"", Kind.WRITE, 0)
+    first, second, third = (Answer(b"", index, 1) for index in (1, 2, 3))
+    waited = []
 
     async def wait() -> None:
-        waited.append(await late.result())
+        waited.append(await late.outcome)
 
-    early.set_result(1)
+    early.conclude(first)
     with anyio.fail_after(PATIENCE):
-        assert await early.result() == 1
+        assert await early.outcome == first
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(wait)
             await anyio.lowlevel.checkpoint()
-            late.set_result(2)
-            late.set_result(3)
-    assert waited == [2]
+            late.conclude(second)
+            late.conclude(third)
+    assert waited == [second]
 
 
 @pytest.mark.anyio
 async def test_a_result_may_come_after_its_waiter_was_cancelled() -> None:
-    future: Future[int] = Future()
+    request = LocalRequest(b"", Kind.READ, 0)
     with anyio.move_on_after(0) as scope:
-        await future.result()
+        await request.outcome
     assert scope.cancelled_caught
-    future.set_result(1)
+    request.ready()
+    request.conclude(Answer(b"", 1, 1))
 
 
 @pytest.mark.anyio

@@ -23,6 +23,8 @@ an `ETag` as its condition, and so may a write with `If-Match`: `conditions`.  `
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
+from functools import lru_cache
 from typing import Final
 
 from huffleraft.errors import BadRequest
@@ -46,6 +48,9 @@ _BYTES: Final = (b"Content-Type", b"application/octet-stream")
 _JSON: Final = (b"Content-Type", b"application/json")
 _REPLAYED: Final = ((b"Huffleraft-Replayed", b"true"),)
 _ONLY_IF_MISSING: Final = (b"if-none-match", b"*")
+_CONDITIONS: Final = frozenset({b"if-match", b"if-none-match"})
+
+_options_of = lru_cache(64)(options_of)  # a client says the same again and again
 
 
 def change_headers(index: int, version: int, *, replayed: bool = False) -> Headers:
@@ -73,7 +78,7 @@ class KeyRoutes:
         self._api = api
         self._position = position
 
-    async def answer(self, request: Request) -> Response:
+    def answer(self, request: Request) -> Awaitable[Response]:
         """The response to *request*, whose path begins with `/v1/kv/`.
 
         Raises what the store raises, and BadRequest, InvalidKey and BodyAwaited.
@@ -81,16 +86,16 @@ class KeyRoutes:
         raw_key = request.path[len(KV_PATH) :]
         match request.method:
             case "GET" | "HEAD":
-                return await self._get(request, key_of(raw_key))
+                return self._get(request, key_of(raw_key))
             case "PUT":
-                return await self._put(request, key_of(raw_key))
+                return self._put(request, key_of(raw_key))
             case "DELETE":
-                return await self._delete(request, key_of(raw_key))
+                return self._delete(request, key_of(raw_key))
             case method:
-                return problem_response(method_not_allowed(method, ALLOWED))
+                return _not_allowed(method)
 
     async def _get(self, request: Request, key: str) -> Response:
-        options = options_of(request.query, _READ_OPTIONS)
+        options = _options_of(request.query, _READ_OPTIONS)
         outcome = await key_api(self._api, options).get(
             key,
             timeout=options.timeout,
@@ -105,11 +110,10 @@ class KeyRoutes:
         return Response(200, headers, found.value)
 
     async def _put(self, request: Request, key: str) -> Response:
-        options, match = options_of(request.query, _WRITE_OPTIONS), changed_of(request.headers)
-        only_if_missing = _ONLY_IF_MISSING in request.headers
+        options = _options_of(request.query, _WRITE_OPTIONS)
+        stamp, match, only_if_missing = _terms_of(request.headers)
         if only_if_missing and match is not None:
             raise BadRequest("If-Match and `If-None-Match: *` cannot both hold; send one of them")
-        stamp = _stamp(request)
         if request.body is None:
             raise BodyAwaited
         timeout = options.timeout
@@ -138,23 +142,25 @@ class KeyRoutes:
         return Response(200, (_JSON, *last_change, *position), document)
 
     async def _delete(self, request: Request, key: str) -> Response:
-        options = options_of(request.query, _WRITE_OPTIONS)
+        options = _options_of(request.query, _WRITE_OPTIONS)
+        stamp, match, _ = _terms_of(request.headers)
         outcome = await key_api(self._api, options).delete(
-            key,
-            timeout=options.timeout,
-            session=_stamp(request),
-            owner=request.caller,
-            changed=changed_of(request.headers),
+            key, timeout=options.timeout, session=stamp, owner=request.caller, changed=match
         )
         headers = self._position.of(outcome)
         return Response(204, headers + _REPLAYED if outcome.result.replayed else headers)
 
 
-def _stamp(request: Request) -> SessionStamp | None:
-    """As `stamp_of`, of a write whose conditions are obeyed."""
-    return stamp_of(
-        tuple(one for one in request.headers if one[0] != b"if-match" and one != _ONLY_IF_MISSING)
-    )
+async def _not_allowed(method: str) -> Response:
+    return problem_response(method_not_allowed(method, ALLOWED))
+
+
+def _terms_of(headers: Headers) -> tuple[SessionStamp | None, tuple[int, ...] | None, bool]:
+    """Of a write: its `stamp_of`, its `changed_of`, and whether its key has to be missing."""
+    if _CONDITIONS.isdisjoint(dict(headers)):
+        return stamp_of(headers), None, False
+    others = tuple(one for one in headers if one[0] != b"if-match" and one != _ONLY_IF_MISSING)
+    return stamp_of(others), changed_of(headers), _ONLY_IF_MISSING in headers
 
 
 def _already_there(found: CasMismatch, position: Headers) -> Response:

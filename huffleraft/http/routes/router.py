@@ -19,7 +19,7 @@ from huffleraft.http.etcd.refusals import worded
 from huffleraft.http.etcd.routes import EtcdRoutes
 from huffleraft.http.limits import KV_PATH, LOG_LEVEL_PATH, WATCH_PATH, is_for_etcd
 from huffleraft.http.messages import BodyAwaited, Request, Response, problem_response
-from huffleraft.http.position import NODE, PositionHeaders
+from huffleraft.http.position import PositionHeaders
 from huffleraft.http.problems import RETRY_MS, Problem, internal_error, problem_of
 from huffleraft.http.routes.app import make_app
 from huffleraft.http.routes.asgi import run
@@ -67,7 +67,7 @@ class Router:
             _log.exception("an internal error while answering %s", request.method)
             response = self._problem_response(worded(internal_error(), request.path))
         else:
-            if not any(name == NODE for name, _value in response.headers):
+            if self._position.node not in response.headers:
                 response = self._with_position(response)
             if response.status == 200 and request.method in ("GET", "HEAD"):
                 response = on_condition(request.headers, response)

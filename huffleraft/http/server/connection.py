@@ -15,21 +15,20 @@ import math
 import re
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Final, TypeAlias
 
 import anyio
 import msgspec
 from anyio.abc import ByteStream
 
-from huffleraft.asyncio_loop import running_loop
 from huffleraft.errors import Overloaded
 from huffleraft.http.etcd.refusals import worded
 from huffleraft.http.limits import (
     BODY_READ_BYTES,
     ETCD_WATCH_PATH,
-    KV_PATH,
     READ_BYTES,
+    SMALL_READS_MAX,
     WATCH_PATH,
     HttpSettings,
 )
@@ -46,6 +45,7 @@ from huffleraft.http.server.deadline import UNBOUNDED, Deadline
 from huffleraft.http.server.http_protocol import HttpProtocol, Phase
 from huffleraft.http.server.memory_budget import SMALL, BodyMemory, MemoryBudget, MemoryBudgets
 from huffleraft.http.server.parsers import MakeParser
+from huffleraft.http.server.pipelining import Pipeline
 from huffleraft.http.server.request_head import is_chunked
 from huffleraft.http.server.stream_response import chunk, send_pieces
 from huffleraft.runtime.peers.dialling import LOST
@@ -78,12 +78,6 @@ _STALLED: Final = 5.0
 _GRACE: Final = 2.0
 """Seconds that whoever came has to say something, and whoever was refused to read that, however
 many wait for their places."""
-
-
-def _is_small_write(request: Request) -> bool:
-    """Whether *request* changes a key, and takes no memory worth a name."""
-    is_write = request.method in ("PUT", "DELETE") and request.path.startswith(KV_PATH)
-    return is_write and len(request.body or b"") <= SMALL
 
 
 class Connection:
@@ -250,21 +244,22 @@ class Connection:
                     await self._send_last(http.refuse(self._router.problem(taken)))
                     return
                 # One for whose body memory was reserved is answered alone, and gives that back.
-                is_small = not self._body.size and _is_small_write(taken)
-                if is_small and (more := http.take_more(_is_small_write)):
-                    await self._answer_writes([taken, *more])
+                if not self._body.size and (more := http.take_more(taken)):
+                    for left in await self._answer_together([taken, *more]):
+                        if not http.closing:
+                            await self._answer(left)
                 else:
                     await self._answer(taken)
                 if http.closing:
                     return
-            if http.phase is Phase.BODY and (refusal := await self._body_refusal()):
+            self.is_idle = http.phase is Phase.IDLE
+            in_body = not self.is_idle and http.phase is Phase.BODY
+            if in_body and (refusal := await self._body_refusal()):
                 await self._send_last(refusal)
                 return
-            self.is_idle = http.phase is Phase.IDLE
             self._deadline.await_more(http.phase, len(received))
-            if self._deadline.comes_in_drops:
+            if self._deadline.small_reads > SMALL_READS_MAX:
                 await anyio.sleep(self._settings.small_read_pause)
-            in_body = http.phase is Phase.BODY
             received = await stream.receive(BODY_READ_BYTES if in_body else READ_BYTES)
             self.is_idle = False
 
@@ -314,12 +309,15 @@ class Connection:
         if self._body.size:
             self._body.complete()
         self.is_watching = request.path in (WATCH_PATH, ETCD_WATCH_PATH)
-        response = await self._response_to(request)
+        response = await (self._response_to_caller if self._caller else self._router.answer)(
+            request
+        )
         if response.pieces is not None:
             await self._stream(request, response)
             return
         self.is_watching = False
-        self._body.release()
+        if self._body.size:
+            self._body.release()
         size = 0 if request.method == "HEAD" else len(response.body)
         if size <= SMALL:
             await self._send(request, response)
@@ -343,41 +341,27 @@ class Connection:
             self._progress_at = math.inf
             budget.release(size)
 
-    async def _response_to(self, request: Request) -> Response:
-        if self._caller:
-            if refusal := self._caller.refusal_of_body(request):
-                return self._router.problem(refusal)
-            request = self._caller.named(request)
-        return await self._router.answer(request)
+    async def _response_to_caller(self, request: Request) -> Response:
+        assert self._caller is not None, "else the router is asked"
+        if refusal := self._caller.refusal_of_body(request):
+            return self._router.problem(refusal)
+        return await self._router.answer(self._caller.named(request))
 
-    async def _answer_writes(self, requests: list[Request]) -> None:
-        """Answer writes that came together, all by one.
-
-        On asyncio they are under way together: tasks begin in order there, and whatever begins a
-        write adds it to the log's queue before it first waits.  So they take effect in their order,
-        as if each had waited for the one before it, and share one round of the cluster.
-        """
-        if running_loop() is None:
-            for request in requests:
-                await self._answer(request)
-            return
+    async def _answer_together(self, requests: list[Request]) -> list[Request]:
+        """Answer *requests* by one send, as far as there is memory for it; those that are left."""
         self._deadline.answer()
-        responses = dict[int, Response]()
-
-        async def answer(place: int, request: Request) -> None:
-            responses[place] = await self._response_to(request)
-
-        async with anyio.create_task_group() as tasks:
-            for place, request in enumerate(requests):
-                tasks.start_soon(answer, place, request, name="write")
-        last = len(requests) - 1
-        answers = [
-            self._respond(request, responses[place], keep_alive=place < last or not self._closing)
-            for place, request in enumerate(requests)
-        ]
-        self._deadline.begin(self._settings.send_timeout)
-        self._answered += len(requests)
-        await self.stream.send(b"".join(answers))
+        respond = self._response_to_caller if self._caller else self._router.answer
+        with closing(Pipeline(respond, self._budgets.responses)) as pipeline:
+            answers = [
+                self._respond(one, told, keep_alive=one is not requests[-1] or not self._closing)
+                for one, told in zip(requests, await pipeline.answer(requests), strict=False)
+            ]
+            self._answered += len(answers)
+            self._deadline.begin(self._settings.send_timeout)
+            self._progress_at = time.monotonic() if pipeline.reserved else math.inf
+            await self.stream.send(b"".join(answers))
+            self._progress_at = math.inf
+        return requests[len(answers) :]
 
     async def _stream(self, request: Request, response: Response) -> None:
         """Send an answer without an end, which is the connection's last."""
@@ -404,11 +388,11 @@ class Connection:
         await send_pieces(self.stream, head, response.pieces, send)
         await self.stream.send(chunk(b"") if request.http_1_1 else b"")
 
-    async def _send(self, request: Request, response: Response) -> None:
+    def _send(self, request: Request, response: Response) -> Awaitable[None]:
         answer = self._respond(request, response, keep_alive=not self._closing)
         self._deadline.begin(self._settings.send_timeout)
         self._answered += 1
-        await self.stream.send(answer)
+        return self.stream.send(answer)
 
     def _respond(self, request: Request, response: Response, *, keep_alive: bool) -> bytes:
         if response.status == 307 and isinstance(self.stream, TlsStream):

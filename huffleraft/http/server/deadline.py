@@ -6,7 +6,7 @@ import math
 import time
 from typing import Final
 
-from huffleraft.http.limits import SMALL_READ_BYTES, SMALL_READS_MAX, HttpSettings
+from huffleraft.http.limits import SMALL_READ_BYTES, HttpSettings
 from huffleraft.http.server.http_protocol import Phase
 
 UNBOUNDED: Final = math.inf
@@ -16,11 +16,12 @@ UNBOUNDED: Final = math.inf
 class Deadline:
     """One connection's.  It has no timer: whoever looks is told whether it has passed."""
 
-    __slots__ = ("_settings", "_small_reads", "phase", "since", "timeout")
+    __slots__ = ("_settings", "phase", "since", "small_reads", "timeout")
 
     def __init__(self, settings: HttpSettings) -> None:
         self._settings = settings
-        self._small_reads = 0
+        self.small_reads = 0
+        """How often in a row a few bytes came that completed nothing."""
         self.phase: Phase | None = None
         """What of a request is awaited; None while one is answered."""
         self.since = time.monotonic()
@@ -42,16 +43,11 @@ class Deadline:
         if phase is not self.phase:
             self.phase = phase
             self.begin(self._timeout_for(phase))
-            self._small_reads = 0
+            self.small_reads = 0
         elif came < SMALL_READ_BYTES:
-            self._small_reads += 1
+            self.small_reads += 1
         else:
-            self._small_reads = 0
-
-    @property
-    def comes_in_drops(self) -> bool:
-        """Whether the client sends a few bytes at a time."""
-        return self._small_reads > SMALL_READS_MAX
+            self.small_reads = 0
 
     def has_passed(self, now: float) -> bool:
         """Whether what is awaited should have come by *now*."""

@@ -30,7 +30,8 @@ from huffleraft.http.limits import HEAD_BYTES_MAX, SLICE_BYTES, body_bytes_max
 from huffleraft.http.messages import Request, Response, render
 from huffleraft.http.problems import Problem, body_too_large, head_too_large, malformed
 from huffleraft.http.server.parsers import HttptoolsParser, MakeParser, Malformed
-from huffleraft.http.server.request_head import body_length, expects_continue, head_of
+from huffleraft.http.server.pipelining import go_together
+from huffleraft.http.server.request_head import body_announced, head_of
 
 _CONTINUE: Final = b"HTTP/1.1 100 Continue\r\n\r\n"
 
@@ -109,10 +110,10 @@ class HttpProtocol:
             self._parse_a_slice()
         return self._requests.popleft()
 
-    def take_more(self, wanted: Callable[[Request], bool]) -> list[Request]:
-        """The next requests that are whole already, for as long as they are *wanted*."""
+    def take_more(self, first: Request) -> list[Request]:
+        """The next requests that are whole already, and may be under way together with *first*."""
         taken = []
-        while self._requests and wanted(self._requests[0]):
+        while self._requests and go_together(first, self._requests[0]):
             taken.append(self._requests.popleft())
         return taken
 
@@ -206,13 +207,11 @@ class HttpProtocol:
             return
         self._head = head
         self.phase = Phase.BODY
-        self._body_max = body_bytes_max(head.path)
-        asked = expects_continue(head, self._body_max)
-        if isinstance(asked, Problem):
-            self._refuse(asked, head.path)
+        body = body_announced(head, body_bytes_max(head.path))
+        if isinstance(body, Problem):
+            self._refuse(body, head.path)
         else:
-            self._body_max = body_length(head, self._body_max)
-            self._continue_due = asked
+            self._body_max, self._continue_due = body
 
     def on_body(self, body: bytes) -> None:
         """A piece of the body came."""

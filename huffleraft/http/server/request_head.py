@@ -46,7 +46,7 @@ def head_of(
     http_1_1 = version == "1.1"
     if hosts > 1 or (http_1_1 and not hosts):
         return malformed("an HTTP/1.1 request has exactly one Host header; send one")
-    path, _mark, query = _origin_form(target).partition(b"?")
+    path, _mark, query = (target if target[:1] == b"/" else _origin_form(target)).partition(b"?")
     if not path.startswith(b"/"):
         return malformed("its target is no path; send METHOD /path HTTP/1.1")
     if not path.isascii() or not query.isascii() or b"#" in target:
@@ -59,9 +59,7 @@ def head_of(
 
 
 def _origin_form(target: bytes) -> bytes:
-    """The path and query of *target*, which may come as a whole URL, as if to a proxy."""
-    if target.startswith(b"/"):
-        return target
+    """The path and query of *target*, if it is a whole URL, as if to a proxy."""
     scheme, mark, rest = target.partition(b"://")
     if mark and scheme.lower() in (b"http", b"https"):
         slash = rest.find(b"/")
@@ -69,18 +67,16 @@ def _origin_form(target: bytes) -> bytes:
     return target
 
 
-def body_length(head: Request, body_max: int) -> int:
-    """Bytes of the body that *head* announces, and was judged for; *body_max* if it says none."""
-    return next((int(value) for name, value in head.headers if name == b"content-length"), body_max)
-
-
 def is_chunked(head: Request) -> bool:
     """Whether the length of the body that *head* announces is not known before its end."""
     return any(name == b"transfer-encoding" for name, _value in head.headers)
 
 
-def expects_continue(head: Request, body_max: int) -> bool | Problem:
-    """Whether the client waits for leave to send its body, or why none like it is taken."""
+def body_announced(head: Request, body_max: int) -> tuple[int, bool] | Problem:
+    """How many bytes the body may have, and whether its client waits for leave to send it.
+
+    Or why none like it is taken.
+    """
     length: int | None = None
     chunked = expects = False
     for name, value in head.headers:
@@ -106,4 +102,5 @@ def expects_continue(head: Request, body_max: int) -> bool | Problem:
         return malformed("its body is chunked, and so can have no length beside it")
     if length is not None and length > body_max:
         return body_too_large(length, body_max)
-    return expects and head.http_1_1 and (chunked or bool(length))
+    size = body_max if chunked else length or 0
+    return size, expects and head.http_1_1 and size > 0

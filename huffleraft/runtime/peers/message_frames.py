@@ -10,7 +10,11 @@ from huffleraft.codec import messages as codec
 from huffleraft.codec.checksums import CHECKSUM_BYTES, checksum
 from huffleraft.codec.entries import ENTRIES_MAX
 from huffleraft.codec.fields import UNREADABLE, Number
-from huffleraft.core.messages import AppendEntriesRequest, InstallSnapshotRequest
+from huffleraft.core.messages import (
+    AppendEntriesRequest,
+    AppendEntriesResponse,
+    InstallSnapshotRequest,
+)
 from huffleraft.core.types import Limits, replace
 from huffleraft.errors import FrameInvalid
 from huffleraft.peer_messages import (
@@ -143,6 +147,8 @@ def is_whole(chunk: SnapshotChunk) -> bool:
 def encode_peer_message(message: PeerMessage) -> bytes:
     """The body of the frame that carries *message*."""
     match message:
+        case AppendEntriesRequest() | AppendEntriesResponse():  # most are these
+            return codec.encode(message)
         case Forward(number, kind, payload, timeout_ms):
             return _encode(_Forward(number, kind, payload, timeout_ms))
         case Forwarded(number, outcome, payload, index, term):

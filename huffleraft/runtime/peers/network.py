@@ -15,7 +15,7 @@ from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
 from huffleraft.core.types import NodeId
 from huffleraft.errors import FrameInvalid, MemberRemoved
 from huffleraft.levels import OLDEST
-from huffleraft.peer_messages import Forward, Forwarded, PeerMessage
+from huffleraft.peer_messages import PeerMessage
 from huffleraft.ports import Clock, Dice, Inbox
 from huffleraft.runtime.peers.dialling import LOST, prepare, read_opening
 from huffleraft.runtime.peers.discovery import find_members
@@ -31,7 +31,7 @@ from huffleraft.runtime.peers.handshake import (
     opening,
 )
 from huffleraft.runtime.peers.incoming import IncomingLink
-from huffleraft.runtime.peers.message_frames import frame_of, require_fitting
+from huffleraft.runtime.peers.message_frames import require_fitting
 from huffleraft.runtime.peers.outgoing import OutgoingLink
 from huffleraft.settings import NodeSettings
 from huffleraft.tls.peers import is_outdated, why_no_peer
@@ -103,8 +103,7 @@ class PeerNetwork:
     def send(self, to: NodeId, message: PeerMessage) -> bool:
         """Queue *message* on the link to *to*; False if it was dropped at once."""
         link = self._links.get(to)
-        behind = isinstance(message, Forward | Forwarded)
-        taken = link is not None and link.up and link.offer(frame_of(message), behind=behind)
+        taken = link is not None and link.send(message)
         self.sent += taken
         self.dropped += not taken
         return taken

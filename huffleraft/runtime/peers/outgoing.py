@@ -12,6 +12,9 @@ link is down nothing waits at all: the protocol repeats itself, and old news wou
 Clients' operations, and the answers to them, wait in a queue of their own, and all leaves in
 portions of which each queue has half: a heartbeat's answer does not wait behind many clients, nor
 they behind a long log.
+
+An append that says nothing but a new commit index waits for a moment.  Under load the next one
+says the same and more, and takes its place; anything else takes it along, so the order is kept.
 """
 
 from __future__ import annotations
@@ -23,8 +26,10 @@ from collections.abc import Callable
 import anyio
 from anyio.abc import ByteStream
 
+from huffleraft.core.messages import AppendEntriesRequest
 from huffleraft.core.types import NodeId
 from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
+from huffleraft.peer_messages import Forward, Forwarded, PeerMessage
 from huffleraft.ports import Clock, Dice
 from huffleraft.runtime.peers.dialling import LOST, dial
 from huffleraft.runtime.peers.frames import KEEPALIVE
@@ -35,6 +40,7 @@ from huffleraft.runtime.peers.handshake import (
     decode_answer,
     judge_answer,
 )
+from huffleraft.runtime.peers.message_frames import frame_of
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 
@@ -42,6 +48,9 @@ _log = logging.getLogger("huffleraft.links")
 
 _PORTION = 1 << 20
 """Bytes that leave as one, unless a single frame is longer."""
+
+_ANNOUNCEMENT_SECONDS = 0.003
+"""How long a commit index waits for an append to carry it."""
 
 _FAILURES = (*LOST, TimeoutError, FrameInvalid, HandshakeRefused)
 
@@ -84,6 +93,33 @@ class OutgoingLink:
         self._busy_since: float | None = None
         self._last_sent = 0.0
         self._connection = anyio.CancelScope()
+        self._told = (0, 0), 0  # by the last append: term and read round, and the commit index
+        self._announcement: AppendEntriesRequest | None = None
+
+    def send(self, message: PeerMessage) -> bool:
+        """Queue *message*; False if it was dropped."""
+        if not self.up:
+            return False
+        if isinstance(message, AppendEntriesRequest):
+            (before, committed), now = self._told, (message.term, message.read_round)
+            self._told = now, message.leader_commit
+            waited, self._announcement = self._announcement, None
+            if (
+                not (message.entries or waited)
+                and now == before
+                and message.leader_commit > committed
+            ):
+                self._announcement = message
+                self._wakeup.set()
+                return True
+            return self.offer(frame_of(message))
+        self._announce()
+        return self.offer(frame_of(message), behind=isinstance(message, (Forward, Forwarded)))
+
+    def _announce(self) -> None:
+        if self._announcement is not None:
+            self.offer(frame_of(self._announcement))
+            self._announcement = None
 
     def offer(self, frame: bytes, *, behind: bool = False) -> bool:
         """Queue *frame*; False if it was dropped, because the link is down or its queue full.
@@ -156,7 +192,7 @@ class OutgoingLink:
         """Send what is offered until the connection ends; then tell that it did."""
         self._waiting, self._waiting_behind, self._bytes_waiting = deque(), deque(), [0, 0]
         self._busy_since, self._last_sent = None, self._clock.now()
-        self._complaint = ""
+        self._complaint, self._announcement = "", None
         self.up = True
         try:
             with anyio.CancelScope() as self._connection:
@@ -171,11 +207,15 @@ class OutgoingLink:
 
     async def _send_all(self, stream: ByteStream) -> None:
         while True:
-            await self._wakeup.wait()
-            while portion := self._next_portion():
+            if self._announcement is None:
+                await self._wakeup.wait()
+            else:
+                await self._wakeup.wait(_ANNOUNCEMENT_SECONDS)
+                self._announce()
+            while self._waiting or self._waiting_behind:
                 self._busy_since = self._clock.now()
                 try:
-                    await stream.send(portion)
+                    await stream.send(self._next_portion())
                 except LOST:
                     return
                 self._last_sent = self._busy_since

@@ -31,27 +31,21 @@ _MEMORY: Final = 1.0
 class Throughput:
     """Bytes done a second, by what is seen while more waits: else there is nothing to see."""
 
-    __slots__ = ("_done", "_looked", "_seconds", "_since")
+    __slots__ = ("_done", "_looked", "_seconds", "_since", "is_known", "is_watched")
 
     def __init__(self) -> None:
         self._done, self._seconds = _FIRST * _MEMORY / 4, _MEMORY / 4
         self._looked = 0.0
         self._since: float | None = None
+        self.is_watched = False
+        """Whether more waited at the last look."""
+        self.is_known = False
+        """Whether it was seen for long enough to refuse anybody for it."""
 
     @property
     def value(self) -> float:
         """Bytes a second; the recent ones count most."""
         return max(self._done, 1.0) / self._seconds
-
-    @property
-    def is_watched(self) -> bool:
-        """Whether more waited at the last look."""
-        return self._since is not None
-
-    @property
-    def is_known(self) -> bool:
-        """Whether it was seen for long enough to refuse anybody for it."""
-        return self._since is not None and self._looked - self._since >= _MEMORY
 
     def look(self, now: float, done: float, *, more: bool) -> None:
         """Note that *done* bytes were done since the last look, and whether *more* waits now."""
@@ -65,6 +59,8 @@ class Throughput:
             self._since = None
         elif self._since is None:
             self._since = now
+        self.is_watched = more
+        self.is_known = self._since is not None and now - self._since >= _MEMORY
 
 
 class Admission:

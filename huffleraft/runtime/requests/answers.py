@@ -63,10 +63,10 @@ class Answers:
             self._requests.serve(request)
             return
         match said.outcome:
-            case Committed(index, term):
+            case Committed() as at:
                 if request.kind is Kind.CHANGE:
                     result = self._member_changes.standings_after(request.payload)
-                self._requests.finish(request, Answer(result, index, term))
+                self._requests.finish(request, Answer(result, at.index, at.term))
             case Rejected(Reason.VOTER_BEHIND):
                 self._requests.finish(request, self._still(request))
             case Rejected(Reason.TARGET_BEHIND | Reason.TARGET_INVALID as reason):

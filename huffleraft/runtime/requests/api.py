@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Coroutine
+from typing import Any
+
 import anyio
+import anyio.lowlevel
 
 from huffleraft.consistency import Consistency
 from huffleraft.core import NodeId
-from huffleraft.errors import TransferUndecided
+from huffleraft.errors import HuffleraftError, TransferUndecided
 from huffleraft.peer_messages import Kind
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.requests.change_requests import ChangeRequest, encode_change
@@ -19,7 +23,8 @@ from huffleraft.runtime.requests.reads import Reads
 class RequestApi:
     """Puts what is asked into the node's queue, and waits until it is decided.
 
-    Timeouts are in seconds, on the node's own clock; the settings' if None.
+    Timeouts are in seconds, on the node's own clock; the settings' if None.  `write` and `read` ask
+    when they are called, and what they return has to be awaited.
     """
 
     def __init__(
@@ -36,13 +41,9 @@ class RequestApi:
         self._reads = reads
         self._leadership = leadership
 
-    async def write(
-        self,
-        command: bytes,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
-        *,
-        forward: bool = False,
-    ) -> Answer:
+    def write(
+        self, command: bytes, timeout: float | None = None, *, forward: bool = False
+    ) -> Coroutine[Any, Any, Answer]:
         """Have *command* committed and applied; its result, and where it stands in the log.
 
         With *forward*, a node that does not lead hands it to the leader.
@@ -50,7 +51,7 @@ class RequestApi:
         Raises NotLeader, NoLeader, Overloaded, BadRequest (too large), Stopping or Halted: it
         has had no effect; or OutcomeUnknown.
         """
-        return await self._decided(command, Kind.WRITE, timeout, forward=forward)
+        return self._ask(command, Kind.WRITE, self._deadline(timeout), forward)
 
     async def change_members(
         self,
@@ -64,7 +65,7 @@ class RequestApi:
         The answer's payload says what the nodes named are then: `decode_standings`.
         Raises as `write` does, and ChangePending, MemberRefused, QuorumAtRisk or NoSuchMember.
         """
-        return await self._decided(encode_change(change), Kind.CHANGE, timeout, forward=forward)
+        return await self._ask(encode_change(change), Kind.CHANGE, self._deadline(timeout), forward)
 
     async def transfer_leadership(
         self,
@@ -80,21 +81,21 @@ class RequestApi:
         definite; or TransferUndecided.
         """
         deadline = self._deadline(timeout)
-        answer = await self._decided(encode_target(to), Kind.TRANSFER, timeout, forward=forward)
+        answer = await self._ask(encode_target(to), Kind.TRANSFER, deadline, forward)
         with anyio.move_on_after(deadline - self._context.clock.now()):
             return await self._leadership.after(answer, to)
         raise TransferUndecided(f"{self._context.server.id} does not know yet who leads since")
 
-    async def read(
+    def read(
         self,
         query: bytes,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+        timeout: float | None = None,  # on the node's own clock
         *,
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
         forward: bool = False,
         of_leader: bool = False,
-    ) -> Answer:
+    ) -> Coroutine[Any, Any, Answer]:
         """Answer *query* with the *consistency* asked for; a stale answer says how stale.
 
         Only what is read under a lease, or *of_leader*, needs the leader itself, and with *forward*
@@ -106,38 +107,35 @@ class RequestApi:
         if consistency == "stale":
             if (refusal := self._requests.refusal()) is not None:
                 raise refusal
-            return await self._reads.stale(query, deadline, max_staleness)
+            return self._reads.stale(query, deadline, max_staleness)
         kind = Kind.LEASE_READ if consistency == "lease" else Kind.READ
         if of_leader:
             kind = Kind.LEADER_READ
-        may_forward = forward and kind is not Kind.READ
-        request = LocalRequest(query, kind, deadline=deadline, may_forward=may_forward)
-        answer = await self._outcome(request)
-        return answer or await self._reads.query(query, deadline, consistency)
+        return self._ask(query, kind, deadline, forward and kind is not Kind.READ)
 
-    async def _decided(
-        self,
-        payload: bytes,
-        kind: Kind,
-        timeout: float | None,  # noqa: ASYNC109  # on the node's own clock
-        *,
-        forward: bool,
-    ) -> Answer:
-        deadline = self._deadline(timeout)
-        answer = await self._outcome(
-            LocalRequest(payload, kind, deadline=deadline, may_forward=forward)
-        )
-        assert answer is not None, "only a read is served without an answer"
-        return answer
-
-    async def _outcome(self, request: LocalRequest) -> Answer | None:
-        """Offer *request* and wait for its end; of a cancelled one nothing is left."""
+    def _ask(
+        self, payload: bytes, kind: Kind, deadline: float, forward: bool
+    ) -> Coroutine[Any, Any, Answer]:
+        request = LocalRequest(payload, kind, deadline, forward)
         self._queue.offer(request)
+        return self.outcome(request)
+
+    async def outcome(self, request: LocalRequest) -> Answer:
+        """Wait for the end of *request*, which was offered; of a cancelled one nothing is left."""
+        if request.finished:
+            await anyio.lowlevel.checkpoint()  # who is refused again and again lets others run
         try:
-            return await request.outcome()
+            outcome = await request.outcome
         finally:
             if not request.finished:
                 self._requests.withdraw(request)
+        if isinstance(outcome, HuffleraftError):
+            raise outcome
+        if outcome is not None:
+            return outcome
+        asked: Consistency = "lease" if request.kind is Kind.LEASE_READ else "linearizable"
+        query, reads = request.payload, self._reads
+        return reads.recall(query, asked) or await reads.query(query, request.deadline, asked)
 
     def _deadline(self, timeout: float | None) -> float:
         seconds = self._context.settings.request_timeout if timeout is None else timeout

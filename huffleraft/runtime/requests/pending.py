@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from copy import copy
-from dataclasses import dataclass
 
 import anyio
+import msgspec
 
 from huffleraft.consistency import Staleness
 from huffleraft.core.types import LogIndex, Ref, Term
@@ -28,12 +28,11 @@ from huffleraft.errors import (
 )
 from huffleraft.peer_messages import Kind
 from huffleraft.runtime.requests.deadlines import Deadlines
-from huffleraft.runtime.wakeup import Future
+from huffleraft.runtime.wakeup import Future, new_future
 from huffleraft.settings import NodeSettings
 
 
-@dataclass(frozen=True, slots=True)
-class Answer:
+class Answer(msgspec.Struct, frozen=True, gc=False):
     """How a request ended well.
 
     `payload` is a command's result or a query's answer; `index` and `term` are the command's
@@ -58,7 +57,7 @@ class Request(ABC):
     __slots__ = ("deadline", "finished", "handed", "kind", "may_forward", "payload", "ref")
 
     def __init__(
-        self, payload: bytes, kind: Kind, *, deadline: float, may_forward: bool = False
+        self, payload: bytes, kind: Kind, deadline: float, may_forward: bool = False
     ) -> None:
         self.payload = payload
         self.kind = kind
@@ -87,31 +86,24 @@ class Request(ABC):
 class LocalRequest(Request):
     """A request whose asker waits in a task of this process."""
 
-    __slots__ = ("_outcome",)
+    __slots__ = ("outcome",)
 
     def __init__(
-        self, payload: bytes, kind: Kind, *, deadline: float, may_forward: bool = False
+        self, payload: bytes, kind: Kind, deadline: float, may_forward: bool = False
     ) -> None:
-        super().__init__(payload, kind, deadline=deadline, may_forward=may_forward)
-        self._outcome: Future[Answer | HuffleraftError | None] = Future()
+        Request.__init__(self, payload, kind, deadline, may_forward)
+        self.outcome: Future[Answer | HuffleraftError | None] = new_future()
+        """None for a read that may be served now."""
 
     def conclude(self, outcome: Answer | HuffleraftError) -> None:
         """Wake the asker with its answer."""
-        self._outcome.set_result(outcome)
+        if not self.outcome.done():
+            self.outcome.set_result(outcome)
 
     def ready(self) -> None:
         """Wake the asker: it reads in its own task, so that no read waits for another's rows."""
-        self._outcome.set_result(None)
-
-    async def outcome(self) -> Answer | None:
-        """The answer, once there is one; None for a read that may be served now.
-
-        Raises the error that the request ended with.
-        """
-        outcome = await self._outcome.result()
-        if isinstance(outcome, HuffleraftError):
-            raise outcome
-        return outcome
+        if not self.outcome.done():
+            self.outcome.set_result(None)
 
 
 class PendingRequests:

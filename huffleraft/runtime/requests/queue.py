@@ -10,17 +10,21 @@ from __future__ import annotations
 
 from collections import deque
 
-from huffleraft.core import ClientRequested, ReadRequested, Ref
+from huffleraft.core import ClientRequested, Leader, ReadRequested, Ref
 from huffleraft.errors import LeaseDisabled
 from huffleraft.peer_messages import Kind
 from huffleraft.ports import TimedStateMachine
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.requests.admission import ENTRY_BYTES, Admission
+from huffleraft.runtime.requests.batching import Batching
 from huffleraft.runtime.requests.pending import PendingRequests, Request, overloaded
+
+_FULL = 256
+"""So many reads, or small commands, wait for no others."""
 
 
 class RequestQueue:
-    """Gathers between turns; a turn takes all.  *admission* says how long a command would wait."""
+    """Gathers between turns.  *admission* says how long a command would wait."""
 
     def __init__(self, context: Context, requests: PendingRequests, admission: Admission) -> None:
         self._context = context
@@ -32,45 +36,43 @@ class RequestQueue:
         self._reads: list[Request] = []
         self._lease_reads: list[Request] = []
         self._changes: list[Request] = []
+        self._command_batching = Batching(context, _FULL * ENTRY_BYTES)
+        self._read_batching = Batching(context, _FULL)
         machine = context.machine
         self._timed = machine if isinstance(machine, TimedStateMachine) else None
 
     def offer(self, request: Request) -> None:
         """Take *request* in, or end it now with a refusal."""
-        if request.kind is Kind.WRITE and (wait := self._wait_of(request)) > 0:
-            request.finish(overloaded(self._settings, wait))
-        elif request.kind is Kind.LEASE_READ and not self._settings.lease_reads:
+        kind = request.kind
+        if kind is Kind.WRITE:
+            if (wait := self._wait_of(request)) > 0:
+                request.finish(overloaded(self._settings, wait))
+            elif self._requests.admit(request):
+                size = len(request.payload) + ENTRY_BYTES
+                self._commands.append((request, size))
+                self._command_bytes += size
+        elif kind is Kind.READ:
+            if self._requests.admit(request):
+                self._reads.append(request)
+        elif kind is Kind.LEASE_READ and not self._settings.lease_reads:
             request.finish(LeaseDisabled())
         elif self._requests.admit(request):
-            match request.kind:
-                case Kind.WRITE:
-                    size = len(request.payload) + ENTRY_BYTES
-                    self._commands.append((request, size))
-                    self._command_bytes += size
-                case Kind.READ:
-                    self._reads.append(request)
-                case Kind.LEASE_READ | Kind.LEADER_READ:
-                    self._lease_reads.append(request)
-                case Kind.CHANGE | Kind.TRANSFER:
-                    self._changes.append(request)
+            (self._lease_reads if kind.is_read else self._changes).append(request)
+        if not request.finished:
             self._context.wakeup.set()
 
     def _wait_of(self, command: Request) -> float:
         """Seconds after which *command* had better come again; 0 if it is taken in now."""
-        settings = self._settings
+        settings, context = self._settings, self._context
+        unapplied = context.server.last_applied - context.machine.last_applied
         if (
             self._command_bytes + len(command.payload) > settings.bytes_waiting
-            or self._unapplied > settings.entries_unapplied
+            or unapplied > settings.entries_unapplied
         ):
             return max(settings.heartbeat, self._admission.wait(self._command_bytes) / 2)
         wait = self._admission.wait(self._command_bytes)
         # Half of its time, for no guess is exact.
-        return wait if wait > (command.deadline - self._context.clock.now()) / 2 else 0.0
-
-    @property
-    def _unapplied(self) -> int:
-        """How many committed entries the state machine still lacks."""
-        return self._context.server.last_applied - self._context.machine.last_applied
+        return wait if wait and wait > (command.deadline - context.clock.now()) / 2 else 0.0
 
     def commands(self, room: float) -> ClientRequested | None:
         """Take commands until they fill *room* bytes, as one event: one append a peer, one write.
@@ -94,7 +96,7 @@ class RequestQueue:
         if not taken:
             return None
         if self._timed is None:
-            return ClientRequested(tuple((one.ref, one.payload) for one in taken))
+            return ClientRequested(tuple([(one.ref, one.payload) for one in taken]))
         as_proposed, now = self._timed.as_proposed, self._context.clock.now()
         term = self._context.server.current_term
         return ClientRequested(
@@ -111,9 +113,26 @@ class RequestQueue:
         """Whether any wait."""
         return bool(self._commands)
 
-    def reads(self) -> list[ReadRequested]:
-        """Take all reads, as one event of each kind: they share one round."""
-        reads, self._reads = self._reads, []
+    @property
+    def next_due(self) -> float:
+        """When what waits for others of its kind has waited enough."""
+        return min(self._command_batching.due, self._read_batching.due)
+
+    def commands_are_due(self, now: float) -> bool:
+        """Whether commands wait, and for no others."""
+        role, size = self._context.server.role, self._command_bytes
+        in_round = isinstance(role, Leader) and bool(role.proposals)
+        if size and self._changes:  # a transfer of leadership must not overtake them
+            size = _FULL * ENTRY_BYTES
+        return size > 0 and self._command_batching.may_go(size, now, in_round=in_round)
+
+    def reads(self, now: float) -> list[ReadRequested]:
+        """Take the reads that wait for no others, as one event of each kind."""
+        role = self._context.server.role
+        in_round = isinstance(role, Leader) and role.reads.open is not None
+        reads: list[Request] = []
+        if self._reads and self._read_batching.may_go(len(self._reads), now, in_round=in_round):
+            reads, self._reads = self._reads, []
         lease_reads, self._lease_reads = self._lease_reads, []
         taken = ((reads, False), (lease_reads, True))
         return [ReadRequested(_refs(some), lease=lease) for some, lease in taken if some]
@@ -125,4 +144,4 @@ class RequestQueue:
 
 
 def _refs(requests: list[Request]) -> tuple[Ref, ...]:
-    return tuple(one.ref for one in requests if not one.finished)
+    return tuple([one.ref for one in requests if not one.finished])

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 
 import anyio
 from anyio.abc import TaskGroup
+from msgspec.structs import replace
 
 from huffleraft.consistency import CONSISTENCIES, Consistency, Staleness
 from huffleraft.core import (
@@ -48,16 +48,22 @@ class Reads:
         if isinstance(message, AppendEntriesRequest):
             self._freshness.heard(message, server, self._machine.last_applied, now)
 
+    def recall(self, query: bytes, consistency: Consistency) -> Answer | None:
+        """What the state machine answers from memory; None if it has to ask the disk."""
+        payload = self._machine.recall(query)
+        return None if payload is None else self._served(payload, consistency)
+
     async def query(self, query: bytes, deadline: float, consistency: Consistency) -> Answer:
         """Ask the state machine; raises ReadTimedOut if the disk is not done by *deadline*."""
-        payload = self._machine.recall(query)
-        if payload is None:  # the disk takes its time, and a scope costs some: only now
-            with anyio.move_on_after(deadline - self._context.clock.now()):
-                payload = await self._machine.query(query)
-        if payload is None:
-            raise ReadTimedOut
+        if (known := self.recall(query, consistency)) is not None:
+            return known
+        with anyio.move_on_after(deadline - self._context.clock.now()):
+            return self._served(await self._machine.query(query), consistency)
+        raise ReadTimedOut
+
+    def _served(self, payload: bytes, consistency: Consistency) -> Answer:
         self.served[consistency] += 1
-        return Answer(payload, self._machine.last_applied, self._context.server.current_term)
+        return Answer(payload, self._machine.last_applied, self._context.server.vote.current_term)
 
     async def stale(
         self, query: bytes, deadline: float, max_staleness: float | None = None

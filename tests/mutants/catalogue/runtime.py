@@ -158,7 +158,7 @@ RUNTIME = (
         "read before it is applied",
         around(
             "runtime.driver",
-            "                case Apply() | Restore() | Reply() | ReadReady():\n",
+            "                case Reply() | ReadReady() | Apply() | Restore():\n",
             "                case ReadReady():\n"
             "                    self._applier._answer(effect, b'')\n"
             "                case Apply() | Restore() | Reply():\n",
