@@ -52,6 +52,7 @@ SHAPES: Final = (
     Shape("get", 64),
     Shape("set", 256),
     Shape("set", 8, 8),
+    Shape("set", 8),
     Shape("set", 1),
     Shape("get", 1),
 )

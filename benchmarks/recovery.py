@@ -73,11 +73,12 @@ def _filled(which: int, keys: int, dice: random.Random) -> dict[str, float]:
         return {
             "s until a node has what it missed": caught_up(nodes[place], goal, begun),
             "MB of memory of a node": median(node.memory() for node in nodes) / 1e6,
-            "s until a started cluster is read": _restarted(nodes),
+            "s until a started cluster is read": restarted(nodes),
         }
 
 
-def _restarted(nodes: list[Node]) -> float:
+def restarted(nodes: list[Node]) -> float:
+    """Seconds until *nodes*, stopped and started at once, answer a read."""
     stop(nodes)
     begun = time.perf_counter()
     nodes[:] = [node.spawned_again() for node in nodes]

@@ -36,11 +36,12 @@ PARTS: Final = (
     ("/huffleraft/core/invariants/", "checks of each step"),
     ("/huffleraft/core/", "core step"),
     ("/huffleraft/kv/", "kv"),
+    ("/huffleraft/machine/", "kv"),
+    ("/huffleraft/socket_stream.py", "event loop"),
     ("/huffleraft/store/", "store"),
     ("/huffleraft/runtime/", "runtime turn"),
     ("/huffleraft/raftstore/", "runtime turn"),
     ("/asyncio/", "event loop"),
-    ("/selectors.py", "event loop"),
     ("/anyio/", "event loop"),
     ("/concurrent/", "event loop"),
     ("/threading.py", "event loop"),
@@ -48,12 +49,7 @@ PARTS: Final = (
 """What a path contains, and the part of the program that it belongs to."""
 
 _CALLS: Final = {
-    "select": "waiting for events",
-    "_read_ready__data_received": "receiving",
-    "write": "sending",
-    "_write_send": "sending",
-    "_write_sendmsg": "sending",
-    "_write_to_self": "waking the loop",
+    "send": "sending",
 }
 """Functions of the event loop that do little but one system call."""
 
