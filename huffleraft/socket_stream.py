@@ -147,10 +147,10 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
     def buffer_updated(self, nbytes: int) -> None:
         """Bytes came."""
         self._held.append(bytes(_BUFFER.view[:nbytes]))
-        if self._receiving is None:
+        if self._receiving is None or self._receiving.done():  # a loop may read on and on
             self._watching = False
             self._transport.pause_reading()
-        elif not self._receiving.done():
+        else:
             self._receiving.set_result(None)
 
     def eof_received(self) -> bool:

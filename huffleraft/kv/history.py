@@ -45,7 +45,7 @@ Python's collector need not look at them again and again."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decoder: msgspec.msgpack.Decoder[list[_Kept]] = msgspec.msgpack.Decoder(list[_Kept])
-_unpacked = lru_cache(8)(_decoder.decode)  # watches that lag ask for the same ones
+_unpacked = lru_cache(4)(_decoder.decode)  # watches that lag ask for the same ones
 _index, _first = itemgetter(0), attrgetter("first")
 
 
@@ -66,7 +66,8 @@ class _Part:
     @cached_property
     def last(self) -> dict[str, _Kept]:
         """The last change of each key, once the part is full."""
-        return _last_of(self.changes)
+        self.held = self.changes  # else each value would be held twice
+        return _last_of(self.held)
 
 
 def _last_of(changes: Iterable[_Kept]) -> dict[str, _Kept]:

@@ -85,6 +85,9 @@ class Timers:
         return timer
 
 
+_SHORTEST_SLEEP = 0.001
+"""Seconds.  uvloop would round less to none, and the alarm would look until it is time."""
+
 _LONGEST_SLEEP = 1.0
 """Seconds.  The loop's own clock may stand still while the machine sleeps, and ours does not."""
 
@@ -121,7 +124,7 @@ class Alarm:
                 self._wakeup.set()
                 await self._set.wait()
             else:
-                await self._set.wait(min(self._due - now, _LONGEST_SLEEP))
+                await self._set.wait(min(max(self._due - now, _SHORTEST_SLEEP), _LONGEST_SLEEP))
 
 
 class BoottimeClock:

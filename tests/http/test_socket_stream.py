@@ -5,7 +5,6 @@ import socket
 import struct
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from importlib.util import find_spec
 
 import anyio
 import pytest
@@ -16,16 +15,12 @@ from huffleraft.socket_stream import AsyncioStream, bytes_unsent, stream_over
 
 pytestmark = pytest.mark.anyio
 
-UVLOOP = pytest.param(
-    ("asyncio", {"use_uvloop": True}),
-    id="uvloop",
-    marks=pytest.mark.skipif(find_spec("uvloop") is None, reason="uvloop is not installed"),
-)
+UVLOOP = pytest.param(("asyncio", {"use_uvloop": True}), id="uvloop")
 
 
 @pytest.fixture(scope="module", params=["asyncio", UVLOOP, "trio"])
 def anyio_backend(request: pytest.FixtureRequest) -> object:
-    """An application that embeds a node may run on another loop of asyncio's kind."""
+    """`huffleraft serve` runs on uvloop, an embedded node on its application's loop."""
     return request.param
 
 
@@ -170,3 +165,14 @@ def test_a_socket_is_watched_until_bytes_come_that_nobody_waits_for() -> None:
         return transport.told
 
     assert asyncio.run(story()) == ["pause", "resume"]
+
+
+async def test_no_more_is_read_ahead_than_was_asked_for_however_much_has_come() -> None:
+    """libuv reads again and again, before anybody has run."""
+    async with both_ends() as (stream, caller):
+        with caller.extra(SocketAttribute.raw_socket).dup() as sending:
+            sending.send(bytes(10_000))
+        assert len(await stream.receive(100)) == 100
+
+        with stream.extra(SocketAttribute.raw_socket).dup() as accepted:
+            assert len(accepted.recv(10_000, socket.MSG_PEEK)) >= 9_800
