@@ -108,7 +108,7 @@ worlds: venv ## claim: small worlds of cores are explored to their end, and noth
 
 spec: venv ## claim: the TLA+ specification holds in every model, and no rule can be left out (QUICK=1)
 	$(BIN)/huffleraft spec check --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
-	$(BIN)/huffleraft spec mutants --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
+	$(BIN)/huffleraft spec mutants --checked --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
 
 traces: venv ## claim: the specification allows what the core does, simulated and in real processes (TRACES=)
 	$(BIN)/python -m tests.spec.tracing --count $(TRACES) --jobs 2 --each-action $$(($(TRACES) / 20)) \

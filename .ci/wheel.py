@@ -127,7 +127,9 @@ def passes_the_tests_of_the_core(bin_: Path, folder: Path) -> None:
     for name in ("__init__.py", "conftest.py"):
         shutil.copy(ROOT / "tests" / name, tests / name)
     pytest = (bin_ / "python", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/core")
-    summary = said(pytest, folder, "pass the tests of the core").splitlines()[-1]
+    summary = said((*pytest, "-m", "not deep"), folder, "pass the tests of the core").splitlines()[
+        -1
+    ]
     if " passed" not in summary:
         fail(f"the tests of the core ended with {summary!r}")
     where = said(

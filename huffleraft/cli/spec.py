@@ -65,6 +65,9 @@ def mutants(
     most: Annotated[
         int | None, typer.Option(metavar="STATES", help="Leave out those of larger models.")
     ] = None,
+    checked: Annotated[
+        bool, typer.Option("--checked", help="`spec check` has just passed: do not repeat it.")
+    ] = False,
     seconds: Seconds = None,
     folder: Folder = None,
     output: OutputOption = Output.TABLE,
@@ -73,7 +76,7 @@ def mutants(
     from huffleraft.cli import spec_mutants  # noqa: PLC0415
     from huffleraft.cli.spec_check import Request  # noqa: PLC0415
 
-    spec_mutants.mutants(Request(folder, jobs, seconds, output), name, most=most)
+    spec_mutants.mutants(Request(folder, jobs, seconds, output), name, most=most, checked=checked)
 
 
 @app.command(epilog=_EPILOG)

@@ -40,8 +40,8 @@ class MutantResult:
     failure: str | None
 
 
-def mutants(request: Request, name: str | None, *, most: int | None) -> None:
-    """Try the mutant *name*, or all."""
+def mutants(request: Request, name: str | None, *, most: int | None, checked: bool) -> None:
+    """Try the mutant *name*, or all; *checked* says that the models hold as they are."""
     with failures_as_exits():
         specification = find_specification(request.folder)
         models, recorded = specification.models(), specification.counts()
@@ -51,7 +51,7 @@ def mutants(request: Request, name: str | None, *, most: int | None) -> None:
         )
         for mutant in chosen.values():  # a patch that fits no more is told before the first run
             mutant.changed(models)
-        trials = _Trials(models, request.seconds, tells=name is not None)
+        trials = _Trials(models, request.seconds, tells=name is not None, checked=checked)
         heading = _HEAD if request.output is Output.TABLE else ""
         judged = []
         for _, one in run_parallel(request.jobs, chosen, trials.judge, heading):
@@ -70,6 +70,8 @@ class _Trials:
     seconds: float | None
     tells: bool
     """Whether somebody wants to see how the change is noticed."""
+    checked: bool
+    """Whether the models are known to hold at their own bounds."""
     _sound: dict[object, str | None] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -80,7 +82,7 @@ class _Trials:
         if self.tells:
             report = checker.name_actions(model, report)
         failure = mutant.failure(report)
-        if failure is None:
+        if failure is None and (mutant.constants or not self.checked):
             say("as it is")
             failure = self._without_it(checker, mutant)
         return MutantResult(mutant, report, failure)
