@@ -68,11 +68,11 @@ def flush(connection: Connection, changes: Flush) -> None:
     """Write *changes*, in key order, which is the order of the pages."""
     rows = sorted((key_bytes(key), row) for key, row in changes.rows.items())
     put = [(k, one.value, one.version, one.changed_index) for k, one in rows if one is not None]
-    _execute_many(connection, _put_row, _with_checksums("kv", put))
+    _execute_many(connection, _put_row, _sealed_rows(put))
     _execute_many(connection, _drop_row, [(key,) for key, row in rows if row is None])
     sessions = changes.sessions.items()
     kept = [(i, one.sequence, one.used_index, one.result) for i, one in sessions if one is not None]
-    _execute_many(connection, _put_session, _with_checksums("session", kept))
+    _execute_many(connection, _put_session, _sealed_sessions(kept))
     _execute_many(connection, _drop_session, [(id_,) for id_, one in sessions if one is None])
     metadata.update_row(connection, schema.machine, changes.last_applied)
 
@@ -80,10 +80,10 @@ def flush(connection: Connection, changes: Flush) -> None:
 def insert_next(connection: Connection, page: Page) -> int:
     """Put the records of *page* beside the rows; about how many database pages that took."""
     if isinstance(page, RowsPage):
-        _execute_many(connection, _insert_next_row, _with_checksums("kv", page.records))
+        _execute_many(connection, _insert_next_row, _sealed_rows(page.records))
         size = sum(len(key) + len(value) for key, value, _, _ in page.records)
     else:
-        _execute_many(connection, _insert_next_session, _with_checksums("session", page.records))
+        _execute_many(connection, _insert_next_session, _sealed_sessions(page.records))
         size = sum(len(answer) for _, _, _, answer in page.records)
     return 4 + (size + 48 * len(page.records)) // PAGE_BYTES
 
@@ -187,10 +187,17 @@ def _check_row(key: bytes, value: bytes, version: int, changed: int, stored: byt
         raise StorageCorrupt(DATABASE, f"key {name}", "its row does not match its checksum")
 
 
-def _with_checksums(
-    table: str, rows: Iterable[KeyRow] | Iterable[SessionRecord]
-) -> list[tuple[object, ...]]:
-    return [(*row, checksum(table, *row)) for row in rows]
+def _sealed_rows(rows: Iterable[KeyRow]) -> list[tuple[object, ...]]:
+    """With their checksums.  For `bytes` the driver would seek an adapter, each time in vain."""
+    blob = bytearray
+    return [
+        (blob(key), blob(value), version, index, blob(checksum("kv", key, value, version, index)))
+        for key, value, version, index in rows
+    ]
+
+
+def _sealed_sessions(records: Iterable[SessionRecord]) -> list[tuple[object, ...]]:
+    return [(*record, checksum("session", *record)) for record in records]
 
 
 def _execute_many(connection: Connection, sql: str, rows: list[tuple[object, ...]]) -> None:

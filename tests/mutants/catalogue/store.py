@@ -81,8 +81,8 @@ STORE = (
         "sessions missing on the disk",
         around(
             "store.keyspace",
-            '    _execute_many(connection, _put_session, _with_checksums("session", kept))\n',
-            '    _with_checksums("session", kept)\n',
+            "    _execute_many(connection, _put_session, _sealed_sessions(kept))\n",
+            "    _sealed_sessions(kept)\n",
         ),
     ),
     above(
