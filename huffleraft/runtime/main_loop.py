@@ -121,14 +121,15 @@ class MainLoop:
             return self.told_to_end
         if self._flushes.is_due(now):
             self.writer.want_flush()
-        self.alarm.set(
-            min(driver.next_due, self.requests.next_due, self._flushes.due, self.queue.next_due)
-        )
+        self.alarm.set(self._first_due())
         return None
 
     def _next_due(self) -> float:
         """When the next turn is due, if nothing comes before: a request's end needs none."""
         self.requests.expire(self._context.clock.now())
+        return self._first_due()
+
+    def _first_due(self) -> float:
         return min(
             self.driver.next_due, self.requests.next_due, self._flushes.due, self.queue.next_due
         )

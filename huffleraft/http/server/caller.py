@@ -6,8 +6,9 @@ import msgspec
 from anyio.abc import ByteStream
 
 from huffleraft.http.access import LIVENESS, Access, is_about_a_session, is_about_many_keys, is_open
-from huffleraft.http.messages import Request
+from huffleraft.http.messages import Request, Response
 from huffleraft.http.problems import Problem, tls_required, unauthenticated
+from huffleraft.http.routes.router import Router
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.identity import Identity
 from huffleraft.tls.stream import HANDSHAKE, TlsAttribute, TlsStream
@@ -73,3 +74,9 @@ class Caller:
         if self._access is None:
             return None
         return self._access.refusal_of_body(request, self._identity)
+
+    async def answer(self, router: Router, request: Request) -> Response:
+        """What *router* answers it to *request*, whose head was let in."""
+        if refusal := self.refusal_of_body(request):
+            return router.problem(refusal)
+        return await router.answer(self.named(request))

@@ -16,6 +16,7 @@ import re
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
+from functools import partial
 from typing import Final, TypeAlias
 
 import anyio
@@ -93,6 +94,7 @@ class Connection:
         "_http",
         "_progress_at",
         "_quiet",
+        "_response_to",
         "_router",
         "_scope",
         "_settings",
@@ -118,6 +120,7 @@ class Connection:
         """What it is served over: under TLS once the first bytes have asked for that."""
         self._caller = caller
         self._router = router
+        self._response_to = router.answer if caller is None else partial(caller.answer, router)
         self._settings = settings
         self._budgets = budgets
         self._body = BodyMemory(budgets.bodies, budgets.slow_bodies)
@@ -309,9 +312,7 @@ class Connection:
         if self._body.size:
             self._body.complete()
         self.is_watching = request.path in (WATCH_PATH, ETCD_WATCH_PATH)
-        response = await (self._response_to_caller if self._caller else self._router.answer)(
-            request
-        )
+        response = await self._response_to(request)
         if response.pieces is not None:
             await self._stream(request, response)
             return
@@ -341,17 +342,10 @@ class Connection:
             self._progress_at = math.inf
             budget.release(size)
 
-    async def _response_to_caller(self, request: Request) -> Response:
-        assert self._caller is not None, "else the router is asked"
-        if refusal := self._caller.refusal_of_body(request):
-            return self._router.problem(refusal)
-        return await self._router.answer(self._caller.named(request))
-
     async def _answer_together(self, requests: list[Request]) -> list[Request]:
         """Answer *requests* by one send, as far as there is memory for it; those that are left."""
         self._deadline.answer()
-        respond = self._response_to_caller if self._caller else self._router.answer
-        with closing(Pipeline(respond, self._budgets.responses)) as pipeline:
+        with closing(Pipeline(self._response_to, self._budgets.responses)) as pipeline:
             answers = [
                 self._respond(one, told, keep_alive=one is not requests[-1] or not self._closing)
                 for one, told in zip(requests, await pipeline.answer(requests), strict=False)

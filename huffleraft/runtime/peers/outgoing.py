@@ -101,14 +101,11 @@ class OutgoingLink:
         if not self.up:
             return False
         if isinstance(message, AppendEntriesRequest):
-            (before, committed), now = self._told, (message.term, message.read_round)
-            self._told = now, message.leader_commit
+            (round_before, committed), this_round = self._told, (message.term, message.read_round)
+            self._told = this_round, message.leader_commit
             waited, self._announcement = self._announcement, None
-            if (
-                not (message.entries or waited)
-                and now == before
-                and message.leader_commit > committed
-            ):
+            is_urgent = message.entries or waited or this_round != round_before
+            if not is_urgent and message.leader_commit > committed:
                 self._announcement = message
                 self._wakeup.set()
                 return True

@@ -89,7 +89,7 @@ class RequestApi:
     def read(
         self,
         query: bytes,
-        timeout: float | None = None,  # on the node's own clock
+        timeout: float | None = None,
         *,
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
