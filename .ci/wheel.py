@@ -127,9 +127,8 @@ def passes_the_tests_of_the_core(bin_: Path, folder: Path) -> None:
     for name in ("__init__.py", "conftest.py"):
         shutil.copy(ROOT / "tests" / name, tests / name)
     pytest = (bin_ / "python", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/core")
-    summary = said((*pytest, "-m", "not deep"), folder, "pass the tests of the core").splitlines()[
-        -1
-    ]
+    quick = (*pytest, "-m", "not deep")  # `make properties` has the others
+    summary = said(quick, folder, "pass the tests of the core").splitlines()[-1]
     if " passed" not in summary:
         fail(f"the tests of the core ended with {summary!r}")
     where = said(

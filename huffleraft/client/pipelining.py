@@ -4,8 +4,8 @@ While many operations are under way, whoever asks first lets the others run for 
 carries their requests with its own.  They are answered together, and so come again together.
 
 Only small reads, or small writes, of single keys share a connection, and only where they would be
-sent again if it broke: so it costs the others a repeat, and no more, if their carrier is cancelled
-or one of them is refused.  Nobody is put behind a request that has left already.
+sent again if it broke.  If their carrier is cancelled, or a refusal ends the connection, the others
+are repeated; until then they are in doubt.  Nobody is put behind a request that has left already.
 """
 
 from __future__ import annotations

@@ -177,7 +177,7 @@ class KeyOperations:
     def _read(
         self,
         query: Query,
-        timeout: float | None,  # as above
+        timeout: float | None,
         consistency: Consistency,
         max_staleness: float | None = None,
     ) -> Awaitable[Answer]:
@@ -238,7 +238,7 @@ class KeyOperations:
 def result_of(answer: Answer, stamp: SessionStamp | None) -> results.Result:
     """What a command under *stamp* came to, where it is run or was; else raises why not."""
     match result := decode_result(answer.payload):
-        case Changed():
+        case Changed():  # most are, and need not be compared with the rest
             return result
         case results.ConditionFailed(changed_index=index):
             raise errors.ConditionFailed(index)
