@@ -22,15 +22,18 @@ async def test_writes_go_on_while_the_state_is_hashed(tmp_path: Path) -> None:
     async def digest() -> None:
         hashes.append(await store.digest())
 
+    async def some_pages() -> None:
+        for _ in range(5):  # each takes turns with one of eighty pages
+            await store.sessions()
+
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(digest)
-        await anyio.wait_all_tasks_blocked()
+        await some_pages()
         await store.write((Persist(1, entries=commands(2, 1)),))
         assert not hashes
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(digest)
-        await anyio.wait_all_tasks_blocked()
-        await store.sessions()
+        await some_pages()
         tasks.cancel_scope.cancel()
     assert len(hashes) == 1
     assert await store.digest() == hashes[0]
