@@ -35,6 +35,7 @@ from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
 from tests.kv.memory_rows import MemoryRows
+from tests.runtime.virtual_time import LoopClock
 
 PATIENCE = 20.0
 """Seconds: how long a test waits for what must come; far more than it takes."""
@@ -272,7 +273,14 @@ class Cluster:
         """Start a node on what its disk holds."""
         disk, steps = self.disks[node_id], Steps()
         network, settings = self.hub.network(node_id), self._settings
-        node = node_over(disk.recovered(node_id), disk, network, settings=settings, observe=steps)
+        node = node_over(
+            disk.recovered(node_id),
+            disk,
+            network,
+            clock=LoopClock(),
+            settings=settings,
+            observe=steps,
+        )
         self.nodes[node_id], self.steps[node_id] = node, steps
         self.hub.attach(node_id, node)
         await self._tasks.start(self._live, node_id, node)
