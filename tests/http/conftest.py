@@ -2,7 +2,8 @@
 
 import pytest
 
-from huffleraft.http.server.parsers import H11Parser, HttptoolsParser, MakeParser
+from huffleraft.http.server.h11_parser import H11Parser
+from huffleraft.http.server.parsers import HttptoolsParser, MakeParser
 from tests.http.router_client import Node
 
 

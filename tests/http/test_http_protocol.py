@@ -15,8 +15,9 @@ from huffleraft.http.limits import (
 )
 from huffleraft.http.messages import Request, Response, problem_response
 from huffleraft.http.problems import Problem, too_slow
+from huffleraft.http.server.h11_parser import H11Parser
 from huffleraft.http.server.http_protocol import HttpProtocol, Phase
-from huffleraft.http.server.parsers import H11Parser, HttptoolsParser, MakeParser
+from huffleraft.http.server.parsers import HttptoolsParser, MakeParser
 from huffleraft.kv.limits import VALUE_BYTES_MAX
 
 GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"
