@@ -6,6 +6,7 @@
 Both clusters have three nodes, sync every write and answer linearizable reads; etcd is asked by
 gRPC, its quickest way.  What is compared is the CPU of all nodes for one operation, and latencies.
 Figures of one moment are divided by each other, so that others on the same cores slow down both.
+A turn lasts for some seconds: after a shorter one a store would flush while the other is measured.
 """
 
 from __future__ import annotations
@@ -30,7 +31,8 @@ from benchmarks.sets import reference_ms
 
 KEYS: Final = 10_000
 VALUE_BYTES: Final = 100
-_PREPARED: Final = 64
+_PREPARED: Final = 4 * KEYS
+"""Requests that all clients together go round in: enough to name nearly every key."""
 _WARM_UP: Final = 0.3
 
 
@@ -98,7 +100,7 @@ class Store:
                     self.put(dice.randrange(KEYS), dice.randbytes(VALUE_BYTES))
                     if shape.operation == "set"
                     else self.get(dice.randrange(KEYS))
-                    for _ in range(_PREPARED)
+                    for _ in range(_PREPARED // shape.clients)
                 ]
                 for _ in range(shape.clients)
             ],
@@ -128,8 +130,8 @@ class Store:
 
 
 def compare(
-    pairs: Annotated[int, typer.Option(min=2, help="How often each load is on both.")] = 9,
-    seconds: Annotated[float, typer.Option(min=0.2, help="How long it is on each.")] = 1.0,
+    pairs: Annotated[int, typer.Option(min=2, help="How often each load is on both.")] = 4,
+    seconds: Annotated[float, typer.Option(min=0.2, help="How long it is on each.")] = 4.0,
     seed: Annotated[int, typer.Option(help="Draws keys and values.")] = 1,
     as_json: Annotated[bool, typer.Option("--json", help="Print the figures as JSON.")] = False,
 ) -> None:

@@ -5,10 +5,11 @@
 
 Three nodes each, by turns, with the settings that both have by themselves; both sync every write.
 A leader is killed, and the others are asked in turn to set a key, until one acknowledges it.  Then
-new clusters are filled while a follower is down: told are how long it takes to have applied all
-of it, from the start of its process; the memory that a node has then (the resident set, which
-for etcd includes what it maps of its database); and how long all three take, stopped in good order
-and started at once, until one answers a linearizable read.
+new clusters are written to while a follower is down, one with new keys and one with as many sets of
+10,000 keys.  Told are how long the follower takes to have it all, from the start of its process;
+the memory of a node with the new keys (the resident set, which for etcd includes what it maps of
+its database); and how long all three take, stopped in good order and started at once, until one
+answers a linearizable read.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from rich.table import Table
 
 from benchmarks.beside import by_turns, fresh, machine_since, tracked
 from benchmarks.catch_up import caught_up, kill_a_follower
-from benchmarks.compare import Store
+from benchmarks.compare import KEYS, Store
 from benchmarks.failover import failover
 from benchmarks.nodes import Node, stop
 from benchmarks.probing import seconds_until
@@ -63,18 +64,28 @@ def bench(
 
 
 def _filled(which: int, keys: int, dice: random.Random) -> dict[str, float]:
-    """What becomes of a new cluster that is given *keys* keys while a follower is down."""
+    """What becomes of new clusters that are given *keys* sets while a follower is down."""
     with fresh(which) as nodes:
-        leader, place = kill_a_follower(nodes)
-        Store.at_leader([node for node in nodes if node is not nodes[place]]).fill(dice, keys)
-        goal = leader.status()["commit_index"]
-        begun = time.perf_counter()
-        nodes[place] = nodes[place].started_again()
+        missed_sets = _catching_up(nodes, keys, KEYS, dice)
+    with fresh(which) as nodes:
         return {
-            "s until a node has what it missed": caught_up(nodes[place], goal, begun),
+            "s until a node has the sets it missed": missed_sets,
+            "s until a node has the keys it missed": _catching_up(nodes, keys, keys, dice),
             "MB of memory of a node": median(node.memory() for node in nodes) / 1e6,
             "s until a started cluster is read": restarted(nodes),
         }
+
+
+def _catching_up(nodes: list[Node], sets: int, keys: int, dice: random.Random) -> float:
+    """Seconds until a follower that was down during so many *sets* of so many *keys* has them."""
+    leader, place = kill_a_follower(nodes)
+    others = Store.at_leader([node for node in nodes if node is not nodes[place]])
+    for done in range(0, sets, keys):
+        others.fill(dice, min(keys, sets - done))
+    goal = leader.status()["commit_index"]
+    begun = time.perf_counter()
+    nodes[place] = nodes[place].started_again()
+    return caught_up(nodes[place], goal, begun)
 
 
 def restarted(nodes: list[Node]) -> float:
