@@ -30,7 +30,7 @@ _PART_BYTES: Final = 128 << 10
 _CHANGE_BYTES: Final = 200
 """What a change counts for besides its key and value: about what Python takes for it."""
 
-_NEW_MAX: Final = 1_024
+_NEW_MAX: Final = 64
 """Entries of the log whose changes are not in a part yet."""
 
 _OWN_BEGINS: Final = ("", OWN)
@@ -55,8 +55,17 @@ class _Part:
     def __init__(self, first: LogIndex, saved: bytes | None = None) -> None:
         self.first = first
         self.held: list[_Kept] | bytes = saved or []
-        """As its row has them, once it is full and saved: in a third of the memory."""
+        """As its row has them, once it is full: in a third of the memory."""
         self.size = sum([_CHANGE_BYTES + len(one[1]) + len(one[2] or b"") for one in self.changes])
+        self._last_index = self.changes[-1][0] if self.changes else first - 1
+
+    def row(self) -> Row:
+        """As it is saved."""
+        if isinstance(self.held, bytes):
+            return Row(self.held, 1, self._last_index)
+        if self.held:
+            self._last_index = self.held[-1][0]
+        return Row(_encode(self.held), 1, self._last_index)
 
     @property
     def changes(self) -> list[_Kept]:
@@ -116,6 +125,7 @@ class History:
         for index, changed in new:
             if part.size + size >= _PART_BYTES:
                 self._fill(part, size)
+                part.held = part.row().value
                 part, size = _Part(index), 0
                 self._parts.append(part)
                 keep = part.changes.append
@@ -174,10 +184,6 @@ class History:
         rows: dict[str, Row | None] = {f"{HISTORY}{one:016x}": None for one in self._dropped}
         for part in self._parts:
             if part.first >= self._unsaved:
-                last = part.changes[-1][0] if part.changes else part.first - 1
-                saved = _encode(part.changes)
-                rows[f"{HISTORY}{part.first:016x}"] = Row(saved, 1, last)
-                if part is not self._parts[-1]:
-                    part.held = saved
+                rows[f"{HISTORY}{part.first:016x}"] = part.row()
         self._dropped, self._unsaved = [], self._parts[-1].first + 1
         return rows

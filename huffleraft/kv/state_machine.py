@@ -249,5 +249,5 @@ class KvStateMachine(Engine[transitions.Operation]):
                 async with self._flushing:  # the disk may be ahead of what is known here
                     continue
             if changes == self._memtable.changes:
-                self._memtable.admit(key, fetched.get(key))
+                self._memtable.admit({key: fetched.get(key)})
                 return fetched.get(key)

@@ -28,8 +28,6 @@ from abc import ABC, abstractmethod
 from collections.abc import (
     Awaitable,
     Callable,
-    Container,
-    Iterable,
     Iterator,
     Mapping,
     Sequence,
@@ -39,16 +37,15 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 
 import anyio
 
-from huffleraft.codec.keys import key_bytes, key_text
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.errors import IndexMissed, MachineMismatch, StateNotSaved
-from huffleraft.machine.cache import UNKNOWN
 from huffleraft.machine.flush_index import FlushIndex
 from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
 from huffleraft.machine.memtable import Bounds, Memtable
 from huffleraft.machine.ranges import Range
+from huffleraft.machine.row_reader import RowReader
 from huffleraft.machine.sessions import Sessions
 from huffleraft.machine.transitions import Applied
 from huffleraft.ports import Flush, Row, Rows, SessionRow, SnapshotCopy
@@ -65,9 +62,6 @@ class DurableRows(Rows, Protocol):
         """As `Snapshots.restore`."""
         ...
 
-
-_RANGE_ROWS, _RANGE_BYTES = 1_000, 8 << 20
-"""Rows, and bytes of them, that are read of a range at a time."""
 
 Operation = TypeVar("Operation")
 """What the payload of an entry asks for, once it is read."""
@@ -91,6 +85,7 @@ class Engine(ABC, Generic[Operation]):
         "_last_applied",
         "_level",
         "_memtable",
+        "_reader",
         "_restoring",
         "_rows",
         "_sessions",
@@ -110,6 +105,7 @@ class Engine(ABC, Generic[Operation]):
         self._last_applied = self._flushed_index = last_applied
         self._bounds = Bounds() if bounds is None else bounds
         self._memtable = Memtable(self._bounds)
+        self._reader = RowReader(self._memtable, rows)
         self._flushing = anyio.Lock()
         self._applying = False
         self._restoring = False
@@ -217,7 +213,7 @@ class Engine(ABC, Generic[Operation]):
         commands = self._commands_in(entries)
         if any(self._ranges_of(one) for one in commands if isinstance(one, self._with_ranges)):
             return None
-        rows, unknown = self._known_rows(chain.from_iterable(map(self._keys_of, commands)))
+        rows, unknown = self._memtable.known(chain.from_iterable(map(self._keys_of, commands)))
         return None if unknown else self._run_batch(entries, commands, rows)
 
     def _commands_in(self, entries: Sequence[Entry]) -> list[Operation | None]:
@@ -227,7 +223,7 @@ class Engine(ABC, Generic[Operation]):
         if self._applying:
             raise RuntimeError("entries are applied by one task; another apply is still running")
         self._require_next(entries)
-        return [self._decode(entry) for entry in entries]
+        return list(map(self._decode, entries))
 
     def _batches(self, commands: Sequence[Operation | None]) -> Iterator[tuple[int, int]]:
         """Where parts of *commands* begin and end that can be judged by one look at the rows."""
@@ -288,76 +284,11 @@ class Engine(ABC, Generic[Operation]):
 
     async def _rows_for(self, commands: Sequence[Operation | None]) -> dict[str, Row | None]:
         """All rows that *commands* concern."""
-        rows = await self._rows_of(chain.from_iterable(map(self._keys_of, commands)))
+        rows = await self._reader.of(chain.from_iterable(map(self._keys_of, commands)))
         if len(commands) == 1:  # else there is none with ranges
             for wanted in self._ranges_of(commands[0]):
-                rows = {**await self._rows_within(wanted), **rows}
+                rows = {**await self._reader.within(wanted), **rows}
         return rows
-
-    async def _rows_of(self, keys: Iterable[str]) -> dict[str, Row | None]:
-        """The rows of *keys*, those not in memory in one fetch.
-
-        Only `apply` changes rows, and this is its call, so what was looked up before the fetch is
-        still so after it.
-        """
-        rows, unknown = self._known_rows(keys)
-        if unknown:
-            fetched = await self._rows.fetch(unknown)
-            for key in unknown:
-                rows[key] = fetched.get(key)
-                self._memtable.admit(key, rows[key])
-        return rows
-
-    def _known_rows(self, keys: Iterable[str]) -> tuple[dict[str, Row | None], list[str]]:
-        """The rows of *keys* that memory has, and the keys that only the disk can tell of."""
-        rows: dict[str, Row | None] = {}
-        unknown: list[str] = []
-        for key in keys:
-            if key in rows:
-                continue
-            row = self._memtable.get(key)
-            if row is UNKNOWN:
-                unknown.append(key)
-                row = None
-            rows[key] = row
-        return rows, unknown
-
-    async def _rows_within(self, wanted: Range) -> dict[str, Row]:
-        """The rows of *wanted* as they stand, from the first on, or so many that it is too much.
-
-        What was changed and is not on the disk does not change meanwhile, for only `apply` does
-        that; a flush may end, and then both have it.
-        """
-        changed = self._memtable.changed(wanted.holds)
-        found, end = await self._scanned(wanted, changed)
-        for key, row in changed.items():
-            if row is not None and key_bytes(key) < end:
-                found[key] = wanted.kept(row)
-        return found
-
-    async def _scanned(
-        self, wanted: Range, changed: Container[str] = ()
-    ) -> tuple[dict[str, Row], bytes]:
-        """The rows of *wanted* on the disk, but for those *changed*, and up to where that is all.
-
-        There may be more behind that, if these are too much.
-        """
-        found: dict[str, Row] = {}
-        first, size, ended = key_text(wanted.first), 0, False
-        while not ended and len(found) <= wanted.rows_max and size <= wanted.bytes_max:
-            page = await self._rows.scan(
-                wanted.prefix, first, rows_max=_RANGE_ROWS, bytes_max=_RANGE_BYTES
-            )
-            ended = page.ended
-            for key, row in page.rows:
-                if not wanted.holds(key):
-                    ended = True
-                    break
-                first = key + "\0"
-                if key not in changed:
-                    found[key] = wanted.kept(row)
-                    size += len(found[key].value)
-        return found, wanted.end if ended else key_bytes(first)
 
     def _take_members(self, row: Row | None) -> None:
         """Heed who has left, and the cluster's level, by their *row*."""

@@ -27,8 +27,8 @@ class Bounds:
     These are a node's own choice and change no answer.
     """
 
-    dirty_rows: int = 4096
-    """Changed rows and sessions that call for a flush; about 20 ms of writing."""
+    dirty_rows: int = 8192
+    """Changed rows and sessions that call for a flush; about 40 ms of writing."""
     dirty_bytes: int = 2 << 20
     """Bytes changed since the last flush (a row changed twice counts twice) that call for one.
     The log waits while they are written, and heartbeats' answers wait for the log."""
@@ -92,6 +92,17 @@ class Memtable:
                 return row
         return self._clean.get(key)
 
+    def known(self, keys: Iterable[str]) -> tuple[dict[str, Row | None], list[str]]:
+        """The rows of *keys* that memory has, and the keys that only the disk can tell of."""
+        rows: dict[str, Row | None] = {}
+        unknown: list[str] = []
+        for key in keys:
+            if (row := self.get(key)) is UNKNOWN:
+                unknown.append(key)
+            else:
+                rows[key] = row
+        return rows, unknown
+
     def changed(self, wanted: Callable[[str], bool]) -> dict[str, Row | None]:
         """The newest rows that the disk may lack, of the *wanted* keys; None was deleted."""
         return {
@@ -101,9 +112,9 @@ class Memtable:
             if wanted(key)
         }
 
-    def admit(self, key: str, row: Row | None) -> None:
-        """Hold *key* as the disk has it: *row*, or missing."""
-        self._clean.admit(key, row)
+    def admit(self, rows: Mapping[str, Row | None]) -> None:
+        """Hold *rows* as the disk has them; None is a missing one."""
+        self._clean.admit(rows)
 
     def write(
         self, rows: Mapping[str, Row | None], sessions: Mapping[LogIndex, SessionRow | None]
@@ -111,7 +122,7 @@ class Memtable:
         """Take in changes."""
         dirty = self._dirty
         dirty.rows.update(rows)
-        dirty.size += sum(map(size_of, rows.keys(), rows.values()))
+        dirty.size += size_of(rows)
         if sessions:
             dirty.sessions.update(sessions)
             dirty.size += sum(len(row.result) for row in _present(sessions.values()))
@@ -143,8 +154,7 @@ class Memtable:
         """What was being flushed is durable."""
         flushed, self._flushing = self._flushing, _Layer()
         self.changes += 1
-        for key, row in flushed.rows.items():
-            self._clean.admit(key, row)
+        self._clean.admit(flushed.rows)
 
     def abandon_flush(self) -> None:
         """What was being flushed may or may not be durable: it is dirty again."""

@@ -81,9 +81,9 @@ class TableMachine(ClassMachine):
             finally:
                 self._time = time  # until the command is applied: others may look before that
             if isinstance(wanted, Range):
-                ranges[wanted] = await self._rows_within(wanted)
+                ranges[wanted] = await self._reader.within(wanted)
             else:
-                rows |= await self._rows_of((wanted,))
+                rows |= await self._reader.of((wanted,))
         return rows
 
     def _reach(
@@ -150,7 +150,7 @@ class TableMachine(ClassMachine):
             except RowsMissing as missing:
                 wanted = missing.wanted
             if isinstance(wanted, Range):
-                ranges[wanted], _ = await self._scanned(wanted)
+                ranges[wanted], _ = await self._reader.scanned(wanted)
             else:
                 rows[wanted] = (await self._rows.fetch((wanted,))).get(wanted)
 

@@ -42,7 +42,8 @@ PAGE_BYTES = 4096
 CHECKPOINT_FRAMES = 1000
 """Pages written to the log since the last checkpoint that make the next one due: 4 MB."""
 
-_CACHE_KIB = 16 << 10
+_CACHE_KIB = 4 << 10
+"""Of pages: the state machine holds the rows that it uses, and the system holds the file."""
 
 _PAGES_MAX = (1 << 30) - 1
 """The most that every version of SQLite allows: 4 TiB."""

@@ -34,6 +34,9 @@ _FETCH_KEYS = 512
 _INSERTED_AT_ONCE = (192, 16, 1)
 """Rows in one statement, in few sizes, which stay prepared.  Any SQLite takes 999 parameters."""
 
+_FLUSHED_AT_ONCE = 2 * _INSERTED_AT_ONCE[0]
+"""Rows that are prepared for the driver together, which takes twice their memory."""
+
 _BELOW_ALL = -(1 << 63)
 """No id is as low; and SQLite orders every number before every BLOB."""
 
@@ -66,10 +69,14 @@ def estimated_pages(changes: Flush) -> int:
 
 def flush(connection: Connection, changes: Flush) -> None:
     """Write *changes*, in key order, which is the order of the pages."""
-    rows = sorted((key_bytes(key), row) for key, row in changes.rows.items())
-    put = [(k, one.value, one.version, one.changed_index) for k, one in rows if one is not None]
-    _execute_many(connection, _put_row, _sealed_rows(put))
-    _execute_many(connection, _drop_row, [(key,) for key, row in rows if row is None])
+    keys = sorted(changes.rows)
+    for start in range(0, len(keys), _FLUSHED_AT_ONCE):
+        rows = [
+            (key_bytes(key), changes.rows[key]) for key in keys[start : start + _FLUSHED_AT_ONCE]
+        ]
+        put = [(key, *row) for key, row in rows if row is not None]
+        _execute_many(connection, _put_row, _sealed_rows(put))
+        _execute_many(connection, _drop_row, [(key,) for key, row in rows if row is None])
     sessions = changes.sessions.items()
     kept = [(i, one.sequence, one.used_index, one.result) for i, one in sessions if one is not None]
     _execute_many(connection, _put_session, _sealed_sessions(kept))

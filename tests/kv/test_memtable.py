@@ -16,31 +16,31 @@ def row(value: bytes, index: int = 1) -> Row:
 def test_a_cache_knows_that_a_key_is_missing() -> None:
     cache = Cache(10, 1000)
     assert cache.get("k") is UNKNOWN
-    cache.admit("k", None)
+    cache.admit({"k": None})
     assert cache.get("k") is None
 
 
-def test_a_full_cache_lets_go_of_the_longest_unused() -> None:
+def test_a_full_cache_lets_go_of_what_was_admitted_longest_ago() -> None:
     cache = Cache(2, 1000)
-    cache.admit("a", None)
-    cache.admit("b", None)
-    cache.get("a")
-    cache.admit("c", None)
+    cache.admit({"a": None})
+    cache.admit({"b": None})
+    cache.admit({"a": None})
+    cache.admit({"c": None})
     assert cache.get("b") is UNKNOWN
     assert cache.get("a") is None
 
 
 def test_a_cache_is_bounded_in_bytes_too() -> None:
     cache = Cache(10, 100)
-    cache.admit("a", row(bytes(60)))
-    cache.admit("b", row(bytes(60)))
+    cache.admit({"a": row(bytes(60))})
+    cache.admit({"b": row(bytes(60))})
     assert cache.get("a") is UNKNOWN
     assert cache.get("b") == row(bytes(60))
 
 
 def test_a_row_larger_than_the_cache_is_not_kept() -> None:
     cache = Cache(10, 100)
-    cache.admit("a", row(bytes(200)))
+    cache.admit({"a": row(bytes(200))})
     assert len(cache) == 0
 
 
@@ -48,7 +48,7 @@ def test_a_row_larger_than_the_cache_is_not_kept() -> None:
 def test_a_cache_never_exceeds_its_bounds(admitted: list[tuple[str, int]]) -> None:
     cache = Cache(4, 100)
     for key, size in admitted:
-        cache.admit(key, row(bytes(size)))
+        cache.admit({key: row(bytes(size))})
         held = {one: cache.get(one) for one in "abcdef"}
         sizes = [1 + len(one.value) for one in held.values() if isinstance(one, Row)]
         assert len(sizes) == len(cache) <= 4
@@ -70,14 +70,14 @@ def memtable(**bounds: int) -> Memtable:
 
 def test_a_change_hides_what_the_disk_has() -> None:
     one = memtable()
-    one.admit("k", row(b"old"))
+    one.admit({"k": row(b"old")})
     one.write({"k": row(b"new")}, {})
     assert one.get("k") == row(b"new")
 
 
 def test_a_removed_key_is_known_to_be_missing() -> None:
     one = memtable()
-    one.admit("k", row(b"old"))
+    one.admit({"k": row(b"old")})
     one.write({"k": None}, {})
     assert one.get("k") is None
 

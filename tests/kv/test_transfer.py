@@ -106,7 +106,7 @@ def test_a_receiver_has_its_senders_state_hash_and_keeps_it(
 @pytest.mark.anyio
 async def test_a_restore_that_is_cancelled_is_done_or_not_done(tmp_path: Path) -> None:
     """Jobs of the store take turns, so each write beside the restore lets it go one step."""
-    rows = {f"key {i}": Row(bytes(9000), 1, 1 + i) for i in range(40)}
+    rows = {f"key {i}": Row(bytes(36_000), 1, 1 + i) for i in range(40)}
     sender, _ = await open_memory(MemoryDisk(), found=Founding("n1", "cluster", None))
     await sender.flush(Flush(40, rows, {3: SessionRow(1, 3, b"answer")}))
     copy = await sender.copy_rows()

@@ -22,7 +22,7 @@ def check_counters(store: RaftStore) -> None:
 def check_machine(machine: KvStateMachine) -> None:
     """The same of a state machine."""
     cache, sessions = machine._memtable._clean, machine._sessions
-    cached = sum(size_of(*row) for row in cache._rows.items())
+    cached = size_of(cache._rows)
     _require_equal("bytes cached", cache._size, cached)
     answers = sum(len(one.result) for one in sessions._by_use.values())
     _require_equal("bytes of answers", sessions.answer_bytes, answers)

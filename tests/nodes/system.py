@@ -40,7 +40,9 @@ def _make_bounds_small() -> None:
     pages.PAGE_BYTES = 500
     from huffleraft.machine import engine, memtable  # noqa: PLC0415
     from huffleraft.runtime.requests import admission  # noqa: PLC0415
+    from huffleraft.store.snapshots import restore  # noqa: PLC0415
 
+    restore._PORTION_PAGES = 1
     admission._LEAST, admission._FIRST = 4_000, 40_000.0
     engine.Bounds = partial(
         memtable.Bounds, dirty_rows=24, unflushed_entries=60, cached_rows=3, cached_bytes=4_000

@@ -89,7 +89,7 @@ async def test_a_crash_at_any_step_of_a_restore_leaves_the_old_rows_or_the_new(
     steps = store._restore(SNAPSHOT)
     images = await images_of_each_step(store, steps, tmp_path / "node", tmp_path / "images")
     await store.close()
-    assert len(images) > 4
+    assert len(images) >= 4, "before, with a part of the rows, with all of them, and after"
     for image in images[:-1]:
         recovered, digest = contents(image)
         assert (recovered.last_applied, digest) == (1, mine)

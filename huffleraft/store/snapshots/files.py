@@ -28,6 +28,9 @@ BACKUP = "backup"
 INCOMING = "incoming"
 PART = "incoming.part"
 
+SYNC_BYTES = 1 << 20
+"""A file is synced when it has grown by so much: more would keep the log's next sync waiting."""
+
 
 class SnapshotFiles:
     """The folder of one data directory.  The database's quota, if any, counts what is here too."""
@@ -66,7 +69,7 @@ class SnapshotFiles:
             self.path(name).write_bytes(b"")
             sync(self._folder)
 
-    def append(self, name: str, data: bytes, *, durable: bool) -> None:
+    def append(self, name: str, data: bytes, *, durable: bool = False) -> None:
         """Add *data* to the end of the file, which is open to nobody else.
 
         Raises StorageFull, after which part of *data* may be there.
@@ -76,7 +79,7 @@ class SnapshotFiles:
             rest = memoryview(data)
             while rest:
                 rest = rest[file.write(rest) :]
-            if durable:
+            if durable or file.tell() % SYNC_BYTES < len(data):
                 sync_file(file.fileno())
 
     def rename(self, name: str, to: str) -> None:

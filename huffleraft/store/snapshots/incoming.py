@@ -35,9 +35,6 @@ VERSION = 1
 _HEADER = Struct(">18sII")
 _FACTS_BYTES_MAX = 1 << 20
 
-_SYNC_BYTES = 256 << 10
-"""Received bytes that are synced together."""
-
 _Facts = tuple[
     bytes,
     Number,
@@ -90,7 +87,6 @@ class IncomingSnapshot:
         self._staged: Staged | None = None
         self._waits = False  # it is whole and durable, and waits for its restore
         self._offset = 0  # of the bytes wanted next
-        self._synced = 0
 
     # At opening: first nothing is changed, then nothing is kept that has lost its use.
 
@@ -159,11 +155,8 @@ class IncomingSnapshot:
             if offset + len(data) > self._staged.copy.size:
                 size = self._staged.copy.size
                 raise SnapshotDamaged(f"it goes on beyond the {size} bytes announced")
-            durable = offset + len(data) - self._synced >= _SYNC_BYTES
-            self._files.append(PART, data, durable=durable)
+            self._files.append(PART, data)
         self._offset += len(data)
-        if durable:
-            self._synced = self._offset
         return self._offset
 
     def finish(self) -> Generator[None, None, bool]:
@@ -219,7 +212,7 @@ class IncomingSnapshot:
         self._files.remove(INCOMING)
 
     def _set_staged(self, staged: Staged, offset: int) -> None:
-        self._staged, self._offset, self._synced = staged, offset, offset
+        self._staged, self._offset = staged, offset
 
     @contextmanager
     def _discarding(self) -> Iterator[None]:

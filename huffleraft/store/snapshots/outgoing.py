@@ -1,8 +1,7 @@
 """The copy on its way out: made page by page from the durable rows, read at any offset.
 
 It serves this run only.  After a restart nobody remembers which copy the file was, so it is removed
-at the next opening, and no page of it is ever believed because of its name.  Each page is synced
-all the same: a great deal of unsynced data would keep the log's next sync waiting.
+at the next opening, and no page of it is ever believed because of its name.
 """
 
 from __future__ import annotations
@@ -82,14 +81,14 @@ class OutgoingSnapshot:
 
     def _write(self, index: LogIndex) -> Generator[None, None, SnapshotCopy]:
         writer = CopyWriter(index)
-        self._files.append(self._name, writer.begin(), durable=False)
+        self._files.append(self._name, writer.begin())
         pages: Iterator[Page] = chain(
             pages_of_rows(self._database), pages_of_sessions(self._database)
         )
         for page in pages:
             if self._last_applied() != index:
                 raise RuntimeError("rows were flushed while they were copied")
-            self._files.append(self._name, writer.page(page), durable=True)
+            self._files.append(self._name, writer.page(page))
             yield
         last, made = writer.end()
         self._files.append(self._name, last, durable=True)

@@ -1,9 +1,9 @@
 """All rows and sessions replaced at once, by a copy that is too large for one sync or for memory.
 
-Its pages go, one for each transaction, into tables beside the real ones.  One last transaction
+Its pages go, a few for each transaction, into tables beside the real ones.  One last transaction
 lets the tables change their names, and says at which index the rows stand now.  So a reader sees
 all or nothing, a crash leaves the old rows or the new, and no write of the log waits for more
-than a page.  What was replaced is removed afterwards, a portion at a time: to drop a large table
+than those.  What was replaced is removed afterwards, a portion at a time: to drop a large table
 is to write all of its pages to the log.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from contextlib import suppress
+from itertools import islice
 
 from sqlalchemy import Column, Connection, Table, delete, func, inspect, select
 from sqlalchemy.schema import CreateTable, DropTable
@@ -27,6 +28,7 @@ _CHANGES = (
 )
 """Each table, the one that takes its name, and the name that it takes."""
 
+_PORTION_PAGES = 4
 _PORTION_ROWS = 1024
 _PORTION_BYTES = 1 << 20
 
@@ -34,7 +36,7 @@ _PORTION_BYTES = 1 << 20
 def replace_rows(
     database: Database, pages: Iterator[Page], index: LogIndex
 ) -> Generator[None, None, None]:
-    """Replace all rows and sessions by those of *pages*, which stand at *index*; a page a step.
+    """Replace all rows and sessions by those of *pages*, which stand at *index*; in steps.
 
     Given up between two steps, or refused by a full disk, it has changed nothing.  Afterwards
     `remove_replaced` has something to do.
@@ -44,9 +46,9 @@ def replace_rows(
             drop_unfinished(connection)
             for _, successor, _ in _CHANGES:
                 connection.execute(CreateTable(successor))
-        for page in pages:
+        while portion := list(islice(pages, _PORTION_PAGES)):
             with database.transaction(frames=0) as connection:
-                frames = keyspace.insert_next(connection, page)
+                frames = sum([keyspace.insert_next(connection, page) for page in portion])
             database.wrote(frames)
             yield
         with database.transaction(frames=4) as connection:

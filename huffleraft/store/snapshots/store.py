@@ -1,7 +1,7 @@
 """`ports.Snapshots` over files: each step of the work is a job of its own in the writer's thread.
 
-Between two steps the thread does what else waits for it, so a write of the log waits for one
-page.  A caller that is cancelled is heard between two steps as well: no step is ever left
+Between two steps the thread does what else waits for it, so a write of the log waits for a few
+pages.  A caller that is cancelled is heard between two steps as well: no step is ever left
 unknown, and what was begun is given up in the thread, in order.
 """
 

@@ -97,8 +97,8 @@ MACHINE = (
         "a counter that only rises",
         around(
             "machine.cache",
-            "            self._size -= size_of(key, held)\n",
-            "            pass\n",
+            " - size_of({key: held.pop(key) for key in rows if key in held})",
+            "",
         ),
     ),
     above(
@@ -107,8 +107,8 @@ MACHINE = (
         "a stale cache",
         around(
             "machine.memtable",
-            "            self._clean.admit(key, row)\n\n    def abandon_flush",
-            "            pass\n\n    def abandon_flush",
+            "        self._clean.admit(flushed.rows)\n",
+            "",
         ),
     ),
     above(
@@ -127,8 +127,8 @@ MACHINE = (
         "it is slower, and no less true",
         around(
             "machine.cache",
-            "self._rows.popitem(last=False)",
-            "self._rows.popitem(last=True)",
+            "islice(held,",
+            "islice(reversed(held),",
         ),
     ),
     harmless(
