@@ -154,7 +154,7 @@ class Snapshots(Protocol):
     """The copies that one node keeps: one on its way out, one on its way in, both on disk.
 
     Nothing here holds a whole copy in memory, and no call keeps `Storage.write` waiting for
-    longer than a page.  Everything raises like `Storage.write`; after `StorageFull` there is
+    longer than four pages.  Everything raises like `Storage.write`; after `StorageFull` there is
     nothing left of what was begun.
     """
 
@@ -346,6 +346,15 @@ class Network(Protocol):
 
     def reaches(self, peer: NodeId) -> bool:
         """Whether there is a link to *peer*, as far as is known here."""
+        ...
+
+
+@runtime_checkable
+class LeaseAwareNetwork(Protocol):
+    """A network whose peers say whether they keep leases; a lost leader is replaced sooner."""
+
+    def may_keep_leases(self, peer: NodeId) -> bool:
+        """False only if the process that was heard last as *peer* has said that it keeps none."""
         ...
 
 

@@ -258,6 +258,7 @@ async def _assembled(
             start.address,
             learner=start.learner,
             credentials=credentials,
+            leases=settings.lease_reads,
         )
         # Who has moved may be where this node was.
         network = PeerNetwork(me, (*places, start.known), settings=settings, clock=clock, dice=dice)

@@ -25,6 +25,7 @@ from huffleraft.core import (
     Halt,
     Leader,
     LogIndex,
+    NodeId,
     Persist,
     Persisted,
     ReadReady,
@@ -42,7 +43,7 @@ from huffleraft.core import (
 )
 from huffleraft.core.invariants import check_step_fast
 from huffleraft.notation import render_effect, render_event, render_role_change, render_server
-from huffleraft.ports import Dice
+from huffleraft.ports import Dice, LeaseAwareNetwork
 from huffleraft.runtime.applier import Applier
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.log_writer import LogWriter
@@ -98,18 +99,22 @@ class Driver:
         alone = server.membership.configuration.electors == (server.id,)
         return duration(timer, self._context.settings, self._dice, alone=alone)
 
-    def leader_lost(self) -> None:
-        """The leader's connection has ended, so it may be dead: loyalty to it ends soon (O5).
+    def leader_lost(self, leader: NodeId) -> None:
+        """The connection of *leader* has ended, so it may be dead (decision 21).
 
-        One that lives is heard before that is over, which puts the election off as always.  The
-        voters stand one after another, since of two that stand at once neither may win.
+        One that lives is heard within two heartbeats, which puts the election off as always.  Then
+        loyalty to it ends, unless a lease may rest on that (O5).  The voters stand one after
+        another, since of two that stand at once neither may win.
         """
-        server = self._context.server
-        others = [voter for voter in server.configuration.electors if voter != server.leader]
-        if server.id in others:
-            turn = (others.index(server.id) + 0.3) * self._context.settings.heartbeat
-            self._timers.hasten(Timer.ELECTION, Timer.STICKINESS, turn)
-            self._context.wakeup.set()  # the alarm is set anew
+        context, timers = self._context, self._timers
+        server, network, heartbeat = context.server, context.network, context.settings.heartbeat
+        others = [voter for voter in server.configuration.electors if voter != leader]
+        if leader != server.leader or server.id not in others:
+            return
+        if isinstance(network, LeaseAwareNetwork) and not network.may_keep_leases(leader):
+            timers.hasten(Timer.STICKINESS, context.clock.now() + 2 * heartbeat)
+        turn = (others.index(server.id) + 0.3) * heartbeat
+        timers.hasten(Timer.ELECTION, timers.due(Timer.STICKINESS) + turn)
 
     def deliver_due(self) -> float:
         """Deliver every timer that is due, the first due first (O4); the time before that."""
@@ -138,12 +143,16 @@ class Driver:
         if durable <= self._durable:
             return
         self._durable = durable
+        self.send_held(durable)
+        self.handle(Persisted(durable))
+
+    def send_held(self, durable: WriteNumber) -> None:
+        """Let go what waited for the writes up to *durable*; that takes no step."""
         for number in sorted(number for number in self._held if number <= durable):
             sends = self._held.pop(number)
             self._held_count -= len(sends)
             for send in sends:
                 self._let_go(send)
-        self.handle(Persisted(durable))
 
     def _step(self, event: Event, now: float) -> None:
         if self.halted is not None:  # O7

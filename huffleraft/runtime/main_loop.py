@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import logging
 
-from huffleraft.core import Effect, Event, NodeId, Received, SnapshotTaken, StorageFailed
+from huffleraft.core import (
+    AppendEntriesResponse,
+    Effect,
+    Event,
+    NodeId,
+    Received,
+    SnapshotTaken,
+    StorageFailed,
+)
 from huffleraft.errors import Halted, HuffleraftError, MemberRemoved
 from huffleraft.peer_messages import (
     Forward,
@@ -31,6 +39,7 @@ from huffleraft.runtime.requests.queue import RequestQueue
 from huffleraft.runtime.requests.reads import Reads
 from huffleraft.runtime.snapshots.schedule import FlushSchedule, SnapshotSchedule, gathered_before
 from huffleraft.runtime.snapshots.transfers import Transfers
+from huffleraft.runtime.spare_acks import SpareAcks
 from huffleraft.runtime.timers import Alarm
 
 _log = logging.getLogger("huffleraft.node")
@@ -56,7 +65,7 @@ class MainLoop:
         self.alarm = Alarm(context.clock, context.wakeup, self._next_due)
         self.requests = PendingRequests(settings)
         self.forwarding = Forwarding(context, self.requests)
-        self.writer = LogWriter(storage, machine, settings, wake)
+        self.writer = LogWriter(storage, machine, settings, self._written)
         self.reads = Reads(context)
         self._member_changes = MemberChanges(context)
         answers = Answers(context, self.requests, self.forwarding, self._member_changes)
@@ -79,6 +88,8 @@ class MainLoop:
         self._admission = Admission(settings, context.clock)
         self.queue = RequestQueue(context, self.requests, self._admission)
         self._messages: list[tuple[NodeId, PeerMessage]] = []
+        self._spare_acks = SpareAcks(context, self.driver.handle)
+        self._lost_leader: NodeId | None = None
         self._flushes = FlushSchedule(machine, settings.flush_interval)
         gathered = gathered_before(context.server, machine.last_applied)
         self._snapshots = SnapshotSchedule(settings, gathered)
@@ -98,6 +109,19 @@ class MainLoop:
             self._messages.append((source, message))
             self._context.wakeup.set()
 
+    def link_lost(self, peer: NodeId) -> None:
+        """End what only *peer* could have answered."""
+        self.forwarding.link_lost(peer)
+        self.transfers.link_lost(peer)
+        if peer == self._context.server.leader:
+            self._lost_leader = peer
+            self._context.wakeup.set()
+
+    def _written(self) -> None:
+        """A leader waits for the answers that waited for the disk: they leave ahead of the turn."""
+        self.driver.send_held(self.writer.durable)
+        self._context.wakeup.set()
+
     def turn(self) -> HuffleraftError | None:
         """Take one turn; why the node ends by itself, if it does."""
         context, driver = self._context, self.driver
@@ -106,10 +130,15 @@ class MainLoop:
             driver.handle(StorageFailed(str(broken)))
         driver.persisted(self.writer.durable)
         self._take_messages()
+        if self._lost_leader is not None:  # after its last words, which put an election off
+            driver.leader_lost(self._lost_leader)
+            self._lost_leader = None
         self.transfers.take_turn(driver.handle)
         now = driver.deliver_due()
         self.requests.expire(now)  # before the core is handed what is late already
         self._take_requests(now)
+        if now >= self._spare_acks.due:
+            self._spare_acks.release_all()
         self._take_snapshot()
         self.writer.release()
         self.applier.release()
@@ -131,14 +160,21 @@ class MainLoop:
 
     def _first_due(self) -> float:
         return min(
-            self.driver.next_due, self.requests.next_due, self._flushes.due, self.queue.next_due
+            self.driver.next_due,
+            self.requests.next_due,
+            self._flushes.due,
+            self.queue.next_due,
+            self._spare_acks.due,
         )
 
     def _take_messages(self) -> None:
         messages, self._messages = self._messages, []
         for source, message in messages:
             self.messages_received += 1
+            self._spare_acks.release(source)
             match message:
+                case AppendEntriesResponse() if self._spare_acks.hold(message):
+                    self.reads.heard(message, self._context.clock.now())
                 case Forward():
                     self.queue.offer(self.forwarding.taken(source, message, self.reads.serve))
                 case Forwarded():
@@ -163,6 +199,7 @@ class MainLoop:
         for reads in self.queue.reads(now):
             self.driver.handle(reads)
         for request in self.queue.changes():
+            self._spare_acks.release_all()  # it is judged by how far each peer is
             asked = self._event_for(request)
             if isinstance(asked, HuffleraftError):
                 self.requests.finish(request, asked)

@@ -182,11 +182,8 @@ class Node:
 
     def link_lost(self, peer: NodeId) -> None:
         """End what only *peer* could have answered."""
-        self._loop.forwarding.link_lost(peer)
-        self._loop.transfers.link_lost(peer)
+        self._loop.link_lost(peer)
         self._leadership.link_lost()
-        if peer == self.server.leader:
-            self._loop.driver.leader_lost()
 
     @property
     def messages_received(self) -> int:

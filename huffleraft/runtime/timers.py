@@ -62,11 +62,15 @@ class Timers:
         elif before == self.next_due:
             self.next_due = min(self._deadlines.values())
 
-    def hasten(self, timer: Timer, after: Timer, seconds: float) -> None:
-        """Let *timer* fall due so many *seconds* behind *after*, if both run and it is later."""
-        due = self._deadlines.get(after, NEVER) + seconds
-        if due < self._deadlines.get(timer, 0.0):
+    def due(self, timer: Timer) -> float:
+        """When *timer* falls due; `NEVER` if it does not run."""
+        return self._deadlines.get(timer, NEVER)
+
+    def hasten(self, timer: Timer, due: float) -> None:
+        """Let *timer* fall *due* then, if it runs and would later."""
+        if due < self.due(timer) < NEVER:
             self._deadlines[timer] = due
+            self.next_due = min(self.next_due, due)
 
     def cancel(self, timer: Timer) -> None:
         """Stop *timer*; an expiry not yet delivered is void."""

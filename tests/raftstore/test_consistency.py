@@ -197,6 +197,15 @@ async def served_alone(hub: MemoryHub, cluster: Stores) -> RaftStore | None:
     return None
 
 
+@pytest.mark.parametrize("leases", [False, True])
+async def test_followers_know_whether_their_leader_keeps_leases(tmp_path: Path, leases) -> None:
+    async with stores(tmp_path, settings=replace(CALM, lease_reads=leases)) as cluster:
+        leader, follower = await cluster.leader(), (await cluster.followers())[0]
+        await follower.get("k")
+        network = follower._opened.node._context.network
+        assert network.may_keep_leases(leader.node_id) == leases
+
+
 async def test_a_lease_read_of_any_node_is_done_by_the_leader(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=replace(CALM, lease_reads=True)) as cluster:
         leader, follower = await cluster.leader(), (await cluster.followers())[0]

@@ -87,7 +87,9 @@ class Peer:
         """Listen, and answer whoever calls, until it dies."""
         listener = await a_listener()
         self.address = address_of(listener)
-        me = Member(self.cluster, self.node_id, self.boot, self.address)
+        me = Member(
+            self.cluster, self.node_id, self.boot, self.address, leases=self.settings.lease_reads
+        )
         self.network = PeerNetwork(
             me,
             settings=self.settings,

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import anyio
 import pytest
 
-from huffleraft.core import Limits, Received, Timer
+from huffleraft.core import Limits, Timer
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.peer_messages import Kind
 from huffleraft.raftstore.opening import check_clock
@@ -16,16 +16,8 @@ from huffleraft.runtime.requests.pending import Answer, LocalRequest
 from huffleraft.runtime.timers import NEVER, Alarm, BoottimeClock, Timers, duration
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
-from tests.core.building import append
 from tests.runtime.parts import (
     PATIENCE,
-    SWIFT,
-    HandClock,
-    HandDisk,
-    KeptDisk,
-    Wire,
-    founders,
-    node_over,
 )
 
 LENGTHS = {Timer.ELECTION: 0.9, Timer.STICKINESS: 0.6, Timer.HEARTBEAT: 0.1}
@@ -226,22 +218,3 @@ async def test_a_result_may_come_after_its_waiter_was_cancelled() -> None:
     assert scope.cancelled_caught
     request.ready()
     request.conclude(Answer(b"", 1, 1))
-
-
-@pytest.mark.anyio
-@pytest.mark.parametrize("name,turn", [("n2", 0.3), ("n3", 1.3)])
-async def test_once_the_leader_is_lost_the_voters_stand_in_turn_when_loyalty_ends(
-    name: str, turn: float
-) -> None:
-    recovered, clock = KeptDisk(founders("n1", "n2", "n3")).recovered(name), HandClock()
-    node = node_over(recovered, HandDisk(), Wire(), clock=clock)
-    driver = node._loop.driver
-    driver.handle(Received(append("1:1", term=1, source="n1")))
-    drawn = driver._timers._deadlines[Timer.ELECTION]
-
-    node.link_lost("n2" if name == "n3" else "n3")
-    assert driver._timers._deadlines[Timer.ELECTION] == drawn
-    node.link_lost("n1")
-
-    stands = clock.now() + SWIFT.stickiness + turn * SWIFT.heartbeat
-    assert driver._timers._deadlines[Timer.ELECTION] == pytest.approx(min(drawn, stands))

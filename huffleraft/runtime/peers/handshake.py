@@ -58,6 +58,8 @@ class Hello(msgspec.Struct, array_like=True, tag="hello", frozen=True):
     node_id: _NodeId
     boot: _Boot
     address: _Address = ""
+    leases: bool = True
+    """Whether it may keep leases in this boot; who does not say may."""
 
 
 class Welcome(msgspec.Struct, array_like=True, tag="welcome", frozen=True):
@@ -99,10 +101,12 @@ class Member:
     """Whether it wants to stay a learner."""
     credentials: Credentials | None = None
     """What proves it; without it links are plain."""
+    leases: bool = True
+    """Whether it may keep leases when it leads."""
 
     def hello(self) -> Hello:
         """What this node says first when it calls."""
-        return Hello(VERSIONS, self.cluster_id, self.node_id, self.boot, self.address)
+        return Hello(VERSIONS, self.cluster_id, self.node_id, self.boot, self.address, self.leases)
 
 
 class KnownBoots:

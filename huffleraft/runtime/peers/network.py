@@ -73,6 +73,7 @@ class PeerNetwork:
         self._callers: dict[NodeId, str] = {}
         self._links: dict[NodeId, OutgoingLink] = {}
         self._incoming: dict[NodeId, IncomingLink] = {}
+        self._without_leases: set[NodeId] = set()
         self._complaints: dict[str, None] = {}
         self._inbox: Inbox | None = None
         self._tasks: TaskGroup | None = None
@@ -112,6 +113,10 @@ class PeerNetwork:
         """Whether the link to *peer* stands."""
         link = self._links.get(peer)
         return link is not None and link.up
+
+    def may_keep_leases(self, peer: NodeId) -> bool:
+        """False if *peer* has said, when it called last, that it keeps none."""
+        return peer not in self._without_leases
 
     def reached_at(self) -> list[str]:
         """Where peers are that links reach: not always where the configuration has them."""
@@ -254,12 +259,17 @@ class PeerNetwork:
                 f"{most} such connections are open already; it tries again by itself"
             )
             return
+        if hello.boot > self._known_boots.boot_of(peer) and peer in self._links:
+            self._links[peer].dial_now()
         self._known_boots.meet(peer, hello.boot)
         port = stream.extra(SocketAttribute.remote_port, None)  # noqa: S610
         _log.info("connection from %s, boot %d, port %s", peer, hello.boot, port)
         former = self._incoming.get(peer)
         if former is not None:
             former.close()
+        self._without_leases &= {*self._addresses, *self._incoming} - {peer}
+        if not hello.leases:
+            self._without_leases.add(peer)
 
         def first_message() -> None:
             if hello.address and not self.reaches(peer):

@@ -49,8 +49,9 @@ _log = logging.getLogger("huffleraft.links")
 _PORTION = 1 << 20
 """Bytes that leave as one, unless a single frame is longer."""
 
-_ANNOUNCEMENT_SECONDS = 0.003
-"""How long a commit index waits for an append to carry it."""
+_ANNOUNCEMENT_SECONDS, _ENTRY_SECONDS, _ENTRIES_MAX = 0.003, 0.0001, 64
+"""How long a commit index waits for an append to carry it; and for each entry that it commits,
+whose client is answered meanwhile."""
 
 _FAILURES = (*LOST, TimeoutError, FrameInvalid, HandshakeRefused)
 
@@ -83,6 +84,7 @@ class OutgoingLink:
         self._lost = lost
         self._told_to_leave = told_to_leave
         self._scope = anyio.CancelScope()
+        self._pause = anyio.CancelScope()
         self._complaint = ""
         # Of the connection that stands, if one does.
         self.up = False
@@ -95,6 +97,7 @@ class OutgoingLink:
         self._connection = anyio.CancelScope()
         self._told = (0, 0), 0  # by the last append: term and read round, and the commit index
         self._announcement: AppendEntriesRequest | None = None
+        self._announcement_seconds = 0.0
 
     def send(self, message: PeerMessage) -> bool:
         """Queue *message*; False if it was dropped."""
@@ -106,7 +109,9 @@ class OutgoingLink:
             waited, self._announcement = self._announcement, None
             is_urgent = message.entries or waited or this_round != round_before
             if not is_urgent and message.leader_commit > committed:
+                entries = min(message.leader_commit - committed, _ENTRIES_MAX)
                 self._announcement = message
+                self._announcement_seconds = _ANNOUNCEMENT_SECONDS + entries * _ENTRY_SECONDS
                 self._wakeup.set()
                 return True
             return self.offer(frame_of(message))
@@ -136,6 +141,10 @@ class OutgoingLink:
         self._bytes_waiting[behind] = size
         self._wakeup.set()
         return True
+
+    def dial_now(self) -> None:
+        """End the pause before the next try: the peer has just started."""
+        self._pause.cancel()
 
     def close(self) -> None:
         """End the connection, and do not dial again."""
@@ -167,7 +176,8 @@ class OutgoingLink:
                 else:
                     pause = self._settings.redial_min
                     await self._carry(stream)
-                await anyio.sleep(self._dice(pause / 2, pause))
+                with anyio.CancelScope() as self._pause:
+                    await anyio.sleep(self._dice(pause / 2, pause))
                 pause = min(2 * pause, self._settings.redial_max)
 
     async def _dial(self) -> ByteStream:
@@ -207,7 +217,7 @@ class OutgoingLink:
             if self._announcement is None:
                 await self._wakeup.wait()
             else:
-                await self._wakeup.wait(_ANNOUNCEMENT_SECONDS)
+                await self._wakeup.wait(self._announcement_seconds)
                 self._announce()
             while self._waiting or self._waiting_behind:
                 self._busy_since = self._clock.now()

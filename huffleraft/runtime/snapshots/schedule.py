@@ -14,7 +14,7 @@ from __future__ import annotations
 from huffleraft.core.log import bytes_of
 from huffleraft.core.state import Server
 from huffleraft.core.types import LogIndex
-from huffleraft.ports import StateMachine
+from huffleraft.ports import DurableStateMachine
 from huffleraft.runtime.timers import NEVER
 from huffleraft.settings import NodeSettings
 
@@ -75,16 +75,19 @@ class SnapshotSchedule:
 class FlushSchedule:
     """A flush falls due an *interval* (seconds) after the first change since the last one."""
 
-    __slots__ = ("_asked", "_interval", "_machine", "due")
+    __slots__ = ("_asked", "_flushed", "_interval", "_machine", "due")
 
-    def __init__(self, machine: StateMachine, interval: float) -> None:
+    def __init__(self, machine: DurableStateMachine, interval: float) -> None:
         self._machine = machine
         self._interval = interval
-        self._asked = machine.last_applied
+        self._asked = self._flushed = machine.last_applied
         self.due = NEVER
 
     def is_due(self, now: float) -> bool:
         """Whether to flush now; said once for each time that falls due."""
+        if (flushed := self._machine.flushed_index) > self._flushed:  # for whatever reason
+            self.due = NEVER
+            self._asked = self._flushed = flushed
         if now >= self.due:
             self.due = NEVER
             self._asked = self._machine.last_applied

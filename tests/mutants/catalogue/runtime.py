@@ -210,8 +210,8 @@ RUNTIME = (
         "a flag that is never taken back",
         around(
             "runtime.snapshots.schedule",
-            "            self.due = NEVER\n            self._asked",
-            "            self.due = self._interval = NEVER\n            self._asked",
+            "self.due = NEVER\n            self._asked = self._machine",
+            "self.due = self._interval = NEVER\n            self._asked = self._machine",
         ),
     ),
     above(
@@ -234,6 +234,26 @@ RUNTIME = (
             "            return\n"
             "        del self._streams[stream.peer]\n",
             "        self._streams.pop(stream.peer, None)\n",
+        ),
+    ),
+    above(
+        "N24",
+        "a lost link ends loyalty to a leader that keeps leases",
+        "a timer that is cut short",
+        around(
+            "runtime.driver",
+            "isinstance(network, LeaseAwareNetwork) and not network.may_keep_leases(leader)",
+            "True",
+        ),
+    ),
+    above(
+        "N25",
+        "the end of one write lets go what waits for the next",
+        "an answer ahead of the disk",
+        around(
+            "runtime.main_loop",
+            "send_held(self.writer.durable)",
+            "send_held(self.writer.durable + 1)",
         ),
     ),
     LeftOut(
