@@ -45,7 +45,8 @@ telling it to campaign at once.  Meanwhile it takes no proposals; what it had ta
 - O4  Before any other event, every timer already due is delivered; one reset or cancelled since
   it fell due is not.  The clock runs while the machine sleeps.
 - O5  Stickiness lasts equally long on all nodes, an election timeout at least as long, and a lease
-  less long by more than any two clocks drift apart in that time.
+  less long by more than any two clocks drift apart in that time.  Towards a leader that is known to
+  keep no leases, both timers may end sooner.
 - O6  A `ref` is unlike every other outstanding one; `boot` is durably raised before each
   `recover`; a node id dies with its disk, is never given again, and belongs to one cluster.
 - O7  Nothing after `Halt`.
