@@ -279,6 +279,7 @@ async def _assembled(
         )
     except ValueError as error:
         raise ConfigurationInvalid(f"what the directory holds cannot be: {error}") from error
+    store.on_failure = node.end_because  # else it would seem well until it next writes
     if access is not None:
         access.level = lambda: node.server.configuration.level
     return OpenedNode(

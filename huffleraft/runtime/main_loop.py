@@ -96,7 +96,7 @@ class MainLoop:
         self.messages_received = 0
         """Messages of peers that were dealt with."""
         self.told_to_end: HuffleraftError | None = None
-        """Why the node is to end, by what others say of it."""
+        """Why the node is to end, by what others say of it, or its store."""
 
     def begin(self, effects: tuple[Effect, ...]) -> None:
         """Carry out what recovery asks, and call for the first turn."""

@@ -209,8 +209,8 @@ class Node:
         self.end_because(MemberRemoved(self.server.id))
 
     def end_because(self, error: HuffleraftError) -> None:
-        """Let `run` end with *error*: others will have nothing to do with this node."""
-        self._loop.told_to_end = error
+        """Let `run` end with *error*, unless it was told another before."""
+        self._loop.told_to_end = self._loop.told_to_end or error
         self._context.wakeup.set()
 
     # From its start to its end.

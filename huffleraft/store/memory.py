@@ -7,7 +7,15 @@ holds afterwards, is what `SqliteStore` does.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Collection,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import TypeVar
@@ -22,6 +30,7 @@ from huffleraft.core.types import ORIGIN, EntryId, LogIndex, Vote
 from huffleraft.errors import (
     ConfigurationInvalid,
     DataDirLocked,
+    HuffleraftError,
     SnapshotDamaged,
     StorageFailed,
     StorageFull,
@@ -185,6 +194,8 @@ class MemoryStore:
     def __init__(self, disk: MemoryDisk) -> None:
         self._disk = disk
         self._failed: StorageFailed | None = None
+        self.on_failure: Callable[[HuffleraftError], None] = lambda _: None
+        """Hears of it when a call, be it a read, finds the store failed for good."""
         self._outgoing: tuple[SnapshotCopy, bytes] | None = None
         self._backup: tuple[SnapshotCopy, bytes] | None = None
 
@@ -355,4 +366,5 @@ class MemoryStore:
                 self._disk.require_space()
         except StorageFailed as error:
             self._failed = error
+            self.on_failure(error)
             raise

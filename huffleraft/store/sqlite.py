@@ -22,7 +22,13 @@ from huffleraft.codec.digest import digest
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import SnapshotDamaged, StorageCorrupt, StorageFailed, StorageFull
+from huffleraft.errors import (
+    HuffleraftError,
+    SnapshotDamaged,
+    StorageCorrupt,
+    StorageFailed,
+    StorageFull,
+)
 from huffleraft.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.store import keyspace, metadata, raft_log, schema
 from huffleraft.store.checkpoint import checkpoint
@@ -103,6 +109,8 @@ class SqliteStore(FileSnapshotStore):
         self._boot = opened.recovered.boot
         self._files = opened.files
         self._failed: StorageFailed | None = None
+        self.on_failure: Callable[[HuffleraftError], None] = lambda _: None
+        """Hears of it when a call, be it a read, finds the store failed for good."""
         self._closing: anyio.Event | None = None  # asked to close: known to the event loop
         self._closed = False  # known to the thread
         self._vacuumed = False  # room was given back since the last checkpoint
@@ -272,8 +280,12 @@ class SqliteStore(FileSnapshotStore):
 
     async def _run(self, work: Callable[[], T]) -> T:
         """Run *work* in the writer's thread, unless that has lost its meaning."""
-        self._require_open()
-        return await self._writer.run(lambda: self._guarded(work))
+        try:
+            self._require_open()
+            return await self._writer.run(lambda: self._guarded(work))
+        except (StorageFailed, StorageCorrupt) as error:
+            self.on_failure(error)
+            raise
 
     def _require_open(self) -> None:
         if self._closed:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 import threading
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -207,6 +209,26 @@ async def test_a_failed_disk_ends_the_block_with_the_failure() -> None:
             found = await store.get("k")
             assert isinstance(found, Found)
             assert found.value == b"v"
+
+
+@pytest.mark.parametrize("asked", ["key", "hash"])
+async def test_a_disk_that_fails_a_read_ends_the_node_without_a_write(disk, asked) -> None:
+    async def read_and_wait() -> None:
+        settings = replace(SWIFT, flush_interval=10 * PATIENCE)
+        async with RaftStore.open(disk, listen=None, settings=settings) as store:
+            await store.set("k", b"v")
+            await store.status(hash=True)
+            if isinstance(disk, MemoryDisk):
+                disk.failure = "the platter is cracked"
+            else:
+                sqlite = store._opened.store
+                await sqlite._run(lambda: sqlite._database.execute("DROP TABLE kv", ()))
+            with suppress(StorageFailed):
+                await (store.get("cold") if asked == "key" else store.status(hash=True))
+            await anyio.sleep_forever()
+
+    with anyio.fail_after(PATIENCE), pytest.raises(StorageFailed, match=r"cracked|no such table"):
+        await read_and_wait()
 
 
 async def test_a_full_disk_delays_writes_until_there_is_room() -> None:
