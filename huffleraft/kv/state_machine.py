@@ -199,8 +199,8 @@ class KvStateMachine(Engine[transitions.Operation]):
     async def _within(self, keys: Range, *, limit: int, values: bool) -> list[KeyValue] | None:
         """All of *keys*, in order, as the state stands when this returns; None if it is too much.
 
-        The first *limit* have their *values*, or all where it is 0.  The disk is asked once more
-        as for a page; and where so many keys have gone meanwhile that later ones move up.
+        The first *limit* have their *values*, or all where it is 0.  The disk is also asked once
+        more where so many keys have gone meanwhile that later ones move up.
         """
         while True:
             changes = self._memtable.changes
@@ -208,18 +208,13 @@ class KvStateMachine(Engine[transitions.Operation]):
             disk = await rows_on_disk(self._rows, keys, with_value if values else 0)
             if disk is None:
                 return None
-            if changes == self._memtable.changes:
+            if await self._disk_fits_memory(changes):
                 found = merged(disk, self._memtable.changed(keys.holds), values=values)
                 if not values or all(one.value is not None for one in found[: limit or None]):
                     return found
 
     async def _page(self, asked: Scan) -> Page:
-        """The page as the state stands when this returns.
-
-        If a flush ended while the disk was asked, rows may have gone from memory that the disk
-        did not have yet when it answered; and a restore replaces them all.  Then it is asked
-        once more.
-        """
+        """The page as the state stands when this returns."""
         while True:
             changes = self._memtable.changes
             disk = await self._rows.scan(
@@ -228,26 +223,30 @@ class KvStateMachine(Engine[transitions.Operation]):
                 rows_max=asked.limit,
                 bytes_max=PAGE_BYTES_MAX if asked.values else PAGE_READ_BYTES_MAX,
             )
-            if changes == self._memtable.changes:
+            if await self._disk_fits_memory(changes):
                 changed = self._memtable.changed(partial(is_in_range, asked))
                 return merged_page(asked, disk, changed, self._last_applied)
 
     async def _fetched(self, key: str) -> Row | None:
-        """The row of *key* as it stands when this returns.
-
-        While the disk was asked, the key may have been changed, flushed, and dropped from the
-        cache again, or all rows replaced.  Then the disk's answer is old, or too new, and it is
-        asked once more.
-        """
+        """The row of *key* as it stands when this returns."""
         while True:
             changes = self._memtable.changes
             fetched = await self._rows.fetch((key,))
             row = self._memtable.get(key)
             if row is not UNKNOWN:
                 return row
-            if self._restoring:
-                async with self._flushing:  # the disk may be ahead of what is known here
-                    continue
-            if changes == self._memtable.changes:
+            if await self._disk_fits_memory(changes):
                 self._memtable.admit({key: fetched.get(key)})
                 return fetched.get(key)
+
+    async def _disk_fits_memory(self, changes: int) -> bool:
+        """Whether what the disk has said since the memtable counted *changes* may be used now.
+
+        If a flush has ended meanwhile, rows may have gone from memory that the disk did not have
+        yet.  During a restore the disk may be ahead of memory, and its end is waited for.  True is
+        returned without a pause.
+        """
+        if self._restoring:
+            async with self._flushing:
+                return False
+        return changes == self._memtable.changes

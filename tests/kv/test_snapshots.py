@@ -13,7 +13,7 @@ from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.errors import StorageFull
 from huffleraft.kv.commands import Set
-from huffleraft.kv.queries import Found, Missing
+from huffleraft.kv.queries import Found, Get, Missing, Query, Scan, Select, encode_query
 from huffleraft.kv.results import Changed, decode_result
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine.commands import Register, SessionStamp
@@ -199,13 +199,20 @@ async def test_nothing_is_applied_while_a_state_is_restored() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_reader_that_asks_the_disk_during_a_restore_is_answered_after_it() -> None:
+@pytest.mark.parametrize("query", [Get("k"), Scan("", "", 9, True), Select(b"a", b"z", 0, True)])
+async def test_a_reader_that_asks_the_disk_during_a_restore_is_answered_after_it(
+    query: Query,
+) -> None:
     rows = MemoryRows([0, 100])
     one = await KvStateMachine.open(rows, 0, SMALL)
+    await one.apply([entry(1, Register())])
     rows.staged = Copied({"k": Row(b"new", 1, 7)}, {})
     async with anyio.create_task_group() as group:
         group.start_soon(one.restore, Snapshot(9, 1, VOTERS))
         while rows.last_applied == 0:
             await checkpoint()
-        assert one.last_applied == 0
-        assert await get(one, "k") == Found(b"new", 1, 7, 9)
+        assert one.last_applied == 1
+        meanwhile = await one.query(encode_query(query))
+
+    assert b"new" in meanwhile
+    assert meanwhile == await one.query(encode_query(query))
