@@ -14,9 +14,12 @@ from huffleraft.core import (
     InstallSnapshotRequest,
     Limits,
     Log,
+    Persisted,
+    Received,
     Server,
     Snapshot,
     Vote,
+    step,
 )
 from huffleraft.core.recovery import recover
 from huffleraft.peer_messages import (
@@ -236,6 +239,26 @@ async def test_what_is_here_already_needs_no_bytes() -> None:
 
         assert play.answers.sent == [("n1", SnapshotWanted(1, copy.size, Standing.DONE))]
         assert play.disk.staged is None
+
+
+async def test_what_is_here_is_not_done_while_an_install_is_in_memory_alone() -> None:
+    async with receiver() as play:
+        copy, data = await a_copy(5, bytes(500))
+        play.store.gate.set()
+        await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
+        await play.context.wakeup.wait()
+        delivery = play.incoming.next_delivery()
+        assert delivery is not None
+        play.context.server, _ = step(play.context.server, Received(delivery.install))
+        play.incoming.delivered(delivery, taken=True)
+
+        play.incoming.offered("n1", an_offer("n1", 2, copy))
+        assert play.incoming.next_delivery() is None
+
+        play.context.server, _ = step(play.context.server, Persisted(1))
+        play.incoming.after_turn()
+        play.incoming.offered("n1", an_offer("n1", 2, copy))
+        assert play.incoming.next_delivery() is not None
 
 
 async def test_a_copy_that_the_core_did_not_take_is_let_go() -> None:

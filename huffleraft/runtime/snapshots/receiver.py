@@ -82,8 +82,9 @@ class SnapshotReceiver:
         ):
             self._refuse(source, offer.number)
         elif install.snapshot.last_included_index <= server.commit_index:
-            self._deliveries.append(IncomingSnapshot(source, offer))
-            self._context.wakeup.set()
+            if not self._installing:  # else it may be here in memory alone; the offer is repeated
+                self._deliveries.append(IncomingSnapshot(source, offer))
+                self._context.wakeup.set()
         else:
             self._current = IncomingSnapshot(source, offer)
             self._wakeup.set()

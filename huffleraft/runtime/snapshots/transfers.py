@@ -44,7 +44,7 @@ How each wait ends:
   number is higher.  Whatever else comes is refused.  Only bytes of the stream in place are ever
   staged, by one task, one piece at a time.
 - An offer of what the receiver's log already includes is done at once: its core is given the
-  request, and says so.
+  request, and says so.  While an install is not durable yet, it is passed over.
 - "Done" is said once the install is durable, behind the core's own answer on the same link, so
   that the sender's core knows of the install before it is told that the stream has ended.
 - A copy that was delivered and not taken by the core (its term was over) is let go.
