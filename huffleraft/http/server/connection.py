@@ -11,11 +11,10 @@ byte as for many.
 
 from __future__ import annotations
 
-import math
 import re
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import partial
 from typing import Final, TypeAlias
 
@@ -44,14 +43,19 @@ from huffleraft.http.routes.router import Router
 from huffleraft.http.server.caller import Caller
 from huffleraft.http.server.deadline import UNBOUNDED, Deadline
 from huffleraft.http.server.http_protocol import HttpProtocol, Phase
-from huffleraft.http.server.memory_budget import SMALL, BodyMemory, MemoryBudget, MemoryBudgets
+from huffleraft.http.server.memory_budget import (
+    SMALL,
+    BodyMemory,
+    MemoryBudget,
+    MemoryBudgets,
+    ResponseMemory,
+)
 from huffleraft.http.server.parsers import MakeParser
-from huffleraft.http.server.pipelining import Pipeline
+from huffleraft.http.server.pipelining import responses_to
 from huffleraft.http.server.request_head import is_chunked
 from huffleraft.http.server.stream_response import chunk, send_pieces
 from huffleraft.runtime.peers.dialling import LOST
 from huffleraft.runtime.peers.frames import MAGIC
-from huffleraft.socket_stream import bytes_unsent
 from huffleraft.tls.stream import TlsStream
 
 ServePeer: TypeAlias = Callable[[ByteStream, bytes], Awaitable[None]]
@@ -73,9 +77,6 @@ _REPEATABLE: Final = ("GET", "HEAD")
 
 _TIMEOUT_OPTION: Final = re.compile(rb"(?:^|&)timeout=([^&]+)")
 
-_STALLED: Final = 5.0
-"""Seconds for which a client may take nothing of a large answer while others wait for memory."""
-
 _GRACE: Final = 2.0
 """Seconds that whoever came has to say something, and whoever was refused to read that, however
 many wait for their places."""
@@ -92,13 +93,12 @@ class Connection:
         "_closing",
         "_deadline",
         "_http",
-        "_progress_at",
         "_quiet",
         "_response_to",
+        "_responses",
         "_router",
         "_scope",
         "_settings",
-        "_unsent",
         "_waited",
         "is_idle",
         "is_watching",
@@ -124,14 +124,13 @@ class Connection:
         self._settings = settings
         self._budgets = budgets
         self._body = BodyMemory(budgets.bodies, budgets.slow_bodies)
+        self._responses = ResponseMemory(budgets.responses)
         self._waited = 0.0
         self._http = HttpProtocol(make_parser, caller.refusal if caller is not None else None)
         self._scope = anyio.CancelScope()
         self._deadline = Deadline(settings)
         self._closing = False
         self._answered = 0
-        self._unsent: int | None = None
-        self._progress_at = math.inf  # when that last changed, while a large answer is being sent
         self._quiet = True  # it has said nothing yet, or will be told nothing more
         self.is_idle = False
         """Whether it waits for a request that has not begun: nothing is lost by its end."""
@@ -142,20 +141,7 @@ class Connection:
 
     def is_overdue(self, now: float) -> bool:
         """Whether what it waits for should have come by *now*."""
-        return self._deadline.has_passed(now) or self._is_stalled(now)
-
-    def _is_stalled(self, now: float) -> bool:
-        """Whether others wait for the memory of an answer of which its client takes nothing.
-
-        Who takes some of it is left alone, as far as TCP tells: a window that was full opens again
-        only when there is room for many segments, so who reads slowly seems to stand still.
-        """
-        if self._progress_at == math.inf:
-            return False
-        unsent = bytes_unsent(self.stream)
-        if unsent is None or unsent != self._unsent:
-            self._unsent, self._progress_at = unsent, now
-        return self._budgets.responses.has_waiters and now - self._progress_at > _STALLED
+        return self._deadline.has_passed(now) or self._responses.is_stalled(now, self.stream)
 
     def rank(self, now: float) -> Rank | None:
         """What it is worth to its client, the least the lowest; None while its end would cost any.
@@ -215,6 +201,7 @@ class Connection:
                 await self._serve_requests(received)
         finally:
             self._body.release()
+            self._responses.release()
         if not self._scope.cancelled_caught:
             return
         phase = self._deadline.phase  # None while an answer is sent: no other begins inside it
@@ -320,41 +307,32 @@ class Connection:
         if self._body.size:
             self._body.release()
         size = 0 if request.method == "HEAD" else len(response.body)
-        if size <= SMALL:
-            await self._send(request, response)
-            return
-        budget = self._budgets.responses
-        if request.method not in _REPEATABLE:
-            budget.add(size)
-        elif not budget.acquire_nowait(size):
+        if size > SMALL and request.method not in _REPEATABLE:
+            self._responses.add(size)
+        elif size > SMALL and not self._responses.acquire_nowait(size):
             del response  # else each of many clients that take nothing would hold a value
-            with anyio.move_on_after(self._memory_timeout(request)) as scope:
-                await budget.acquire(size)
-            if scope.cancelled_caught:
-                await self._send(request, self._overloaded(budget, request))
-                return
-            response = await self._router.answer(request)
-        if request.method in _REPEATABLE:
-            self._progress_at = time.monotonic()
-        try:
-            await self._send(request, response)
-        finally:
-            self._progress_at = math.inf
-            budget.release(size)
+            response = await self._once_there_is_memory(request, size)
+        self._answered += 1
+        await self._send(self._respond(request, response, keep_alive=not self._closing))
+
+    async def _once_there_is_memory(self, request: Request, size: int) -> Response:
+        """The answer to *request*, which had *size* bytes and was let go."""
+        with anyio.move_on_after(self._memory_timeout(request)) as scope:
+            await self._responses.acquire(size)
+        if scope.cancelled_caught:
+            return self._overloaded(self._budgets.responses, request)
+        return await self._response_to(request)
 
     async def _answer_together(self, requests: list[Request]) -> list[Request]:
         """Answer *requests* by one send, as far as there is memory for it; those that are left."""
         self._deadline.answer()
-        with closing(Pipeline(self._response_to, self._budgets.responses)) as pipeline:
-            answers = [
-                self._respond(one, told, keep_alive=one is not requests[-1] or not self._closing)
-                for one, told in zip(requests, await pipeline.answer(requests), strict=False)
-            ]
-            self._answered += len(answers)
-            self._deadline.begin(self._settings.send_timeout)
-            self._progress_at = time.monotonic() if pipeline.reserved else math.inf
-            await self.stream.send(b"".join(answers))
-            self._progress_at = math.inf
+        responses = await responses_to(requests, self._response_to, self._responses)
+        answers = [
+            self._respond(one, response, keep_alive=one is not requests[-1] or not self._closing)
+            for one, response in zip(requests, responses, strict=False)
+        ]
+        self._answered += len(answers)
+        await self._send(b"".join(answers))
         return requests[len(answers) :]
 
     async def _stream(self, request: Request, response: Response) -> None:
@@ -366,27 +344,22 @@ class Connection:
         self._http.closing = True
 
         async def send(piece: Piece) -> None:
-            size, budget = piece.size if piece.size > SMALL else 0, self._budgets.responses
-            if size:
-                await budget.acquire(size)
-                self._progress_at = time.monotonic()
-            try:
-                data = chunk(piece.render()) if request.http_1_1 else piece.render()
-                self._deadline.begin(self._settings.send_timeout)
-                await self.stream.send(data)
-            finally:
-                self._deadline.timeout, self._progress_at = UNBOUNDED, math.inf
-                if size:
-                    budget.release(size)
+            if piece.size > SMALL:
+                await self._responses.acquire(piece.size)
+            await self._send(chunk(piece.render()) if request.http_1_1 else piece.render())
+            self._deadline.timeout = UNBOUNDED
 
         await send_pieces(self.stream, head, response.pieces, send)
         await self.stream.send(chunk(b"") if request.http_1_1 else b"")
 
-    def _send(self, request: Request, response: Response) -> Awaitable[None]:
-        answer = self._respond(request, response, keep_alive=not self._closing)
+    async def _send(self, data: bytes) -> None:
+        """Send *data* in time, and give back the memory that was acquired for it."""
         self._deadline.begin(self._settings.send_timeout)
-        self._answered += 1
-        return self.stream.send(answer)
+        if self._responses.size:
+            self._responses.sending()
+        await self.stream.send(data)
+        if self._responses.size:
+            self._responses.release()
 
     def _respond(self, request: Request, response: Response, *, keep_alive: bool) -> bytes:
         if response.status == 307 and isinstance(self.stream, TlsStream):

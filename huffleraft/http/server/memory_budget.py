@@ -16,9 +16,11 @@ from collections import deque
 from typing import Final
 
 import anyio
+from anyio.abc import ByteStream
 
 from huffleraft.http.limits import HttpSettings
 from huffleraft.runtime.requests.admission import Throughput
+from huffleraft.socket_stream import bytes_unsent
 
 SMALL: Final = 16 << 10
 """Bytes of a body that is not counted: connections are, and each may hold as much anyway."""
@@ -28,6 +30,9 @@ _BODIES_LEAST: Final = 1 << 20
 
 _RESERVED_SECONDS: Final = 0.5
 """For how long bytes are reserved for what is still to come of a body."""
+
+_STALLED_SECONDS: Final = 5.0
+"""For so long a client may take nothing of a large answer while others wait for memory."""
 
 
 class MemoryBudget:
@@ -179,3 +184,57 @@ class BodyMemory:
         self._held = self.size = 0
         self._is_slow = False
         self._since = math.inf
+
+
+class ResponseMemory:
+    """What one connection's answers take of *budget*, until they are sent."""
+
+    __slots__ = ("_budget", "_may_be_lost", "_progress_at", "_unsent", "size")
+
+    def __init__(self, budget: MemoryBudget) -> None:
+        self._budget = budget
+        self._may_be_lost = True
+        self._unsent: int | None = None
+        self._progress_at = math.inf  # when that last changed, while they are being sent
+        self.size = 0
+
+    def acquire_nowait(self, size: int) -> bool:
+        """Take *size* bytes more; False if there are not so many."""
+        is_free = self._budget.acquire_nowait(size)
+        self.size += size if is_free else 0
+        return is_free
+
+    async def acquire(self, size: int) -> None:
+        """Take *size* bytes more, as soon as there are so many."""
+        await self._budget.acquire(size)
+        self.size += size
+
+    def add(self, size: int) -> None:
+        """Count an answer that cannot be asked for again, so that it is never given up."""
+        self._budget.add(size)
+        self.size += size
+        self._may_be_lost = False
+
+    def sending(self) -> None:
+        """From now on it is the client that takes its time."""
+        if self._may_be_lost:
+            self._progress_at = time.monotonic()
+
+    def is_stalled(self, now: float, stream: ByteStream) -> bool:
+        """Whether others wait for this memory while the client takes nothing from *stream*.
+
+        Who takes some of it is left alone, as far as TCP tells: a window that was full opens again
+        only when there is room for many segments, so who reads slowly seems to stand still.
+        """
+        if self._progress_at == math.inf:
+            return False
+        unsent = bytes_unsent(stream)
+        if unsent is None or unsent != self._unsent:
+            self._unsent, self._progress_at = unsent, now
+        return self._budget.has_waiters and now - self._progress_at > _STALLED_SECONDS
+
+    def release(self) -> None:
+        """They are sent, or never will be."""
+        if self.size:
+            self._budget.release(self.size)
+        self.size, self._progress_at, self._may_be_lost = 0, math.inf, True

@@ -8,6 +8,7 @@ had waited for the one before it.  A read behind a write, or a write behind a re
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
+from itertools import takewhile
 from typing import Any, Final, TypeVar
 
 import anyio
@@ -15,7 +16,7 @@ import anyio
 from huffleraft.asyncio_loop import running_loop
 from huffleraft.http.limits import KV_PATH
 from huffleraft.http.messages import Request, Response
-from huffleraft.http.server.memory_budget import SMALL, MemoryBudget
+from huffleraft.http.server.memory_budget import SMALL, ResponseMemory
 
 T = TypeVar("T")
 
@@ -39,43 +40,28 @@ def go_together(first: Request, later: Request) -> bool:
     )
 
 
-class Pipeline:
-    """Requests that `go_together`, and the memory of *budget* that their answers take."""
+async def responses_to(
+    requests: list[Request],
+    respond: Callable[[Request], Coroutine[Any, Any, Response]],
+    memory: ResponseMemory,
+) -> list[Response]:
+    """The answers to *requests*, which `go_together`; to reads as far as there is *memory*."""
+    if requests[0].method in _WRITES:
+        return await _begun_in_order(respond, requests)
+    size = 0
 
-    def __init__(
-        self, respond: Callable[[Request], Coroutine[Any, Any, Response]], budget: MemoryBudget
-    ) -> None:
-        self._respond = respond
-        self._budget = budget
-        self._size = 0
-        self.reserved = 0
+    async def read(request: Request) -> Response | None:
+        nonlocal size
+        response = await respond(request)
+        size += len(response.body)
+        if size <= SMALL or (size <= _READ_BYTES_MAX and memory.acquire_nowait(len(response.body))):
+            return response
+        return None
 
-    async def answer(self, requests: list[Request]) -> list[Response]:
-        """The answers, in order; of reads only up to the first for which there is no memory."""
-        if requests[0].method in _WRITES:
-            return await _begun_in_order(self._respond, requests)
-        responses = []
-        for response in await _begun_in_order(self._read, requests):
-            if response is None:
-                break
-            responses.append(response)
-        return responses
-
-    async def _read(self, request: Request) -> Response | None:
-        response = await self._respond(request)
-        size = len(response.body)
-        self._size += size
-        if self._size > SMALL:
-            if self._size > _READ_BYTES_MAX or not self._budget.acquire_nowait(size):
-                return None
-            self.reserved += size
-        return response
-
-    def close(self) -> None:
-        """The answers are sent, or never will be."""
-        self._size = _READ_BYTES_MAX  # a read that ends later reserves nothing
-        if self.reserved:
-            self._budget.release(self.reserved)
+    try:
+        return list(filter(None, takewhile(bool, await _begun_in_order(read, requests))))
+    finally:
+        size = _READ_BYTES_MAX + 1  # a read that ends later takes no memory
 
 
 async def _begun_in_order(
