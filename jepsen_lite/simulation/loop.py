@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import io
 import itertools
+import math
 import os
 import socket
 import sys
@@ -17,7 +18,7 @@ from collections.abc import Callable
 from contextvars import Context, copy_context
 from heapq import heappop, heappush
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVarTuple
+from typing import TYPE_CHECKING, Any, Final, TypeVarTuple
 
 import anyio
 
@@ -28,6 +29,13 @@ if TYPE_CHECKING:
     from huffleraft.raftstore.node_api import NodeApi
 
 Arguments = TypeVarTuple("Arguments")
+
+_CALLS_MAX: Final = 200_000
+"""Calls in a tenth of a simulated second: a hundred times those of a busy cluster."""
+
+
+class TimeStandsStill(RuntimeError):  # noqa: N818  # a fact is named for what happened
+    """Somebody is busy without end.  That takes no simulated time, so no timeout would tell."""
 
 
 class Life:
@@ -126,6 +134,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         self._timers: list[tuple[float, int, Call]] = []
         """What is due later, as a heap; of the same moment the first that was asked for."""
         self._numbers = itertools.count()
+        self._counted_until, self._calls_left = -math.inf, 0
 
     def time(self) -> float:
         """What whoever asks takes for the time."""
@@ -174,9 +183,15 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         return self.call_at(self._clock.now() + delay, callback, *args, context=context)
 
     def _run_once(self) -> None:
-        """Do all that is due, then let the clock jump."""
+        """Do all that is due, then let the clock jump.  Raises TimeStandsStill."""
+        if self.now > self._counted_until:
+            self._counted_until, self._calls_left = self.now + 0.1, _CALLS_MAX
         while self.calls:
             call = self.calls.popleft()
+            self._calls_left -= 1
+            if self._calls_left < 0:
+                who = getattr(call.context.get(NODE), "node", "a client")
+                raise TimeStandsStill(f"{who} is busy without end, {self.now:.2f} s into the run")
             if call.callback is None:
                 continue
             life = call.context.get(NODE)

@@ -1,12 +1,16 @@
 """Tries known bugs of Raft implementations on the tests of the core: `make mutants`.
 
     python -m tests.mutants [--bug ROW] [--layer LAYER] [--seconds N] [--jobs N] [--table]
+    python -m tests.mutants --above [--seconds N] [--jobs N]
     python -m tests.mutants --tier 1 [--jobs N]
 
 Each mutant is tried in each layer, in a process of its own, for so many seconds of CPU.  Results
 are appended to a file as they come, and a run goes on where the last one of the same code was
 interrupted.  ``--table`` runs nothing, and writes `docs/kill-matrix.md` from what is known;
 ``--enough`` leaves out what is not needed to know that there is no hole.
+
+``--above`` tries what is around the core, each bug until a layer has noticed it.  Where there is no
+hole it writes that part of the page, and leaves the others.
 
 ``--tier 1`` is for each change of the code: the worst bugs until two layers have noticed, and every
 control, for as many steps on any machine.  It keeps nothing.
@@ -20,6 +24,7 @@ from __future__ import annotations
 import argparse
 import signal
 import sys
+from functools import partial
 from pathlib import Path
 
 from tests.mutants.catalogue import MUTANTS, TIER_1
@@ -29,7 +34,7 @@ from tests.mutants.kinds import Breaks
 from tests.mutants.layers import LAYERS, SEARCHING
 from tests.mutants.results import Results
 from tests.mutants.running import run_all
-from tests.mutants.table import holes, holes_of, page
+from tests.mutants.table import ABOVE_CORE_ROWS, holes, holes_of, page, with_above_anew
 
 PAGE = ROOT / "docs" / "kill-matrix.md"
 
@@ -45,15 +50,33 @@ def main() -> int:
     parser.add_argument("--results", type=Path, default=ROOT / "runs" / "mutants.jsonl")
     parser.add_argument("--table", action="store_true")
     parser.add_argument("--enough", action="store_true")
+    parser.add_argument("--above", action="store_true")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # it ends what it has forked, too
     try:
         if arguments.tier == "1":
             return _told(misses(arguments.jobs))
-        return _matrix(arguments)
+        return _above(arguments) if arguments.above else _matrix(arguments)
     except KeyboardInterrupt:
         sys.stderr.write("interrupted; the same command goes on from here\n")
         return 2
+
+
+def _above(arguments: argparse.Namespace) -> int:
+    results = Results(arguments.results)
+    pairs = [(one.row, layer) for one in ABOVE_CORE_ROWS for layer in one.layers]
+    limits = {"limit": arguments.seconds, "jobs": arguments.jobs}
+    broken = run_all(pairs, results, **limits, enough=partial(_is_noticed, results))
+    if _told([hole for one in ABOVE_CORE_ROWS for hole in holes_of(one, results)]) or broken:
+        return 1
+    PAGE.write_text(with_above_anew(PAGE.read_text(encoding="utf-8"), results), encoding="utf-8")
+    return 0
+
+
+def _is_noticed(results: Results, row: str) -> bool:
+    """Whether *row* is a bug, and has been noticed as it has to be."""
+    is_bug = MUTANTS[row].breaks is not Breaks.NOTHING
+    return is_bug and not list(holes_of(MUTANTS[row], results))
 
 
 def _matrix(arguments: argparse.Namespace) -> int:
@@ -65,8 +88,7 @@ def _matrix(arguments: argparse.Namespace) -> int:
     rows.sort(key=lambda row: row not in TIER_1)
 
     def is_enough(row: str) -> bool:
-        is_bug = MUTANTS[row].breaks is not Breaks.NOTHING
-        return arguments.enough and is_bug and not list(holes_of(MUTANTS[row], results))
+        return arguments.enough and _is_noticed(results, row)
 
     asked = SEARCHING if arguments.enough else tuple(LAYERS)
     layers = [layer for layer in asked if arguments.layer in {"all", layer}]

@@ -27,10 +27,13 @@ part of the core.
 """
 
 
+_ABOVE_TITLE, _HOLES_TITLE = "## Above the core\n\n", "## Holes\n\n"
+
 _ABOVE = """\
 Bugs around the core: in the runtime, the store, the state machine and its sessions. Of each bug the
 third column says of which kind it is, of each control (*nothing*) why it is harmless. A cell names
-the seed whose run noticed, and the steps of the runs before it. To repeat one:
+the seed whose run noticed, and the steps of the runs before it. `make mutants ARGS=--above` makes
+this part alone, in minutes. To repeat one:
 
     python -m tests.nodes --bug N01 --seed 1
     python -m tests.nodes --bug N30 --seed 1 --alone
@@ -56,12 +59,23 @@ def page(results: Results) -> str:
     ):
         rows = [one for one in OF_CORE_ROWS if one.breaks in kinds]
         parts.append(f"## {title}\n\n" + "\n".join(_table(rows, results, OF_CORE)))
-    parts += ["## Above the core\n\n" + _ABOVE, "\n".join(map(_about, ABOVE_CORE))]
-    parts.append("\n".join(_table(ABOVE_CORE_ROWS, results, ABOVE_CORE)))
-    parts.append("## Holes\n\n" + ("\n".join(f"- {one}" for one in found) or "None."))
+    parts.append(_above(results))
+    parts.append(_HOLES_TITLE + ("\n".join(f"- {one}" for one in found) or "None."))
     left = [f"- **{one.row}**: {one.why}." for one in LEFT_OUT.values()]
     parts.append("## Left out\n\n" + "\n".join(left))
     return "\n\n".join(part.strip("\n") for part in parts) + "\n"
+
+
+def _above(results: Results) -> str:
+    layers = "\n".join(map(_about, ABOVE_CORE))
+    table = "\n".join(_table(ABOVE_CORE_ROWS, results, ABOVE_CORE))
+    return f"{_ABOVE_TITLE}{_ABOVE}\n{layers}\n\n{table}"
+
+
+def with_above_anew(page: str, results: Results) -> str:
+    """*page* with its part of what is around the core from what is known, and the rest as it is."""
+    before, after = page[: page.index(_ABOVE_TITLE)], page[page.index(_HOLES_TITLE) :]
+    return f"{before}{_above(results)}\n\n{after}"
 
 
 def holes(results: Results) -> list[str]:

@@ -38,5 +38,5 @@ def test_there_are_as_many_as_it_claims() -> None:
     assert len(bugs) >= 80
     assert len(MUTANTS) - len(bugs) >= 9
     assert all(MUTANTS[row].breaks is Breaks.SAFETY for row in TIER_1)
-    assert sum(one.breaks is Breaks.PROMISES for one in bugs) >= 40
+    assert sum(one.breaks is Breaks.PROMISES for one in bugs) >= 70
     assert all(MUTANTS[row].breaks is Breaks.PROMISES for row in TIER_1_AROUND)

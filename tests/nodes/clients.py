@@ -3,7 +3,7 @@
 Each key is written by one client, and again until it is told that it was.  Under a session the key
 is in its n-th version after the n-th write, whatever has happened.  Without one it may have changed
 twice where nobody could tell, and never where a write was refused for certain.  Whoever reads a key
-gets no older version than anybody was sure of when it asked.
+gets no older version, and no older state, than anybody was sure of when it asked.
 """
 
 from __future__ import annotations
@@ -23,6 +23,9 @@ from tests.nodes.cluster import Gone, NodeCluster
 
 PATIENCE = (0.025, 0.1, 1.5)
 """Seconds that an attempt may take: some of them end while they are under way."""
+
+CANCELLED = (0.002, 0.02, *[None] * 10)
+"""Seconds after which whoever asks is cancelled, if ever."""
 
 
 @dataclass(slots=True)
@@ -53,6 +56,8 @@ class Clients:
         self.keys = [Key(f"k{number}") for number in range(keys)]
         self.written = self.read = 0
         self._chance = chance
+        self._told = 0
+        """The highest index of a write that was acknowledged."""
 
     async def register(self, node: str | None = None) -> int:
         """Begin a session, wherever that can be done."""
@@ -82,7 +87,10 @@ class Clients:
 
         async def attempt(store: RaftStore) -> int:
             seconds = self._chance.choice(PATIENCE)
-            return (await store.set(key.name, value, timeout=seconds, session=stamp)).version
+            async with asyncio.timeout(self._chance.choice(CANCELLED)):
+                changed = await store.set(key.name, value, timeout=seconds, session=stamp)
+            self._told = max(self._told, changed.index)
+            return changed.version
 
         while True:
             through = node or self._chance.choice(list(self.cluster.nodes))
@@ -92,7 +100,7 @@ class Clients:
                 told = await self.cluster.ask(through, attempt)
             except SessionUnknown as lost:
                 require(False, "SessionsStay", "{}: {}", through, lost)
-            except (Gone, OutcomeUnknown):
+            except (Gone, OutcomeUnknown, TimeoutError):
                 may_be_done += 1
                 await asyncio.sleep(0.02)
             except HuffleraftError:  # it has had no effect
@@ -121,7 +129,7 @@ class Clients:
 
     async def read_one(self, key: Key, node: str, *, stale: bool = False) -> None:
         """Read *key* through *node*, and see that the answer can be."""
-        least = 0 if stale else key.seen
+        least, told = (0, 0) if stale else (key.seen, self._told)
         consistency = "stale" if stale else self._chance.choice(["linearizable", "lease"])
         found = await self.cluster.ask(
             node,
@@ -129,6 +137,7 @@ class Clients:
         )
         version = found.version if isinstance(found, Found) else 0
         require(least <= version <= key.most, "ReadIsNew", "{} on {}: {}", key, node, version)
+        require(found.applied_index >= told, "ReadIsNew", "{} on {}, after {}", found, node, told)
         if isinstance(found, Found) and key.session:
             require(found.value == value_of(key, version), "ValueIsItsOwn", "{} {}", key, found)
         if not stale:

@@ -15,17 +15,14 @@ from huffleraft.core import Effect, Event, Leader, Persist, Server, SnapshotTake
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
 from huffleraft.notation import render_server
-from huffleraft.ports import Recovered
-from huffleraft.raftstore import opening
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.runtime.driver import Driver
 from huffleraft.settings import NodeSettings
-from huffleraft.store.identity import Founding
-from huffleraft.store.sqlite import SqliteStore
 from jepsen_lite.simulation.loop import Life, SimulatedLoop
 from jepsen_lite.simulation.system import NODE, MachineClock
 from tests.nodes.disks import DISKS, Disk
+from tests.nodes.hooks import Moments, listen
 from tests.nodes.hub import DelayingHub
+from tests.nodes.quiet import check_deadlines
 from tests.nodes.records import Records
 
 T = TypeVar("T")
@@ -92,6 +89,7 @@ class NodeCluster:
         assert isinstance(loop, SimulatedLoop)
         self.loop, self._settings = loop, settings
         self.records = Records(settings, lambda name: self.nodes[name].clock.shown(loop.now))
+        self.moments = Moments()
         self.hub = DelayingHub(loop, chance, self.records.sent)
         self.nodes = {
             name: SimulatedNode(name, folder, Disk(chance, partial(self._die, name)))
@@ -104,7 +102,7 @@ class NodeCluster:
         self._chance, self._outside = chance, copy_context()
         self._kept: list[object] = []
         """What nodes were doing: were it dropped, the dead would clean up."""
-        _HEARING[:] = [self.records]
+        listen(self.records, self.moments)
 
     def __str__(self) -> str:
         servers = [one.server for one in self.records.nodes.values()]
@@ -156,7 +154,9 @@ class NodeCluster:
     def _observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
         try:
             self.records.observe(old, event, new, effects)
-            if isinstance(event, SnapshotTaken) and (store := self.nodes[new.id].store) is not None:
+            if (store := self.nodes[new.id].store) is not None:
+                check_deadlines(store, self.records.nodes[new.id].awake_since)
+            if isinstance(event, SnapshotTaken) and store is not None:
                 flushed = store._opened.machine.flushed_index
                 require(event.index <= flushed, "SnapshotIsFlushed", "{} {}", event, flushed)
         except InvariantViolation as found:
@@ -232,37 +232,3 @@ def _is_rare(effect: Effect) -> bool:
     return isinstance(effect, Persist) and not (
         effect.vote is effect.snapshot is effect.truncate_from is None
     )
-
-
-# What stores have written and found, and what each start asks for, is told to the records.
-
-_HEARING: list[Records] = []
-_write, _open_sqlite, _begin = SqliteStore.write, opening.open_sqlite, Driver.begin
-
-
-async def _written(store: SqliteStore, writes: Sequence[Persist]) -> None:
-    await _write(store, writes)
-    life = NODE.get()
-    assert life is not None, "a node writes"
-    for records in _HEARING:
-        records.written(life.node, writes)
-
-
-async def _opened(
-    data_dir: Path, *, found: Founding | None = None
-) -> tuple[SqliteStore, Recovered]:
-    store, recovered = await _open_sqlite(data_dir, found=found)
-    for records in _HEARING:
-        records.opened(recovered)
-    return store, recovered
-
-
-def _begins(driver: Driver, effects: tuple[Effect, ...]) -> None:
-    for records in _HEARING:
-        records.begins(driver._context.server, effects)
-    _begin(driver, effects)
-
-
-Driver.begin = _begins
-SqliteStore.write = _written
-opening.open_sqlite = _opened

@@ -7,6 +7,7 @@ a kill falls before a write, or between a write and its acknowledgement.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -37,12 +38,21 @@ class Disk:
     kill: Callable[[], None]
     slowness: float = QUICK
     """Seconds that a job may take, and again its acknowledgement."""
-    is_full: bool = False
-    """Whether it takes no transaction."""
+    room: float = math.inf
+    """For so many transactions more."""
     is_broken: bool = False
     """Whether each transaction fails."""
     fuse: int = 0
     """After so many transactions more the node is killed; 0 for never."""
+
+    @property
+    def is_full(self) -> bool:
+        """Whether it takes no transaction."""
+        return self.room <= 0
+
+    @is_full.setter
+    def is_full(self, is_full: bool) -> None:
+        self.room = 0 if is_full else math.inf
 
     def require_room(self) -> None:
         """Raise StorageFailed or StorageFull, if it is in that state."""
@@ -53,6 +63,7 @@ class Disk:
 
     def committed(self) -> None:
         """A transaction is durable, and nothing has come of it yet."""
+        self.room -= 1
         if self.fuse:
             self.fuse -= 1
             if not self.fuse:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from huffleraft.core import (
     CancelTimer,
+    ClientRequested,
     Effect,
     Event,
     Leader,
@@ -43,6 +44,7 @@ from huffleraft.core.types import replace
 from huffleraft.peer_messages import SnapshotOffer, SnapshotWanted, Standing
 from huffleraft.ports import Recovered
 from huffleraft.settings import NodeSettings
+from tests.nodes.attempts import Attempts
 
 LOOK_EVERY = 32
 """Steps from one look at the whole cluster to the next."""
@@ -55,6 +57,7 @@ class NodeRecord:
     """One node: its disk as it truly is, what is on its way there, and its timers."""
 
     disk: Image
+    boot: int
     server: Server | None = None
     under_way: list[Persist] = field(default_factory=list)
     durable: int = 0
@@ -73,6 +76,7 @@ class Records:
 
     def __init__(self, settings: NodeSettings, now: Callable[[NodeId], float]) -> None:
         self.nodes: dict[NodeId, NodeRecord] = {}
+        self.attempts = Attempts()
         self.steps = 0
         self._settings = settings
         self._now = now
@@ -91,7 +95,8 @@ class Records:
                 may_be = replay(write, may_be)
                 images.append(may_be)
             require(image in images, "KeptInOrder", "{} holds {}", found.node_id, image)
-        self.nodes[found.node_id] = NodeRecord(image)
+            require(found.boot > before.boot, "BootRises", "{} {}", found.node_id, found.boot)
+        self.nodes[found.node_id] = NodeRecord(image, found.boot)
 
     def begins(self, server: Server, effects: tuple[Effect, ...]) -> None:
         """A node begins: its start asks for *effects*."""
@@ -109,6 +114,11 @@ class Records:
             require(told <= one.durable, "OnlyDurableIsTold", "{} {}", told, one.durable)
         if isinstance(event, TimerExpired):
             self._expired(one, event.timer, old)
+        else:
+            self._require_none_due(one, old)
+        if isinstance(event, ClientRequested):
+            for entry in new.log.between(old.log.last_index + 1, new.log.last_index):
+                self.attempts.appended(entry)
         if isinstance(event, SnapshotSent):
             one.orders[event.to] -= 1
             left = one.orders[event.to]
@@ -212,6 +222,13 @@ class Records:
             needed = {waits} if one.server.configuration.has_vote(node) else set()
         missing = needed - set(one.timers)
         require(not missing, "RolesHaveTimers", "{} {} lacks {}", node, one.server.role, missing)
+
+    def _require_none_due(self, one: NodeRecord, server: Server) -> None:
+        """No event overtakes a timer that is due (O4): after a pause a lease may be over."""
+        now = self._now(server.id)
+        for timer, started in one.timers.items():
+            _, most = self._bounds(timer, server)
+            require(now <= started + most + 1e-6, "DueTimersFirst", "{} of {}", timer, server.id)
 
     def _expired(self, one: NodeRecord, timer: Timer, server: Server) -> None:
         started, now = one.timers.pop(timer, None), self._now(server.id)

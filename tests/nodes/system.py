@@ -6,7 +6,9 @@ caches of a few rows, so that a small state takes several of each.
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -23,6 +25,7 @@ def install() -> system.Clock:
     """Let this process be a simulation, for good; its clock."""
     clock = system.install()
     system.reseed(0)  # some modules want chance when they are imported
+    logging.getLogger("huffleraft").addHandler(logging.NullHandler())  # of faults that are meant
     _make_bounds_small()
     _replace_thread()
     return clock
@@ -38,10 +41,12 @@ def _make_bounds_small() -> None:
 
     message_frames.CHUNK_BYTES = 300
     pages.PAGE_BYTES = 500
+    from huffleraft.kv import history  # noqa: PLC0415
     from huffleraft.machine import engine, memtable  # noqa: PLC0415
     from huffleraft.runtime.requests import admission  # noqa: PLC0415
     from huffleraft.store.snapshots import restore  # noqa: PLC0415
 
+    history.HISTORY_BYTES, history._PART_BYTES, history._NEW_MAX = 4_000, 1_000, 4
     restore._PORTION_PAGES = 1
     admission._LEAST, admission._FIRST = 4_000, 40_000.0
     engine.Bounds = partial(
@@ -56,12 +61,15 @@ def _replace_thread() -> None:
 
     wrote, transaction, append = Database.wrote, Database.transaction, raft_log.append
 
-    def begun(database: Database, frames: int) -> AbstractContextManager[Connection]:
-        disk_in_use().require_room()
-        return transaction(database, frames)
+    @contextmanager
+    def begun(database: Database, frames: int) -> Iterator[Connection]:
+        with transaction(database, frames) as connection:
+            yield connection
+            disk_in_use().require_room()  # as late as can be: all else was done by then
 
     def appended(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
-        disk_in_use().require_room()
+        if not database._driver.in_transaction:
+            disk_in_use().require_room()
         return append(database, tail, entries)
 
     def committed(database: Database, frames: int) -> None:

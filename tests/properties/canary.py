@@ -9,7 +9,6 @@ The schedule is a fixed one, so a bug that is caught here is caught everywhere.
 from __future__ import annotations
 
 import argparse
-import os
 import sys
 import time
 
@@ -144,7 +143,6 @@ def main() -> int:
     parser.add_argument("--examples", type=int, default=6000)
     parser.add_argument("--retell", action="store_true", help="play the script that is printed")
     arguments = parser.parse_args()
-    os.nice(10)  # whoever runs it has other things to do meanwhile
     if arguments.bug != "none":
         install(arguments.bug, [BUGS[arguments.bug]])
     began = time.process_time()

@@ -9,6 +9,7 @@ from tests.mutants.catalogue.machine import MACHINE
 from tests.mutants.catalogue.membership import MEMBERSHIP
 from tests.mutants.catalogue.reads import READS
 from tests.mutants.catalogue.replication import REPLICATION
+from tests.mutants.catalogue.requests import REQUESTS
 from tests.mutants.catalogue.runtime import RUNTIME
 from tests.mutants.catalogue.sessions import SESSIONS
 from tests.mutants.catalogue.snapshots import SNAPSHOTS
@@ -19,7 +20,7 @@ from tests.mutants.kinds import LeftOut, Mutant
 
 _ALL = (
     *ELECTIONS, *REPLICATION, *COMMIT, *MEMBERSHIP, *SNAPSHOTS, *READS, *STORAGE, *TRANSFER,
-    *SESSIONS, *CONTROLS, *RUNTIME, *STORE, *MACHINE,
+    *SESSIONS, *CONTROLS, *RUNTIME, *REQUESTS, *STORE, *MACHINE,
 )  # fmt: skip
 
 MUTANTS = {one.row: one for one in _ALL if isinstance(one, Mutant)}

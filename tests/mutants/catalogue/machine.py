@@ -121,6 +121,76 @@ MACHINE = (
             "key=lambda item: item[0]",
         ),
     ),
+    above(
+        "N72",
+        "memory keeps its history when another is installed",
+        "a stale cache",
+        around(
+            "kv.state_machine",
+            "            self.watches.restart(history, self._last_applied)",
+            "            pass",
+        ),
+    ),
+    above(
+        "N73",
+        "memory keeps its former members when others are installed",
+        "a stale cache",
+        around(
+            "machine.engine",
+            "                self._take_members(members)\n                self._sessions",
+            "                self._sessions",
+        ),
+    ),
+    above(
+        "N74",
+        "memory keeps its leases when others are installed",
+        "a stale cache",
+        around(
+            "kv.state_machine",
+            "        self.leases.clear()\n",
+            "",
+        ),
+    ),
+    above(
+        "N75",
+        "history that was dropped stays on the disk",
+        "a flush that forgets",
+        around(
+            "kv.history",
+            '{one:016x}": None for one in self._dropped}',
+            '{one:016x}": None for one in ()}',
+        ),
+    ),
+    above(
+        "N76",
+        "in a range, what is being flushed hides what came after",
+        "newer under older",
+        around(
+            "machine.memtable",
+            "for layer in (self._flushing, self._dirty)",
+            "for layer in (self._dirty, self._flushing)",
+        ),
+    ),
+    above(
+        "N77",
+        "a page has what is flushed alone",
+        "a stale read",
+        around(
+            "kv.state_machine",
+            "changed = self._memtable.changed(partial(is_in_range, asked))",
+            "changed = {}",
+        ),
+    ),
+    above(
+        "N78",
+        "rows are read from the disk while they are replaced",
+        "two states in one answer",
+        around(
+            "kv.state_machine",
+            "        if self._restoring:\n",
+            "        if False:\n",
+        ),
+    ),
     harmless(
         "N93",
         "the cache lets go of what it was given last",

@@ -89,42 +89,6 @@ RUNTIME = (
         ),
     ),
     above(
-        "N09",
-        "what became of a forwarded write when its link was lost counts as known",
-        "done twice",
-        around(
-            "runtime.requests.forwarding",
-            "            if not request.kind.is_read:\n",
-            "            if request.kind.is_read:\n",
-        ),
-    ),
-    above(
-        "N10",
-        "a read that was answered counts as open",
-        "a counter that only rises",
-        around(
-            "runtime.requests.pending",
-            "        self._forget(request)\n"
-            "        request.finished = True\n"
-            "        request.ready()\n",
-            "        request.finished = True\n        request.ready()\n",
-        ),
-    ),
-    above(
-        "N11",
-        "the bytes of commands given up count as waiting",
-        "a counter that only rises",
-        around(
-            "runtime.requests.queue",
-            "            self._command_bytes -= size\n"
-            "            if command.finished:\n"
-            "                continue\n",
-            "            if command.finished:\n"
-            "                continue\n"
-            "            self._command_bytes -= size\n",
-        ),
-    ),
-    above(
         "N12",
         "who was cut off while it read a copy counts as reading",
         "a lock that leaks",
@@ -182,16 +146,6 @@ RUNTIME = (
             "runtime.snapshots.schedule",
             "        self._bytes_before = self._wanted[1]\n        self._wanted = None\n",
             "        self._entries = self._bytes = 1 << 60\n        self._wanted = None\n",
-        ),
-    ),
-    above(
-        "N18",
-        "a write that the log has may be refused for certain",
-        "done twice",
-        around(
-            "runtime.requests.queue",
-            "            command.handed = True\n",
-            "",
         ),
     ),
     above(
@@ -261,6 +215,56 @@ RUNTIME = (
         "that an order for a snapshot which a later one replaces ends with it: no run has a core"
         " that gives a later one so soon; `tests/raftstore/test_snapshot_streams.py` does",
     ),
+    above(
+        "N82",
+        "an install that finds the disk full counts as done",
+        "errors that are passed over",
+        around(
+            "runtime.applier",
+            "                    await anyio.sleep(self._settings.storage_retry)\n",
+            "                    break\n",
+        ),
+    ),
+    above(
+        "N83",
+        "acknowledgements that were held back are never due",
+        "busy without end",
+        around(
+            "runtime.main_loop",
+            "        if now >= self._spare_acks.due:\n            self._spare_acks.release_all()\n",
+            "",
+        ),
+    ),
+    above(
+        "N84",
+        "a message overtakes the timers that are due",
+        "a timer that is late",
+        around(
+            "runtime.driver",
+            "        now = self.deliver_due()\n        self._step",
+            "        now = self._context.clock.now()\n        self._step",
+        ),
+    ),
+    above(
+        "N85",
+        "an install that is done is kept",
+        "a list that only grows",
+        around(
+            "runtime.snapshots.receiver",
+            "                self._installing.remove(delivery)\n",
+            "",
+        ),
+    ),
+    above(
+        "N86",
+        "a copy that the core did not take waits for its restore",
+        "a flag that is never taken back",
+        around(
+            "runtime.snapshots.receiver",
+            "            self._unwanted = True\n",
+            "",
+        ),
+    ),
     harmless(
         "N96",
         "a stream of a former leader is received to its end",
@@ -269,16 +273,6 @@ RUNTIME = (
             "runtime.snapshots.receiver",
             "            install.term < server.current_term or self",
             "            self",
-        ),
-    ),
-    harmless(
-        "N90",
-        "what was forwarded is forgotten only when there is much of it",
-        "it is looked through before anybody is refused for it",
-        around(
-            "runtime.requests.forwarding",
-            "        del self._awaited[answer.number]\n",
-            "",
         ),
     ),
     harmless(

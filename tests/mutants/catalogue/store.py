@@ -203,6 +203,77 @@ STORE = (
             "        except StorageCorrupt",
         ),
     ),
+    above(
+        "N48",
+        "the log's end moves on though the transaction fails",
+        "memory ahead of the disk",
+        around(
+            "store.sqlite",
+            "                tail, pages = raft_log.append(self._database, tail, part)\n",
+            "                tail, pages = raft_log.append(self._database, tail, part)\n"
+            "                self._tail = tail\n",
+        ),
+    ),
+    above(
+        "N49",
+        "of two snapshots in a group the first is written",
+        "group commit",
+        around(
+            "store.group_commit",
+            "        if write.snapshot is not None:\n",
+            "        if write.snapshot is not None and snapshot is None:\n",
+        ),
+    ),
+    above(
+        "N50",
+        "of two bases in a group the first is written",
+        "group commit",
+        around(
+            "store.group_commit",
+            "            base = write.base\n",
+            "            base = base or write.base\n",
+        ),
+    ),
+    above(
+        "N51",
+        "a copy goes on behind the part of another",
+        "a stream at the wrong byte",
+        around(
+            "store.snapshots.incoming",
+            "        if self._staged == wanted:",
+            "        if self._staged is not None and not self._waits:",
+        ),
+    ),
+    above(
+        "N52",
+        "the last copy is sent again, however old",
+        "a stale cache",
+        around(
+            "store.snapshots.outgoing",
+            "self._copy is not None and self._copy.index == index",
+            "self._copy is not None",
+        ),
+    ),
+    above(
+        "N53",
+        "a start does not raise the boot",
+        "a number that is used again",
+        around(
+            "store.recovery",
+            "boot=contents.recovered.boot + 1",
+            "boot=contents.recovered.boot or 1",
+        ),
+    ),
+    above(
+        "N54",
+        "an install begins on what a failed one has left",
+        "what a full disk leaves",
+        around(
+            "store.snapshots.restore",
+            "            drop_unfinished(connection)\n            for _, successor",
+            "            for _, successor",
+        ),
+    ),
     harmless(
         "N95",
         "of two truncations in a group the last counts",

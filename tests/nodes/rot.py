@@ -1,0 +1,51 @@
+"""What a disk may do to a database at rest."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from random import Random
+
+MOST_OF_IT = ("log", "kv", "session")
+"""The tables that have more than a row."""
+
+
+def flip_a_bit(file: Path, chance: Random) -> str:
+    """Flip any bit of *file*, as a disk may; where."""
+    with file.open("r+b") as opened:
+        at, bit = chance.randrange(file.stat().st_size), chance.randrange(8)
+        opened.seek(at)
+        (byte,) = opened.read(1)
+        opened.seek(at)
+        opened.write(bytes([byte ^ 1 << bit]))
+    return f"bit {bit} of byte {at}"
+
+
+def change_a_value(database: Path, chance: Random) -> str:
+    """Change a bit of any value in *database*; which value it was."""
+    with closing(sqlite3.connect(database, isolation_level=None)) as connection:
+        tables = [
+            name
+            for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")
+        ]
+        while True:
+            table = chance.choice([*tables, *MOST_OF_IT])
+            columns = [row[1] for row in connection.execute(f"PRAGMA table_info({table})")]
+            column = chance.choice(columns)
+            found = connection.execute(f'SELECT "{column}" FROM {table}').fetchall()
+            values = [value for (value,) in found if isinstance(value, int | bytes) and value]
+            if not values or column == "row":
+                continue
+            old = new = chance.choice(values)
+            if isinstance(old, int):
+                new = old ^ 1
+            else:
+                place = chance.randrange(len(old))
+                new = (
+                    old[:place] + bytes([old[place] ^ 1 << chance.randrange(5)]) + old[place + 1 :]
+                )
+            connection.execute(
+                f'UPDATE OR REPLACE {table} SET "{column}" = ? WHERE "{column}" = ?', (new, old)
+            )
+            return f"{table}.{column}"

@@ -1,0 +1,79 @@
+"""The machine that another is compared with: all in memory, never killed, never restored."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from huffleraft.core import Entry
+from huffleraft.core.invariants import require
+from huffleraft.kv.queries import decode_answer
+from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.machine.memtable import Bounds
+from huffleraft.ports import SnapshotCopy
+from huffleraft.store.identity import Founding
+from huffleraft.store.memory import MemoryStore, open_memory
+from tests.nodes.payloads import QUERIES
+
+ALL_IN_MEMORY = Bounds(dirty_rows=1 << 40, dirty_bytes=1 << 40, unflushed_entries=1 << 40)
+
+
+class Second:
+    """Remembers what it would have answered at each index."""
+
+    def __init__(self, store: MemoryStore, machine: KvStateMachine) -> None:
+        self._store, self._machine = store, machine
+        self._answers: dict[tuple[int, bytes], bytes] = {}
+        self._digests: dict[int, bytes] = {}
+
+    @classmethod
+    async def new(cls, founding: Founding) -> Second:
+        """One that has applied nothing."""
+        store, _ = await open_memory(found=founding)
+        second = cls(store, await KvStateMachine.open(store, 0, ALL_IN_MEMORY))
+        await second._note_answers()
+        return second
+
+    async def apply(self, entries: Sequence[Entry]) -> list[bytes]:
+        """The result of each of *entries*."""
+        results = []
+        for entry in entries:
+            results += await self._machine.apply([entry])
+            await self._note_answers()
+        digest, index = await self._machine.digest()
+        self._digests[index] = digest
+        return results
+
+    async def _note_answers(self) -> None:
+        for query in QUERIES:
+            self._answers[self._machine.last_applied, query] = await self._machine.query(query)
+
+    async def copy(self) -> tuple[SnapshotCopy, bytes]:
+        """All of it, as it is sent."""
+        copy = await self._machine.copy()
+        return copy, await self._store.read_copy(copy, 0, copy.size)
+
+    def require_answer(self, query: bytes, answer: bytes) -> None:
+        """*answer* is that to *query* at the index that it names."""
+        told = decode_answer(answer)
+        true = decode_answer(self._answers[told.applied_index, query])
+        require(told == true, "AnswersAreTheSame", "{}, not {}", told, true)
+
+    def require_digest(self, digest: bytes, index: int) -> None:
+        """*digest* is that of the state at *index*."""
+        require(self._digests.get(index, digest) == digest, "MachinesAgree", "at {}", index)
+
+    def require_memory(self, machine: KvStateMachine) -> None:
+        """What *machine* keeps beside its rows is the same, however it came to this index."""
+        for (name, told), (_, true) in zip(_memory(machine), _memory(self._machine), strict=True):
+            require(told == true, "MemoriesAgree", "{}: {}, not {}", name, told, true)
+
+
+def _memory(machine: KvStateMachine) -> list[tuple[str, object]]:
+    history = machine.watches.history if machine.watches is not None else None
+    return [
+        ("applied", machine.last_applied),
+        ("former members", machine.former_members),
+        ("leases", machine.leases),
+        ("sessions", list(machine._sessions._by_use.items())),
+        ("history", history and (history.first, list(history.since(history.first)))),
+    ]
