@@ -76,8 +76,9 @@ class NodeSettings:
 
     # Snapshots.
 
-    snapshot_entries: int = 10_000
-    """Entries applied since the last snapshot that call for another."""
+    snapshot_entries: int = 30_000
+    """Entries applied since the last snapshot that call for another.  Each takes a flush, for which
+    writes wait: with fewer, most flushes under load would be for snapshots alone."""
     snapshot_bytes: int = 64 << 20
     """Bytes of commands applied since the last snapshot that call for another."""
 

@@ -54,7 +54,7 @@ def dev(
         ),
     ] = False,
     machine: MachineOption = None,
-    snapshot_entries: SnapshotEntries = 10_000,
+    snapshot_entries: SnapshotEntries = 30_000,
     trailing_entries: TrailingEntries = 1_000,
     lease_reads: LeaseReads = False,
     forward: Forward = False,

@@ -147,7 +147,7 @@ def serve(
         float, typer.Option(metavar="S", help="Seconds until an unanswered request is given up.")
     ] = 5.0,
     forward: Forward = False,
-    snapshot_entries: SnapshotEntries = 10_000,
+    snapshot_entries: SnapshotEntries = 30_000,
     trailing_entries: TrailingEntries = 1_000,
     tls_cert: Annotated[
         Path | None,
