@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 Arguments = TypeVarTuple("Arguments")
 
 _CALLS_MAX: Final = 200_000
-"""Calls in a tenth of a simulated second: a hundred times those of a busy cluster."""
+"""Calls in a tenth of a simulated second: the usual run makes a thousand at most."""
 
 
 class TimeStandsStill(RuntimeError):  # noqa: N818  # a fact is named for what happened

@@ -3,5 +3,6 @@
 What `tests/simulation` is to the core this is to all around it: runtime, store and state machine
 as they run in a process, but for time, chance, threads and the network.  Bounds are small, so that
 they fill and drain again and again; and nobody is believed what can be looked up: `records` knows
-what was written when, `clients` what each key has to hold, `quiet` what is left when nobody asks.
+what was written when, `attempts` what became of each write, `clients` what each key has to hold,
+`quiet` what is left when nobody asks.
 """

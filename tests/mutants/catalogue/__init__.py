@@ -157,4 +157,6 @@ TIER_1 = [
 """The worst ones: two layers must notice, one of them not `check_step`."""
 
 TIER_1_AROUND = ["N01", "N02", "N04", "N06", "N30", "N31", "N36", "N37", "N39", "N41"]
-"""Some of what is around the core that loses what was acknowledged, or says it too early."""
+"""Some of what is around the core that loses what was acknowledged, or says it too early; and some
+that break other properties."""
+TIER_1_AROUND += ["N26", "N27", "N29", "N72", "N78", "N81", "N83", "N84", "N85"]
