@@ -13,6 +13,7 @@ from anyio.abc import TaskGroup, TaskStatus
 from anyio.lowlevel import checkpoint
 
 from huffleraft import RaftStore
+from huffleraft.core import Leader
 from huffleraft.raftstore.binding import bind, bound_address
 from huffleraft.runtime.driver import Observer
 from huffleraft.runtime.memory_network import MemoryHub
@@ -123,9 +124,15 @@ class Stores:
         return latest.server.leader
 
     async def followers(self) -> list[RaftStore]:
-        """All but the leader."""
-        leader = await self.leader()
-        return [store for store in self.running.values() if store is not leader]
+        """All but the leader, once it has heard them: it needs a majority alone to be elected."""
+        while True:
+            leader = await self.leader()
+            role = leader.server.role
+            progress = role.progress if isinstance(role, Leader) else ()
+            heard = {peer for peer, one in progress if one.is_heard}
+            if heard >= self.running.keys() - {leader.node_id}:
+                return [store for store in self.running.values() if store is not leader]
+            await checkpoint()
 
 
 @asynccontextmanager
