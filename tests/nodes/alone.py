@@ -180,23 +180,19 @@ class Alone:
         require(list(results) == told, "AnswersAreTheSame", "{}, not {}", results, told)
 
     async def while_reading(self, work: Coroutine[object, object, T]) -> T:
-        """What *work* comes to, with reads from its beginning to its end."""
-        working = self.loop.create_task(work)
+        """What *work* comes to, while one thing is asked from its beginning to its end."""
+        working, query = self.loop.create_task(work), self.chance.choice(QUERIES)
         try:
             while not working.done():
-                await self.read()
+                self.second.require_answer(query, await self.do(self.machine.query(query)))
                 await asyncio.sleep(self.chance.uniform(0, QUICK))
         finally:
             await asyncio.wait([working])
         return working.result()
 
-    async def read(self) -> None:
-        """Ask anything; who reads a key keeps its row in memory."""
-        query = self.chance.choice(QUERIES)
-        self.second.require_answer(query, await self.do(self.machine.query(query)))
-
     async def flush(self) -> None:
         """Make the rows durable, while more is applied and read."""
+        await self.append()
         stands, self.disk.is_full = self.applied, self.chance.random() < 0.3
         flushing = self.while_reading(self.do(self.machine.flush()))
         outcomes = await asyncio.gather(flushing, self.apply(), return_exceptions=True)
@@ -207,15 +203,24 @@ class Alone:
             self.flushed = max(self.flushed, stands)
 
     async def install(self) -> None:
-        """Take in a copy of the second machine, which has gone on, while somebody reads."""
-        term, last = self.image.vote.current_term, self.image.log.last_index
-        entries = self.image.log.between(self.applied + 1, last) + self.some(last + 1, term)
+        """Take in a copy of the second machine, while somebody reads.
+
+        It has gone on from anywhere in the log; what the log has beyond that is void.
+        """
+        term, last = self.image.vote.current_term + 1, self.image.log.last_index
+        shared = self.chance.randint(self.applied, last)
+        entries = self.image.log.between(self.applied + 1, shared) + self.some(shared + 1, term)
         await self.second.apply(entries)
         snapshot = Snapshot(entries[-1].index, term, members())
         copy, data = await self.second.copy()
         while not await self.received(snapshot, copy, data):
             await self.open()  # and go on where it stopped
-        await self.write(Persist(1, snapshot=snapshot, base=snapshot.id))
+        before = self.some(last + 1, term - 1)[: self.chance.randint(0, 2)]
+        cut = copy.index + 1 if last + len(before) > copy.index else None
+        await self.write(
+            Persist(1, entries=before),
+            Persist(1, vote=Vote(term), snapshot=snapshot, base=snapshot.id, truncate_from=cut),
+        )
         self.applied = self.flushed = copy.index
         self.disk.room = self.chance.choice([0, 1, 2, *[math.inf] * 4])
         await self.while_reading(self.patiently(lambda: self.machine.restore(snapshot)))
@@ -327,7 +332,7 @@ class Alone:
         if self.chance.random() < self.risk:
             self.disk.fuse = self.chance.randint(1, 4)
         self.disk.is_full = self.chance.random() < 0.15
-        actions = [self.append] * 7 + [self.apply] * 6 + [self.flush] * 4
+        actions = [self.append] * 4 + [self.apply] * 6 + [self.flush] * 4
         actions += [self.install, self.rot] * 2
         actions += [self.close, self.look, self.copy, self.abandon, self.fail, self.rot_below]
         try:

@@ -28,7 +28,7 @@ class Faults:
              self.transfer, self.delay, self.snapshot, self.pause],
             k=chance.randint(2, 7),
         )  # fmt: skip
-        self._kinds += [self.lose_answer, self.lose_copy, self.hinder_restore, self.depose_sender]
+        self._kinds += [self.lose_answer, self.lose_copy, self.hinder_copy, self.depose_sender]
 
     async def go_on(self, until: float) -> None:
         """Until then."""
@@ -124,9 +124,9 @@ class Faults:
                 disk.slowness = QUICK
                 self._cluster.hub.lose_link(*pair)
 
-    async def hinder_restore(self, _node: str) -> None:
-        """Whoever next replaces its state finds its disk full, or slow."""
-        if node := await self._next_to("restore"):
+    async def hinder_copy(self, _node: str) -> None:
+        """Whoever next copies its state, or replaces it, finds its disk full, or slow."""
+        if node := await self._next_to(self._chance.choice(["copy", "restore"])):
             await self._chance.choice([self.fill, self.slow])(node)
 
     async def depose_sender(self, _node: str) -> None:

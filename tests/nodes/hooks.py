@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from huffleraft.core import Effect, Persist, Snapshot
 from huffleraft.errors import HuffleraftError
-from huffleraft.ports import Recovered
+from huffleraft.machine.engine import Engine
+from huffleraft.ports import Recovered, SnapshotCopy
 from huffleraft.raftstore import opening
 from huffleraft.runtime.driver import Driver
 from huffleraft.runtime.requests.api import RequestApi
@@ -20,7 +21,7 @@ from tests.nodes.records import Records
 
 
 class Moments:
-    """What a store seldom does, and is soon done with: `verify` a copy, and `restore` it."""
+    """What a node seldom does, and soon has done: make a `copy`, `verify` one, `restore` it."""
 
     def __init__(self) -> None:
         self._awaited: dict[str, asyncio.Future[str]] = {}
@@ -46,10 +47,15 @@ def listen(records: Records, moments: Moments) -> None:
     """Tell both what all nodes do, for the rest of this process."""
     write, verify, restore = SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore
     open_sqlite, begin, propose = opening.open_sqlite, Driver.begin, RequestApi.write
+    copy = Engine.copy
 
     async def written(store: SqliteStore, writes: Sequence[Persist]) -> None:
         await write(store, writes)
         records.written(_running(), writes)
+
+    async def copied(machine: Engine, *how: Callable) -> SnapshotCopy:
+        moments.begins("copy")
+        return await copy(machine, *how)
 
     async def verified(store: SqliteStore) -> None:
         moments.begins("verify")
@@ -78,3 +84,4 @@ def listen(records: Records, moments: Moments) -> None:
 
     SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore = written, verified, restored
     opening.open_sqlite, Driver.begin, RequestApi.write = opened, begun, proposed
+    Engine.copy = copied

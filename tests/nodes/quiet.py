@@ -10,6 +10,7 @@ from huffleraft.core.invariants import require
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine.cache import size_of
 from huffleraft.raftstore.store import RaftStore
+from huffleraft.runtime.requests.deadlines import _BUCKET
 from tests.nodes.records import LATE
 
 FORGOTTEN_LATER = {"_awaited", "_buckets", "_results"}
@@ -31,7 +32,7 @@ def check_deadlines(store: RaftStore, awake_since: float) -> None:
     """No request is open behind its deadline, unless the node was paused then."""
     now = store._node.now()
     for request in store._node._loop.requests._open.values():
-        late = now - max(request.deadline, awake_since)
+        late = now - max(request.deadline + _BUCKET, awake_since)
         require(late <= LATE, "RequestsEndInTime", "{} is {:.2f} s late", request.kind, late)
 
 

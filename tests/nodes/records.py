@@ -48,8 +48,8 @@ from tests.nodes.attempts import Attempts
 
 LOOK_EVERY = 32
 """Steps from one look at the whole cluster to the next."""
-LATE = 0.05
-"""Seconds that a timer may be late: a turn takes no time."""
+LATE = 0.002
+"""Seconds that a timer may be late: a turn takes no time, and the alarm sleeps 1 ms at least."""
 
 
 @dataclass(slots=True)
@@ -233,8 +233,10 @@ class Records:
     def _expired(self, one: NodeRecord, timer: Timer, server: Server) -> None:
         started, now = one.timers.pop(timer, None), self._now(server.id)
         require(started is not None, "OnlyRunningTimersFire", "{} of {}", timer, server.id)
-        least, _ = self._bounds(timer, server)
+        least, most = self._bounds(timer, server)
         assert started is not None
+        late = now - max(started + most, one.awake_since)
+        require(late <= LATE, "TimersFire", "{} of {}, {:.3f} s late", timer, server.id, late)
         require(now - started >= least - 1e-6, "TimersLast", "{} {}", timer, now - started)
 
     def _bounds(self, timer: Timer, server: Server) -> tuple[float, float]:

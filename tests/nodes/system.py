@@ -83,4 +83,5 @@ def _replace_thread() -> None:
     Database.transaction = begun
     raft_log.append = appended
     Database.wrote = committed
+    Database.require_room = lambda *_: disk_in_use().require_room()  # for the files beside it
     sqlite.SqliteStore.digest = digest

@@ -159,4 +159,4 @@ TIER_1 = [
 TIER_1_AROUND = ["N01", "N02", "N04", "N06", "N30", "N31", "N36", "N37", "N39", "N41"]
 """Some of what is around the core that loses what was acknowledged, or says it too early; and some
 that break other properties."""
-TIER_1_AROUND += ["N26", "N27", "N29", "N72", "N78", "N81", "N83", "N84", "N85"]
+TIER_1_AROUND += ["N18", "N26", "N29", "N72", "N78", "N81", "N83", "N84", "N85"]
