@@ -362,7 +362,9 @@ Told ==
       ELSE \E o \in {Outcome(l.of, l)} :
              PrintT(<<"AT", trace, line, Misfits(l.of, l, o), Seen(o), o.sends>>)
 
-\* The same as AdvanceCommitIndex and DurableIndex, found sooner.
+\* The same as Greatest, AdvanceCommitIndex and DurableIndex, found sooner.  Greatest compares each
+\* index behind a snapshot with all below it.
+QuickGreatest(S) == CHOOSE k \in S : k + 1 \notin S /\ \A other \in S : other <= k
 QuickAdvance(i, n, durable, c) ==
   LET match(j) == IF j = i THEN durable ELSE n.match_index[j]
       reached == Greatest({0} \cup {match(j) : j \in
