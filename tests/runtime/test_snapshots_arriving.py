@@ -153,6 +153,17 @@ async def pour(play: Receiver, offer: SnapshotOffer, data: bytes, *, until: int)
         _, answer = await taken(play, source, chunk)
 
 
+async def a_verified_copy(play):
+    """Send a whole copy. Returns it, and what the core would be told of it."""
+    copy, data = await a_copy(5, bytes(500))
+    play.store.gate.set()
+    await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
+    await play.context.wakeup.wait()
+    delivery = play.incoming.next_delivery()
+    assert delivery is not None
+    return copy, delivery
+
+
 async def test_is_4_the_core_hears_of_a_copy_only_once_it_is_verified_and_durable() -> None:
     async with receiver() as play:
         copy, data = await a_copy(5, bytes(500))
@@ -243,12 +254,7 @@ async def test_what_is_here_already_needs_no_bytes() -> None:
 
 async def test_what_is_here_is_not_done_while_an_install_is_in_memory_alone() -> None:
     async with receiver() as play:
-        copy, data = await a_copy(5, bytes(500))
-        play.store.gate.set()
-        await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
-        await play.context.wakeup.wait()
-        delivery = play.incoming.next_delivery()
-        assert delivery is not None
+        copy, delivery = await a_verified_copy(play)
         play.context.server, _ = step(play.context.server, Received(delivery.install))
         play.incoming.delivered(delivery, taken=True)
 
@@ -263,12 +269,7 @@ async def test_what_is_here_is_not_done_while_an_install_is_in_memory_alone() ->
 
 async def test_a_copy_that_the_core_did_not_take_is_let_go() -> None:
     async with receiver() as play:
-        copy, data = await a_copy(5, bytes(500))
-        play.store.gate.set()
-        await pour(play, an_offer("n1", 1, copy), data, until=copy.size)
-        await play.context.wakeup.wait()
-        delivery = play.incoming.next_delivery()
-        assert delivery is not None
+        _, delivery = await a_verified_copy(play)
         play.incoming.delivered(delivery, taken=False)
 
         # The next one can be received, which it could not be while this one waited.
