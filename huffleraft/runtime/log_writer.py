@@ -79,10 +79,11 @@ class LogWriter:
             self._flushes_held -= 1
             self._wakeup.set()
 
-    def release(self) -> None:
-        """Let what was gathered be written."""
+    def release(self) -> bool:
+        """Let what was gathered be written; whether there is any."""
         if self._gathered:
             self._wakeup.set()
+        return bool(self._gathered)
 
     async def run(self) -> None:
         """Write and flush until cancelled, or until the storage fails."""

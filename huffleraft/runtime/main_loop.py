@@ -90,6 +90,7 @@ class MainLoop:
         self._messages: list[tuple[NodeId, PeerMessage]] = []
         self._spare_acks = SpareAcks(context, self.driver.handle)
         self._lost_leader: NodeId | None = None
+        self._applies_later = False
         self._flushes = FlushSchedule(machine, settings.flush_interval)
         gathered = gathered_before(context.server, machine.last_applied)
         self._snapshots = SnapshotSchedule(settings, gathered)
@@ -137,11 +138,9 @@ class MainLoop:
         now = driver.deliver_due()
         self.requests.expire(now)  # before the core is handed what is late already
         self._take_requests(now)
-        if now >= self._spare_acks.due:
-            self._spare_acks.release_all()
+        self._spare_acks.release_due(now)
         self._take_snapshot()
-        self.writer.release()
-        self.applier.release()
+        self._write_and_apply()
         if driver.halted is not None:
             return broken or Halted(driver.halted)
         if context.server.id in context.machine.former_members:
@@ -152,6 +151,16 @@ class MainLoop:
             self.writer.want_flush()
         self.alarm.set(self._first_due())
         return None
+
+    def _write_and_apply(self) -> None:
+        """A write cannot begin while the state machine has the interpreter, and a leader waits.
+
+        So unless a client waits here, the next turn applies: the write's end brings one.
+        """
+        writes = self.writer.release()
+        self._applies_later = writes and not self.requests and not self._applies_later
+        if not self._applies_later:
+            self.applier.release()
 
     def _next_due(self) -> float:
         """When the next turn is due, if nothing comes before: a request's end needs none."""

@@ -14,17 +14,18 @@ from huffleraft.core import AppendEntriesResponse, Event, Leader, NodeId, Receiv
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.timers import NEVER
 
-_SECONDS: Final = 0.008
-"""How long one waits; and a write, at most, for it, if a peer of the majority falls silent."""
+_SECONDS: Final = 0.03
+"""How long one waits while the quickest majority answers."""
 
-_LOAD_SECONDS: Final = 0.04
-"""Where writes are further apart nothing would gather, and none waits."""
+_LATE_SECONDS: Final = 0.008
+"""How long a write waits for that majority before the others are asked."""
+
+_LOAD_SECONDS: Final = 0.06
+"""Where they are further apart no entries would gather, and none waits."""
 
 
 class SpareAcks:
     """Holds at most one of each peer, until it is given to *handle*."""
-
-    __slots__ = ("_context", "_handle", "_held", "_is_loaded", "_last_spare", "due")
 
     def __init__(self, context: Context, handle: Callable[[Event], object]) -> None:
         self._context = context
@@ -32,8 +33,13 @@ class SpareAcks:
         self._held: dict[NodeId, AppendEntriesResponse] = {}
         self._last_spare = 0, -NEVER  # up to which index, and when
         self._is_loaded = False
-        self.due = NEVER
+        self._held_until = NEVER
+        self._awaited = 0, NEVER  # the first index that is not committed, and when that is late
+
+    @property
+    def due(self) -> float:
         """When all are to be released."""
+        return min(self._held_until, self._awaited[1]) if self._held else NEVER
 
     def hold(self, ack: AppendEntriesResponse) -> bool:
         """Whether *ack* is kept for now.  Its peer's last one was released before."""
@@ -44,7 +50,7 @@ class SpareAcks:
             self._last_spare, self._is_loaded = (ack.match, now), now - then < _LOAD_SECONDS
         if self._is_loaded:
             self._held[ack.source] = ack
-            self.due = min(self.due, now + _SECONDS)
+            self._held_until = min(self._held_until, now + _SECONDS)
         return self._is_loaded
 
     def release(self, peer: NodeId) -> None:
@@ -52,7 +58,18 @@ class SpareAcks:
         if peer in self._held:
             self._handle(Received(self._held.pop(peer)))
             if not self._held:
-                self.due = NEVER
+                self._held_until = NEVER
+
+    def release_due(self, now: float) -> None:
+        """Let the core hear all, if they have waited enough, or a write has for the others."""
+        server = self._context.server
+        awaited = server.commit_index + 1
+        if awaited > server.log.last_index:
+            self._awaited = 0, NEVER
+        elif awaited != self._awaited[0]:
+            self._awaited = awaited, now + _LATE_SECONDS
+        if now >= self.due:
+            self.release_all()
 
     def release_all(self) -> None:
         """Let the core hear all."""

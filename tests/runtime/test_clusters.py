@@ -56,8 +56,7 @@ async def test_the_rest_go_on_when_the_leader_is_killed_and_it_comes_back() -> N
         await nodes.steps[lost].until(lambda server: server.last_applied >= after.index)
 
         assert second.server.current_term > first.server.current_term
-        stale = await again.api.read(encode_query(Get("k")), consistency="stale")
-        assert stale.index >= 1
+        assert await value_of(again) == b"after"
 
 
 async def test_a_lost_link_makes_a_forwarded_write_indefinite_and_a_read_retriable() -> None:

@@ -38,7 +38,7 @@ class Leading:
             for peer in peers:
                 self.hear(answer(peer, term, True))
         self.ack(2, *peers)
-        self.wait(0.01)
+        self.wait(0.03)
         self.wire.sent.clear()
 
     def handle(self, event) -> None:
@@ -76,9 +76,12 @@ async def test_the_quickest_majority_has_every_round_and_the_others_have_them_to
     leader.ack(3, "n5", "n3", "n2", "n4")
     for index in (4, 5):
         leader.write()
+        leader.wait(0.005)
         leader.ack(index, "n5", "n3")
         assert leader.node.server.commit_index == index
-    leader.wait(0.01)
+        leader.wait(0.009)  # in which no write waits for anybody
+    assert leader.batches("n2") == leader.batches("n4") == [[3]]
+    leader.wait(0.003)
     assert leader.batches("n3") == leader.batches("n5") == [[3], [4], [5]]
     assert leader.batches("n2") == leader.batches("n4") == [[3], [4, 5]]
 
@@ -120,7 +123,7 @@ async def test_an_answer_to_a_round_of_reads_is_never_spare() -> None:
 
 async def test_all_hear_at_once_that_a_lone_write_is_committed() -> None:
     leader = Leading("n2", "n3", "n4", "n5")
-    leader.wait(0.05)
+    leader.wait(0.07)
     leader.write()
     leader.ack(3, "n2", "n3", "n4", "n5")
     assert len({to for to, one in leader.wire.sent if one.leader_commit == 3}) == 4

@@ -229,11 +229,7 @@ RUNTIME = (
         "N83",
         "acknowledgements that were held back are never due",
         "busy without end",
-        around(
-            "runtime.main_loop",
-            "        if now >= self._spare_acks.due:\n            self._spare_acks.release_all()\n",
-            "",
-        ),
+        around("runtime.main_loop", "        self._spare_acks.release_due(now)\n", ""),
     ),
     above(
         "N84",
