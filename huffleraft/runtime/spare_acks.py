@@ -20,8 +20,9 @@ _SECONDS: Final = 0.03
 _LATE_SECONDS: Final = 0.008
 """How long a write waits for that majority before the others are asked."""
 
-_LOAD_SECONDS: Final = 0.06
-"""Where they are further apart no entries would gather, and none waits."""
+_LOAD_SECONDS: Final = 2 * _SECONDS
+"""Where spare acknowledgements are further apart, none waits.  It has to exceed `_SECONDS`: the
+wait itself puts a peer's next one off by so long."""
 
 
 class SpareAcks:
@@ -61,7 +62,7 @@ class SpareAcks:
                 self._held_until = NEVER
 
     def release_due(self, now: float) -> None:
-        """Let the core hear all, if they have waited enough, or a write has for the others."""
+        """Let the core hear all, if they have waited enough or the next commit is late."""
         server = self._context.server
         awaited = server.commit_index + 1
         if awaited > server.log.last_index:

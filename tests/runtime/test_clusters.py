@@ -57,6 +57,8 @@ async def test_the_rest_go_on_when_the_leader_is_killed_and_it_comes_back() -> N
 
         assert second.server.current_term > first.server.current_term
         assert await value_of(again) == b"after"
+        stale = await again.api.read(encode_query(Get("k")), consistency="stale")
+        assert stale.index >= after.index
 
 
 async def test_a_lost_link_makes_a_forwarded_write_indefinite_and_a_read_retriable() -> None:
