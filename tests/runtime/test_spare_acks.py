@@ -95,6 +95,7 @@ async def test_where_the_quicker_peer_falls_silent_the_other_takes_its_place() -
     assert until_alarm < 0.01
     leader.wait(until_alarm / 2)  # a turn between does not put it off
     leader.wait(until_alarm / 2 + 1e-6)
+    assert leader.batches("n3") == [[3], [4]]
     for index in (4, 5):
         leader.ack(index, "n3")
         assert leader.node.server.commit_index == index
