@@ -68,6 +68,10 @@ class Exchange:
             self._head_bytes += len(received)
             try:
                 self._parser.feed_data(received)
+            except httptools.HttpParserCallbackError as error:
+                # httptools wraps whatever is raised while it calls us, Ctrl-C included.
+                self._is_over = True
+                raise error.__context__ or error from None
             except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
                 self._is_over, why = True, f"the answer is no HTTP/1.1: {error}"
             if self._head_bytes > _HEAD_BYTES_MAX:

@@ -154,4 +154,5 @@ def _problem(headers: Mapping[str, str], body: bytes) -> dict[str, Any]:
 
 
 def _number(text: str | None) -> int | None:
-    return int(text) if text is not None and text.isascii() and text.isdigit() else None
+    """None for what is no number of 64 bits' length; `int` raises for thousands of digits."""
+    return int(text) if text and len(text) <= 20 and text.isascii() and text.isdigit() else None
