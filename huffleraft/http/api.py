@@ -8,7 +8,7 @@ set to, all that does not ask for a redirect.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Protocol
@@ -94,61 +94,63 @@ class KeyApi(Protocol):
     seconds; None is the node's own setting.  Keys and values are checked by the operation, which
     raises InvalidKey and ValueTooLarge.
 
+    `set`, `get`, `delete` and `cas` ask when they are called; what they return has to be awaited.
+
     A write under a session raises SessionUnknown or SequencePassed where the session does not
     answer for it, or is not its *owner*'s.  One with *changed* raises ConditionFailed unless the
     key's last change is at one of these indexes, or with none of them, unless it exists; and
     LevelTooLow.
     """
 
-    async def set(
+    def set(
         self,
         key: str,
         value: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109  # the node keeps deadlines, cheaply
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[LogIndex, ...] | None = None,
-    ) -> ApiOutcome[Changed]:
+    ) -> Awaitable[ApiOutcome[Changed]]:
         """Give *key* the value *value*."""
         ...
 
-    async def get(
+    def get(
         self,
         key: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
-    ) -> ApiOutcome[Found | Missing]:
+    ) -> Awaitable[ApiOutcome[Found | Missing]]:
         """Read *key* with the *consistency* asked for.
 
         Raises TooStale where a stale answer could be older than *max_staleness* seconds.
         """
         ...
 
-    async def delete(
+    def delete(
         self,
         key: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[LogIndex, ...] | None = None,
-    ) -> ApiOutcome[Removed]:
+    ) -> Awaitable[ApiOutcome[Removed]]:
         """Remove *key*; it may be missing."""
         ...
 
-    async def cas(
+    def cas(
         self,
         key: str,
         old: bytes | None,
         new: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
-    ) -> ApiOutcome[Changed | CasMismatch]:
+    ) -> Awaitable[ApiOutcome[Changed | CasMismatch]]:
         """Give *key* the value *new* if it has *old*; None means that it is missing."""
         ...
 

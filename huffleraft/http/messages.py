@@ -77,6 +77,11 @@ class Response(msgspec.Struct, frozen=True):
     """What is sent in place of the body, for as long as there is more."""
 
 
+async def at_once(response: Response) -> Response:
+    """*response*, for who awaits one."""
+    return response
+
+
 def over_https(response: Response) -> Response:
     """*response* to who asked by HTTPS, and is redirected to another node by it."""
     headers = tuple(

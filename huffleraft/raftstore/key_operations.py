@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 from functools import partial
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -65,6 +65,9 @@ class KeyOperations:
     - InvalidKey, ValueTooLarge, and ValueError for a timeout or a consistency that is none:
       nothing was asked of anybody.
 
+    Without *retry*, `set`, `delete`, `cas` and `get` ask when they are called, not when what they
+    return is awaited: so one task can have many under way, in its order.
+
     A write under a *session* runs once however often it is made with the same number; it raises
     SessionUnknown and SequencePassed besides.  A session that was registered for an *owner* is
     unknown to everybody else.  With *changed*, only a key whose last change is at one of these
@@ -79,52 +82,43 @@ class KeyOperations:
         self._retries = Retries(opened.node, opened.settings, retry=retry)
         self._propose = partial(opened.node.api.write, forward=forward)
 
-    async def set(
+    def set(
         self,
         key: str,
         value: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[LogIndex, ...] | None = None,
-    ) -> ApiOutcome[Changed]:
+    ) -> Awaitable[ApiOutcome[Changed]]:
         """Give *key* the value *value*; how often the key was changed, and at which index."""
-        answer = await self._change(Set(key, value, session), timeout, owner, changed)
-        result = result_of(answer, session)
-        assert isinstance(result, Changed), "a set changes its key"
-        return ApiOutcome(result, answer.index, answer.term)
+        return _written(self._change(Set(key, value, session), timeout, owner, changed), session)
 
-    async def delete(
+    def delete(
         self,
         key: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[LogIndex, ...] | None = None,
-    ) -> ApiOutcome[Removed]:
+    ) -> Awaitable[ApiOutcome[Removed]]:
         """Remove *key*; it also succeeds where there is nothing to remove."""
-        answer = await self._change(Delete(key, session), timeout, owner, changed)
-        result = result_of(answer, session)
-        assert isinstance(result, Removed), "a delete removes its key"
-        return ApiOutcome(result, answer.index, answer.term)
+        return _written(self._change(Delete(key, session), timeout, owner, changed), session)
 
-    async def cas(
+    def cas(
         self,
         key: str,
         old: bytes | None,
         new: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
-    ) -> ApiOutcome[Changed | CasMismatch]:
+    ) -> Awaitable[ApiOutcome[Changed | CasMismatch]]:
         """Give *key* the value *new* if it has *old* (None: if it is missing)."""
-        answer = await self._change(Cas(key, old, new, session), timeout, owner)
-        result = result_of(answer, session)
-        assert isinstance(result, Changed | CasMismatch), "a cas changes its key or says why not"
-        return ApiOutcome(result, answer.index, answer.term)
+        return _written(self._change(Cas(key, old, new, session), timeout, owner), session)
 
     async def register_session(
         self,
@@ -141,22 +135,19 @@ class KeyOperations:
         assert isinstance(result, Registered), "a register begins a session"
         return ApiOutcome(result, answer.index, answer.term)
 
-    async def get(
+    def get(
         self,
         key: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+        timeout: float | None = None,
         consistency: Consistency = "linearizable",
         max_staleness: float | None = None,
-    ) -> ApiOutcome[Found | Missing]:
+    ) -> Awaitable[ApiOutcome[Found | Missing]]:
         """Read *key*; with the consistency ``stale`` as this node knows it, at once.
 
         Raises TooStale where that could be older than *max_staleness* seconds.
         """
-        answer = await self._read(Get(key), timeout, consistency, max_staleness)
-        decoded = decode_answer(answer.payload)
-        assert isinstance(decoded, (Found, Missing)), "a get finds its key or not"
-        return _outcome(decoded, answer)
+        return _found(self._read(Get(key), timeout, consistency, max_staleness))
 
     async def page(
         self,
@@ -233,6 +224,19 @@ class KeyOperations:
     def _write(self, command: Command, timeout: float | None) -> Awaitable[Answer]:
         propose = partial(self._propose, encode_command(command))
         return self._retries.attempt(propose, self._retries.seconds(timeout))
+
+
+async def _written(asked: Awaitable[Answer], stamp: SessionStamp | None) -> ApiOutcome[Any]:
+    """What a command comes to; each kind of command has its kinds of results."""
+    answer = await asked
+    return ApiOutcome(result_of(answer, stamp), answer.index, answer.term)
+
+
+async def _found(asked: Awaitable[Answer]) -> ApiOutcome[Found | Missing]:
+    answer = await asked
+    decoded = decode_answer(answer.payload)
+    assert isinstance(decoded, (Found, Missing)), "a get finds its key or not"
+    return _outcome(decoded, answer)
 
 
 def result_of(answer: Answer, stamp: SessionStamp | None) -> results.Result:

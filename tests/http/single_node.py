@@ -1,6 +1,6 @@
 """A store of one, in memory: the real state machine without the protocol, behind `StoreApi`."""
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Mapping
 from contextlib import AbstractContextManager
 from typing import Any
 
@@ -85,49 +85,43 @@ class SingleNodeStore:
     def applied(self) -> int:
         return self._machine.last_applied
 
-    async def set(
+    def set(
         self,
         key: str,
         value: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[int, ...] | None = None,
-    ) -> ApiOutcome[Changed]:
+    ) -> Awaitable[ApiOutcome[Changed]]:
         command = Conditional(Set(key, value, session), owner, changed)
-        outcome = await self._change(command, timeout, session)
-        assert isinstance(outcome.result, Changed)
-        return ApiOutcome(outcome.result, outcome.index, outcome.term)
+        return self._change(command, timeout, session)
 
-    async def delete(
+    def delete(
         self,
         key: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
         changed: tuple[int, ...] | None = None,
-    ) -> ApiOutcome[Removed]:
+    ) -> Awaitable[ApiOutcome[Removed]]:
         command = Conditional(Delete(key, session), owner, changed)
-        outcome = await self._change(command, timeout, session)
-        assert isinstance(outcome.result, Removed)
-        return ApiOutcome(outcome.result, outcome.index, outcome.term)
+        return self._change(command, timeout, session)
 
-    async def cas(
+    def cas(
         self,
         key: str,
         old: bytes | None,
         new: bytes,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109
+        timeout: float | None = None,
         session: SessionStamp | None = None,
         owner: str | None = None,
-    ) -> ApiOutcome[Changed | CasMismatch]:
+    ) -> Awaitable[ApiOutcome[Changed | CasMismatch]]:
         command = Conditional(Cas(key, old, new, session), owner)
-        outcome = await self._change(command, timeout, session)
-        assert isinstance(outcome.result, Changed | CasMismatch)
-        return ApiOutcome(outcome.result, outcome.index, outcome.term)
+        return self._change(command, timeout, session)
 
     async def register_session(
         self,
@@ -282,13 +276,13 @@ class SingleNodeStore:
             disk_bytes={"database": 4096, "write_ahead_log": 32},
         )
 
-    async def _change(
-        self,
-        command: Command,
-        timeout: float | None,  # noqa: ASYNC109
-        session: SessionStamp | None,
-    ) -> ApiOutcome[results.Result]:
+    def _change(
+        self, command: Command, timeout: float | None, session: SessionStamp | None
+    ) -> Awaitable[ApiOutcome[Any]]:
         self.asked.append(timeout)
+        return self._changed(command, session)
+
+    async def _changed(self, command: Command, session: SessionStamp | None) -> ApiOutcome[Any]:
         if self.hang is not None:
             await self.hang.wait()
         if self.instead is not None:

@@ -9,6 +9,7 @@ import anyio
 import pytest
 from anyio.abc import ByteStream, SocketStream
 
+from huffleraft.errors import ReadTimedOut
 from huffleraft.http.limits import SMALL_READS_MAX, HttpSettings
 from huffleraft.http.routes.router import Router
 from huffleraft.http.server.connection import Connection
@@ -320,6 +321,36 @@ async def test_no_other_answer_begins_inside_one_that_was_cut_off(make_parser: M
         await anyio.wait_all_tasks_blocked()
         slow.cancel()
     assert stuck.taken == [b"HTTP/1.1 200 OK"]
+
+
+class Slow(SingleNodeStore):
+    """A client, and its store: while it takes a large answer, the next read's time runs out."""
+
+    taken, is_late = b"", False
+
+    async def send(self, item: bytes) -> None:
+        self.taken += item
+        self.is_late = True
+
+    async def get(self, key: str, **how: object) -> object:
+        if self.is_late:
+            self.is_late = False
+            raise ReadTimedOut
+        return await super().get(key, **how)
+
+    async def receive(self, _most: int) -> bytes:
+        raise anyio.EndOfStream
+
+
+async def test_the_time_that_a_client_takes_for_answers_is_not_that_of_its_next_reads(
+    make_parser: MakeParser,
+) -> None:
+    slow = Slow()
+    await slow.set("a", bytes(100_000))
+
+    await a_connection(slow, HttpSettings(), make_parser, slow).serve_http(GET * 3)
+
+    assert slow.taken.count(b"HTTP/1.1 200 OK") == 3
 
 
 async def test_who_takes_nothing_of_a_large_answer_gives_way_to_who_waits_for_memory(

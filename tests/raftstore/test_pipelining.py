@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import gc
 import re
+import warnings
 from pathlib import Path
 
 import anyio
 import pytest
 
 from huffleraft import RaftStore
+from huffleraft.http.limits import HttpSettings
+from huffleraft.http.routes.router import Router
+from huffleraft.http.server.connection import Connection
+from huffleraft.http.server.memory_budget import MemoryBudgets
+from huffleraft.http.server.parsers import HttptoolsParser
 from tests.raftstore.stores import CALM, stores
 
 pytestmark = pytest.mark.anyio
@@ -68,9 +75,7 @@ async def test_writes_sent_together_take_effect_in_their_order(
 
 
 @pytest.mark.parametrize("size", [10, 2_000, 100_000])
-async def test_reads_sent_together_share_a_round_as_far_as_their_values_fit(
-    tmp_path: Path, size: int
-) -> None:
+async def test_reads_sent_together_share_a_round(tmp_path: Path, size: int) -> None:
     values = [bytes([number]) * size for number in range(16)]
     async with stores(tmp_path, settings=CALM) as cluster:
         leader = await cluster.leader()
@@ -82,5 +87,51 @@ async def test_reads_sent_together_share_a_round_as_far_as_their_values_fit(
         answers = await told(leader, [*reads, request("DELETE", "kv/15", b"", "Connection: close")])
 
         assert answers == [*((200, value) for value in values), (204, b"")]
-        rounds = leader.server.role.reads.begun - before
-        assert rounds <= 2 if size * len(values) < 1 << 20 else rounds > 2
+        assert leader.server.role.reads.begun - before <= 2
+
+
+async def test_a_refusal_among_writes_sent_together_stands_in_its_place(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=CALM) as cluster:
+        answers = await told(
+            await cluster.leader(),
+            [
+                request("PUT", "kv/a", b"1"),
+                request("PUT", "kv/%zz"),
+                request("DELETE", "kv/a"),
+                request("PUT", "kv/a", b"2", "If-None-Match: *"),
+                request("PUT", "kv/a?colour=red", b"3"),
+                request("PUT", "kv/a", b"4", "If-None-Match: *"),
+                request("GET", "kv/a", b"", "Connection: close"),
+            ],
+        )
+
+        assert [status for status, _ in answers] == [200, 400, 204, 200, 400, 412, 200]
+        assert answers[-1][1] == b"2"
+
+
+class Gone:
+    """The stream of a client who takes no answer."""
+
+    async def send(self, _: bytes) -> None:
+        raise anyio.BrokenResourceError
+
+
+async def test_nothing_is_left_of_reads_whose_client_has_gone(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=CALM) as cluster:
+        leader, settings = await cluster.leader(), HttpSettings()
+        await leader.set("a", bytes(100_000))
+        budgets = MemoryBudgets(settings)
+        connection = Connection(
+            Gone(),
+            router=Router(leader.local_api),
+            settings=settings,
+            budgets=budgets,
+            make_parser=HttptoolsParser,
+        )
+
+        with warnings.catch_warnings(record=True, action="always") as never_awaited:
+            await connection.serve_http(request("GET", "kv/a") * 5)
+            gc.collect()
+
+        assert not never_awaited
+        assert budgets.responses.used == 0

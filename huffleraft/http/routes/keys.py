@@ -30,13 +30,20 @@ from typing import Final
 from huffleraft.errors import BadRequest
 from huffleraft.http.api import KeyApi, StoreApi
 from huffleraft.http.limits import KV_PATH
-from huffleraft.http.messages import BodyAwaited, Headers, Request, Response, problem_response
+from huffleraft.http.messages import (
+    BodyAwaited,
+    Headers,
+    Request,
+    Response,
+    at_once,
+    problem_response,
+)
 from huffleraft.http.options import Options, key_of, options_of, stamp_of
 from huffleraft.http.position import ApiOutcome, PositionHeaders
 from huffleraft.http.problems import already_there, key_not_found, method_not_allowed
 from huffleraft.http.routes.conditions import changed_of
-from huffleraft.kv.queries import Missing
-from huffleraft.kv.results import CasMismatch, Changed
+from huffleraft.kv.queries import Found, Missing
+from huffleraft.kv.results import CasMismatch, Changed, Removed
 from huffleraft.machine.commands import SessionStamp
 
 ALLOWED: Final = "DELETE, GET, HEAD, PUT"
@@ -92,16 +99,22 @@ class KeyRoutes:
             case "DELETE":
                 return self._delete(request, key_of(raw_key))
             case method:
-                return _not_allowed(method)
+                return at_once(problem_response(method_not_allowed(method, ALLOWED)))
 
-    async def _get(self, request: Request, key: str) -> Response:
+    # Each asks the store at once; the method that follows it waits, and tells what came of it.
+
+    def _get(self, request: Request, key: str) -> Awaitable[Response]:
         options = _options_of(request.query, _READ_OPTIONS)
-        outcome = await key_api(self._api, options).get(
+        asked = key_api(self._api, options).get(
             key,
             timeout=options.timeout,
             consistency=options.consistency,
             max_staleness=options.max_staleness,
         )
+        return self._found(asked)
+
+    async def _found(self, asked: Awaitable[ApiOutcome[Found | Missing]]) -> Response:
+        outcome = await asked
         found, position = outcome.result, self._position.of(outcome)
         if isinstance(found, Missing):
             missing = problem_response(key_not_found())
@@ -109,31 +122,25 @@ class KeyRoutes:
         headers = (_BYTES, *change_headers(found.index, found.version), *position)
         return Response(200, headers, found.value)
 
-    async def _put(self, request: Request, key: str) -> Response:
+    def _put(self, request: Request, key: str) -> Awaitable[Response]:
         options = _options_of(request.query, _WRITE_OPTIONS)
         stamp, match, only_if_missing = _terms_of(request.headers)
         if only_if_missing and match is not None:
             raise BadRequest("If-Match and `If-None-Match: *` cannot both hold; send one of them")
-        if request.body is None:
+        if (value := request.body) is None:
             raise BodyAwaited
         timeout = options.timeout
         if timeout is not None:
             timeout -= request.waited
-        api = key_api(self._api, options)
-        outcome: ApiOutcome[Changed] | ApiOutcome[Changed | CasMismatch]
-        if only_if_missing:
-            outcome = await api.cas(
-                key, None, request.body, timeout=timeout, session=stamp, owner=request.caller
-            )
-        else:
-            outcome = await api.set(
-                key,
-                request.body,
-                timeout=timeout,
-                session=stamp,
-                owner=request.caller,
-                changed=match,
-            )
+        api, owner = key_api(self._api, options), request.caller
+        return self._changed(
+            api.cas(key, None, value, timeout=timeout, session=stamp, owner=owner)
+            if only_if_missing
+            else api.set(key, value, timeout=timeout, session=stamp, owner=owner, changed=match)
+        )
+
+    async def _changed(self, asked: Awaitable[ApiOutcome[Changed | CasMismatch]]) -> Response:
+        outcome = await asked
         changed, position = outcome.result, self._position.of(outcome)
         if isinstance(changed, CasMismatch):
             return _already_there(changed, position)
@@ -141,18 +148,18 @@ class KeyRoutes:
         document = change_document(changed.index, changed.version)
         return Response(200, (_JSON, *last_change, *position), document)
 
-    async def _delete(self, request: Request, key: str) -> Response:
+    def _delete(self, request: Request, key: str) -> Awaitable[Response]:
         options = _options_of(request.query, _WRITE_OPTIONS)
         stamp, match, _ = _terms_of(request.headers)
-        outcome = await key_api(self._api, options).delete(
+        asked = key_api(self._api, options).delete(
             key, timeout=options.timeout, session=stamp, owner=request.caller, changed=match
         )
+        return self._removed(asked)
+
+    async def _removed(self, asked: Awaitable[ApiOutcome[Removed]]) -> Response:
+        outcome = await asked
         headers = self._position.of(outcome)
         return Response(204, headers + _REPLAYED if outcome.result.replayed else headers)
-
-
-async def _not_allowed(method: str) -> Response:
-    return problem_response(method_not_allowed(method, ALLOWED))
 
 
 def _terms_of(headers: Headers) -> tuple[SessionStamp | None, tuple[int, ...] | None, bool]:

@@ -7,6 +7,7 @@ that say where it comes from.
 from __future__ import annotations
 
 import logging
+from collections.abc import Awaitable
 from time import perf_counter
 
 import msgspec
@@ -18,7 +19,7 @@ from huffleraft.http.change_streams import ChangeStreams
 from huffleraft.http.etcd.refusals import worded
 from huffleraft.http.etcd.routes import EtcdRoutes
 from huffleraft.http.limits import KV_PATH, LOG_LEVEL_PATH, WATCH_PATH, is_for_etcd
-from huffleraft.http.messages import BodyAwaited, Request, Response, problem_response
+from huffleraft.http.messages import BodyAwaited, Request, Response, at_once, problem_response
 from huffleraft.http.position import PositionHeaders
 from huffleraft.http.problems import RETRY_MS, Problem, internal_error, problem_of
 from huffleraft.http.routes.app import make_app
@@ -45,35 +46,49 @@ class Router:
         self._counts = RequestCounts()
         self._app = make_app(api, self._position, self._counts)
 
-    async def answer(self, request: Request) -> Response:
-        """The response to *request*; raises BodyAwaited, if that is still to come."""
-        begin = perf_counter()
-        of_a_key = request.path.startswith(KV_PATH)
-        try:
-            if of_a_key:
-                response = await self._keys.answer(request)
-            elif is_for_etcd(request.path):
-                response = await self._etcd.answer(request)
-            elif request.path == WATCH_PATH:
-                response = await self._watch.answer(request)
-            else:
-                response = await run(self._app, request)
-        except BodyAwaited:
-            raise
-        except HuffleraftError as error:
-            response = self._problem_response(problem_of(error, request.target))
-        except Exception:  # noqa: BLE001  # whatever it is, the client gets an answer
-            # No path: it may hold a key, and a key may be private.
-            _log.exception("an internal error while answering %s", request.method)
-            response = self._problem_response(worded(internal_error(), request.path))
+    def answer(self, request: Request) -> Awaitable[Response]:
+        """The response to *request*; raises BodyAwaited, if that is still to come.
+
+        What it asks of one key is under way when this returns.
+        """
+        begin, operation = perf_counter(), "other"
+        answering: Awaitable[Response]
+        if request.path.startswith(KV_PATH):
+            operation = OPERATIONS.get(request.method, operation)
+            try:
+                answering = self._keys.answer(request)
+            except Exception as error:  # noqa: BLE001  # whatever it is, the client gets an answer
+                answering = at_once(self._failed(request, error))
+        elif is_for_etcd(request.path):
+            answering = self._etcd.answer(request)
+        elif request.path == WATCH_PATH:
+            answering = self._watch.answer(request)
         else:
-            if self._position.node not in response.headers:
-                response = self._with_position(response)
-            if response.status == 200 and request.method in ("GET", "HEAD"):
-                response = on_condition(request.headers, response)
-        operation = OPERATIONS.get(request.method, "other") if of_a_key else "other"
+            answering = run(self._app, request)
+        return self._completed(request, answering, operation, begin)
+
+    async def _completed(
+        self, request: Request, answering: Awaitable[Response], operation: str, begin: float
+    ) -> Response:
+        try:
+            response = await answering
+        except Exception as error:  # noqa: BLE001  # likewise
+            response = self._failed(request, error)
+        if self._position.node not in response.headers:
+            response = self._with_position(response)
+        if response.status == 200 and request.method in ("GET", "HEAD"):
+            response = on_condition(request.headers, response)
         self._counts.count(operation, response.status, perf_counter() - begin)
         return response
+
+    def _failed(self, request: Request, error: Exception) -> Response:
+        if isinstance(error, BodyAwaited):
+            raise BodyAwaited
+        if isinstance(error, HuffleraftError):
+            return problem_response(problem_of(error, request.target))
+        # No path: it may hold a key, and a key may be private.
+        _log.error("an internal error while answering %s", request.method, exc_info=error)
+        return problem_response(worded(internal_error(), request.path))
 
     async def answer_head(self, head: Request) -> Response | None:
         """What *head* alone decides, its body still to come; None where that has a say.
@@ -105,9 +120,6 @@ class Router:
     def problem(self, problem: Problem) -> Response:
         """The response to what is no request: *problem*."""
         self._counts.count("other", problem.status, 0.0)
-        return self._problem_response(problem)
-
-    def _problem_response(self, problem: Problem) -> Response:
         return self._with_position(problem_response(problem))
 
     def _with_position(self, response: Response) -> Response:

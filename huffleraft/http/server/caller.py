@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
+
 import msgspec
 from anyio.abc import ByteStream
 
 from huffleraft.http.access import LIVENESS, Access, is_about_a_session, is_about_many_keys, is_open
-from huffleraft.http.messages import Request, Response
+from huffleraft.http.messages import Request, Response, at_once
 from huffleraft.http.problems import Problem, tls_required, unauthenticated
 from huffleraft.http.routes.router import Router
 from huffleraft.tls.credentials import Credentials
@@ -75,8 +77,8 @@ class Caller:
             return None
         return self._access.refusal_of_body(request, self._identity)
 
-    async def answer(self, router: Router, request: Request) -> Response:
+    def answer(self, router: Router, request: Request) -> Awaitable[Response]:
         """What *router* answers it to *request*, whose head was let in."""
         if refusal := self.refusal_of_body(request):
-            return router.problem(refusal)
-        return await router.answer(self.named(request))
+            return at_once(router.problem(refusal))
+        return router.answer(self.named(request))

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -51,7 +52,7 @@ from huffleraft.http.server.memory_budget import (
     ResponseMemory,
 )
 from huffleraft.http.server.parsers import MakeParser
-from huffleraft.http.server.pipelining import responses_to
+from huffleraft.http.server.pipelining import give_up
 from huffleraft.http.server.request_head import is_chunked
 from huffleraft.http.server.stream_response import chunk, send_pieces
 from huffleraft.runtime.peers.dialling import LOST
@@ -234,12 +235,7 @@ class Connection:
                     await self._send_last(http.refuse(self._router.problem(taken)))
                     return
                 # One for whose body memory was reserved is answered alone, and gives that back.
-                if not self._body.size and (more := http.take_more(taken)):
-                    for left in await self._answer_together([taken, *more]):
-                        if not http.closing:
-                            await self._answer(left)
-                else:
-                    await self._answer(taken)
+                await self._answer([taken] if self._body.size else [taken, *http.take_more(taken)])
                 if http.closing:
                     return
             self.is_idle = http.phase is Phase.IDLE
@@ -291,29 +287,44 @@ class Connection:
         problem = problem_of(Overloaded(round(1000 * wait)))
         return self._router.problem(worded(problem, head.path))
 
-    async def _answer(self, request: Request) -> None:
+    async def _answer(self, requests: list[Request]) -> None:
+        """Answer *requests*, which are under way together; small answers leave by one send."""
         self._deadline.answer()
-        if self._waited:
-            request = msgspec.structs.replace(request, waited=self._waited)
+        if self._body.size:
+            requests[0] = msgspec.structs.replace(requests[0], waited=self._waited)
             self._waited = 0.0
-        if self._body.size:
             self._body.complete()
-        self.is_watching = request.path in (WATCH_PATH, ETCD_WATCH_PATH)
-        response = await self._response_to(request)
-        if response.pieces is not None:
-            await self._stream(request, response)
-            return
-        self.is_watching = False
-        if self._body.size:
-            self._body.release()
-        size = 0 if request.method == "HEAD" else len(response.body)
-        if size > SMALL and request.method not in _REPEATABLE:
-            self._responses.add(size)
-        elif size > SMALL and not self._responses.acquire_nowait(size):
-            del response  # else each of many clients that take nothing would hold a value
-            response = await self._once_there_is_memory(request, size)
-        self._answered += 1
-        await self._send(self._respond(request, response, keep_alive=not self._closing))
+        self.is_watching = requests[0].path in (WATCH_PATH, ETCD_WATCH_PATH)
+        under_way = deque(map(self._response_to, requests))
+        unsent, has_sent = b"", False
+        try:
+            for request in requests:
+                response = await under_way.popleft()
+                if response.pieces is not None:
+                    await self._stream(request, response)
+                    return
+                self.is_watching = False
+                if self._body.size:
+                    self._body.release()
+                if has_sent and response.status == 503 and request.method == "GET":
+                    # Its time may have run out while the client took the answers before it.
+                    response = await self._response_to(request)
+                size = 0 if request.method == "HEAD" else len(response.body)
+                if size > SMALL and request.method not in _REPEATABLE:
+                    self._responses.add(size)
+                elif size > SMALL and not self._responses.acquire_nowait(size):
+                    del response  # else each of many clients that take nothing would hold a value
+                    response = await self._once_there_is_memory(request, size)
+                self._answered += 1
+                goes_on = bool(under_way) or not self._closing
+                unsent += self._respond(request, response, keep_alive=goes_on)
+                if len(unsent) > SMALL or not under_way:
+                    await self._send(unsent)
+                    self._deadline.answer()
+                    unsent, has_sent = b"", True
+        finally:
+            if under_way:
+                await give_up(under_way)
 
     async def _once_there_is_memory(self, request: Request, size: int) -> Response:
         """The answer to *request*, which had *size* bytes and was let go."""
@@ -322,18 +333,6 @@ class Connection:
         if scope.cancelled_caught:
             return self._overloaded(self._budgets.responses, request)
         return await self._response_to(request)
-
-    async def _answer_together(self, requests: list[Request]) -> list[Request]:
-        """Answer *requests* by one send, as far as there is memory for it; those that are left."""
-        self._deadline.answer()
-        responses = await responses_to(requests, self._response_to, self._responses)
-        answers = [
-            self._respond(one, response, keep_alive=one is not requests[-1] or not self._closing)
-            for one, response in zip(requests, responses, strict=False)
-        ]
-        self._answered += len(answers)
-        await self._send(b"".join(answers))
-        return requests[len(answers) :]
 
     async def _stream(self, request: Request, response: Response) -> None:
         """Send an answer without an end, which is the connection's last."""

@@ -122,8 +122,8 @@ class RequestApi:
 
     async def outcome(self, request: LocalRequest) -> Answer:
         """Wait for the end of *request*, which was offered; of a cancelled one nothing is left."""
-        if request.finished:
-            await anyio.lowlevel.checkpoint()  # who is refused again and again lets others run
+        if not request.ref:  # it was not admitted: who is refused again and again lets others run
+            await anyio.lowlevel.checkpoint()
         try:
             outcome = await request.outcome
         finally:
