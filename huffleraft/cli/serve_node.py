@@ -228,6 +228,7 @@ def serve(options: ServeOptions) -> None:
     # The log is a great many small immutable objects without cycles.  Walking them finds nothing
     # and stalls heartbeats, so the collector comes seldom, and never to what start-up made.
     gc.set_threshold(100_000, 20, 100)
+    gc.disable()  # until all is imported
     with ExitStack() as stack:
         observe = stack.enter_context(tracing(options.trace)).observe if options.trace else None
         loop = {"loop_factory": _NodeLoop} if options.backend == "asyncio" else {}
@@ -241,7 +242,10 @@ async def _run(
         async with anyio.create_task_group() as tasks:
             stop = _Stop(tasks.cancel_scope)
             tasks.start_soon(stop.listen, signals)
-            async with options.open(options.data_dir, observe) as store:
+            opening = options.open(options.data_dir, observe)
+            gc.freeze()
+            gc.enable()
+            async with opening as store:
                 formatter.node_id = store.node_id
                 if isinstance(formatter, log_lines.JsonFormatter):
                     formatter.term = lambda: store.local_api.term

@@ -17,8 +17,9 @@ from huffleraft.runtime.timers import NEVER
 _BUCKET = 0.02
 """Seconds: how late an expiry may be noticed."""
 
-_GATHERED = 8_192
-"""What is kept before anybody looks for what has finished."""
+_GATHERED = 256
+"""What is kept before anybody looks for what has finished: few, which are still in the processor's
+cache when they are freed."""
 
 
 class Finishable(Protocol):
