@@ -250,6 +250,36 @@ async def test_who_sends_single_bytes_is_left_unread_for_a_while(
     assert stream.reads == SMALL_READS_MAX + 1
 
 
+class Dripping(SingleBytes):
+    """One that ends once a byte was read after the answer."""
+
+    answer = b""
+
+    async def send(self, item: bytes) -> None:
+        self.answer, self.reads = item, 0
+
+    async def send_eof(self) -> None:
+        pass
+
+    async def receive(self, _most: int) -> bytes:
+        if self.answer and self.reads:
+            raise anyio.EndOfStream
+        return await super().receive(_most)
+
+
+async def test_who_is_too_slow_is_heard_out_so_that_no_reset_takes_the_answer(
+    make_parser: MakeParser,
+) -> None:
+    stream = Dripping()
+    slow = a_connection(stream, HttpSettings(small_read_pause=3_600), make_parser)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(slow.serve_http, b"GET / HTTP/1.1\r\nX: ")
+        await anyio.wait_all_tasks_blocked()
+        slow.cancel()
+    assert stream.answer.startswith(b"HTTP/1.1 408")
+    assert stream.reads
+
+
 async def test_a_request_that_comes_byte_by_byte_is_answered(make_parser: MakeParser) -> None:
     settings = HttpSettings(small_read_pause=0.001)
     async with open_server(settings, make_parser) as server, await server.connect() as stream:

@@ -66,9 +66,6 @@ Rank: TypeAlias = tuple[bool, int, float]
 """What a connection is worth: whether it is a client's, how often that one has asked, and since
 when it has been quiet."""
 
-_LAST_SECONDS: Final = 1.0
-"""Seconds that a client who was too slow has to take the answer that says so."""
-
 _RETRY_MIN: Final = 0.1
 _RETRY_MAX: Final = 10.0
 """Seconds: what a client for whom there was no memory is told to wait, at least and at most."""
@@ -210,9 +207,8 @@ class Connection:
             return
         if phase is not None and phase is not Phase.IDLE:
             problem = too_slow(phase.value, self._deadline.timeout)
-            with anyio.move_on_after(_LAST_SECONDS), suppress(*LOST):
-                await self.stream.send(self._http.refuse(self._router.problem(problem)))
-                await self.stream.send_eof()
+            with self._new_scope(), suppress(*LOST):
+                await self._send_last(self._http.refuse(self._router.problem(problem)))
 
     async def refuse(self, received: bytes) -> None:
         """Tell one client too many, who began with *received*, that there are too many."""
