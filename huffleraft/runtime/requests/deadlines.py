@@ -17,9 +17,8 @@ from huffleraft.runtime.timers import NEVER
 _BUCKET = 0.02
 """Seconds: how late an expiry may be noticed."""
 
-_GATHERED = 256
-"""What is kept before anybody looks for what has finished: few, which are still in the processor's
-cache when they are freed."""
+_GATHERED = 8_192
+"""What is kept before anybody looks for what has finished."""
 
 
 class Finishable(Protocol):
