@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 from functools import partial
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import msgspec
 
@@ -49,6 +49,7 @@ from huffleraft.raftstore.retries import Retries
 from huffleraft.runtime.requests.pending import Answer
 
 Read = TypeVar("Read", Found | Missing, Page)
+Written = TypeVar("Written", bound=Changed | Removed | CasMismatch)
 
 
 class KeyOperations:
@@ -93,7 +94,8 @@ class KeyOperations:
         changed: tuple[LogIndex, ...] | None = None,
     ) -> Awaitable[ApiOutcome[Changed]]:
         """Give *key* the value *value*; how often the key was changed, and at which index."""
-        return _written(self._change(Set(key, value, session), timeout, owner, changed), session)
+        asked = self._change(Set(key, value, session), timeout, owner, changed)
+        return _written(asked, session, (Changed,))
 
     def delete(
         self,
@@ -105,7 +107,8 @@ class KeyOperations:
         changed: tuple[LogIndex, ...] | None = None,
     ) -> Awaitable[ApiOutcome[Removed]]:
         """Remove *key*; it also succeeds where there is nothing to remove."""
-        return _written(self._change(Delete(key, session), timeout, owner, changed), session)
+        asked = self._change(Delete(key, session), timeout, owner, changed)
+        return _written(asked, session, (Removed,))
 
     def cas(
         self,
@@ -118,7 +121,8 @@ class KeyOperations:
         owner: str | None = None,
     ) -> Awaitable[ApiOutcome[Changed | CasMismatch]]:
         """Give *key* the value *new* if it has *old* (None: if it is missing)."""
-        return _written(self._change(Cas(key, old, new, session), timeout, owner), session)
+        asked = self._change(Cas(key, old, new, session), timeout, owner)
+        return _written(asked, session, (Changed, CasMismatch))
 
     async def register_session(
         self,
@@ -226,10 +230,13 @@ class KeyOperations:
         return self._retries.attempt(propose, self._retries.seconds(timeout))
 
 
-async def _written(asked: Awaitable[Answer], stamp: SessionStamp | None) -> ApiOutcome[Any]:
-    """What a command comes to; each kind of command has its kinds of results."""
+async def _written(
+    asked: Awaitable[Answer], stamp: SessionStamp | None, kinds: tuple[type[Written], ...]
+) -> ApiOutcome[Written]:
     answer = await asked
-    return ApiOutcome(result_of(answer, stamp), answer.index, answer.term)
+    result = result_of(answer, stamp)
+    assert isinstance(result, kinds), "a command has a result of its own kind"
+    return ApiOutcome(result, answer.index, answer.term)
 
 
 async def _found(asked: Awaitable[Answer]) -> ApiOutcome[Found | Missing]:
