@@ -39,6 +39,12 @@ from tests.http.membership import SingleNodeMembers
 from tests.kv.memory_rows import MemoryRows
 
 
+async def _of_kind(kind: Any, asked: Awaitable[ApiOutcome[Any]]) -> ApiOutcome[Any]:
+    outcome = await asked
+    assert isinstance(outcome.result, kind)
+    return outcome
+
+
 class SingleNodeStore:
     """Commits at once whatever it is asked, unless `instead` says what to raise."""
 
@@ -96,7 +102,7 @@ class SingleNodeStore:
         changed: tuple[int, ...] | None = None,
     ) -> Awaitable[ApiOutcome[Changed]]:
         command = Conditional(Set(key, value, session), owner, changed)
-        return self._change(command, timeout, session)
+        return _of_kind(Changed, self._change(command, timeout, session))
 
     def delete(
         self,
@@ -108,7 +114,7 @@ class SingleNodeStore:
         changed: tuple[int, ...] | None = None,
     ) -> Awaitable[ApiOutcome[Removed]]:
         command = Conditional(Delete(key, session), owner, changed)
-        return self._change(command, timeout, session)
+        return _of_kind(Removed, self._change(command, timeout, session))
 
     def cas(
         self,
@@ -121,7 +127,7 @@ class SingleNodeStore:
         owner: str | None = None,
     ) -> Awaitable[ApiOutcome[Changed | CasMismatch]]:
         command = Conditional(Cas(key, old, new, session), owner)
-        return self._change(command, timeout, session)
+        return _of_kind(Changed | CasMismatch, self._change(command, timeout, session))
 
     async def register_session(
         self,
@@ -215,6 +221,8 @@ class SingleNodeStore:
     def forwarding(self) -> "SingleNodeStore":
         """Whoever leads: another store, if one was given."""
         return self if self.leader is None else self.leader
+
+    patient = forwarding
 
     async def make_backup(self, *, timeout: float | None = None) -> ApiOutcome[SnapshotCopy]:  # noqa: ASYNC109
         self.asked.append(timeout)

@@ -60,6 +60,19 @@ async def test_a_small_body_of_unknown_length_gives_back_what_was_reserved_for_i
             assert b"200 OK" in await response(second)
 
 
+@pytest.mark.parametrize("size,is_counted", [(1, False), (LARGE, True)])
+async def test_a_watch_keeps_memory_only_for_a_large_body(size: int, is_counted: bool) -> None:
+    head = ["POST /v3/watch HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
+    async with open_server(PATIENT) as server, await server.connect() as watch:
+        bodies = server.listener._budgets.bodies
+        await watch.send("\r\n".join([*head, "Expect: 100-continue", "", ""]).encode())
+        assert b"100 Continue" in await response(watch)
+        body = b'{"create_request":{"key":"YQ=="}}'.ljust(size)
+        await watch.send(b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body))
+        assert b"200 OK" in await watch.receive()
+        assert bool(bodies.used) == is_counted
+
+
 async def test_a_body_that_finds_no_memory_is_refused_for_certain_and_small_ones_are_not() -> None:
     async with open_server(NARROW) as server, await server.connect() as first:
         answer_it = await hang(server, first)

@@ -295,22 +295,11 @@ class Connection:
         unsent, has_sent = b"", False
         try:
             for request in requests:
-                response = await under_way.popleft()
+                response = await self._response(request, under_way.popleft(), is_late=has_sent)
                 if response.pieces is not None:
                     await self._stream(request, response)
                     return
                 self.is_watching = False
-                if self._body.size:
-                    self._body.release()
-                if has_sent and response.status == 503 and request.method == "GET":
-                    # Its time may have run out while the client took the answers before it.
-                    response = await self._response_to(request)
-                size = 0 if request.method == "HEAD" else len(response.body)
-                if size > SMALL and request.method not in _REPEATABLE:
-                    self._responses.add(size)
-                elif size > SMALL and not self._responses.acquire_nowait(size):
-                    del response  # else each of many clients that take nothing would hold a value
-                    response = await self._once_there_is_memory(request, size)
                 self._answered += 1
                 goes_on = bool(under_way) or not self._closing
                 unsent += self._respond(request, response, keep_alive=goes_on)
@@ -318,9 +307,31 @@ class Connection:
                     await self._send(unsent)
                     self._deadline.answer()
                     unsent, has_sent = b"", True
+                del response  # no value is held while the next waits for memory
         finally:
             if under_way:
                 await give_up(under_way)
+
+    async def _response(
+        self, request: Request, answering: Awaitable[Response], *, is_late: bool
+    ) -> Response:
+        """The response to *request*, with memory for it in place of that for the request's body.
+
+        The time of one that *is_late* may have run out while its client took earlier answers.
+        """
+        response = await answering
+        if is_late and response.status == 503 and request.method == "GET":
+            response = await self._response_to(request)
+        # A stream holds its request to the end, but far more is reserved for a chunked body.
+        if self._body.size and (response.pieces is None or len(request.body or b"") <= SMALL):
+            self._body.release()
+        size = 0 if request.method == "HEAD" else len(response.body)
+        if size > SMALL and request.method not in _REPEATABLE:
+            self._responses.add(size)
+        elif size > SMALL and not self._responses.acquire_nowait(size):
+            del response  # else each of many clients that take nothing would hold a value
+            return await self._once_there_is_memory(request, size)
+        return response
 
     async def _once_there_is_memory(self, request: Request, size: int) -> Response:
         """The answer to *request*, which had *size* bytes and was let go."""
