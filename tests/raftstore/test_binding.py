@@ -50,9 +50,11 @@ def test_a_name_that_nobody_knows_is_told(monkeypatch: pytest.MonkeyPatch) -> No
 
 def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
     go_on, done = os.pipe()
+    has_begun, begun = os.pipe()
 
     def live() -> None:
         os.close(done)
+        os.write(begun, b"x")
         os.read(go_on, 1)
 
     with socket.socket() as client:
@@ -64,6 +66,8 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
             assert client.recv(1_000).startswith(b"HTTP/1.1 200 OK")
             child = forked(live)
         try:
+            os.close(begun)
+            assert os.read(has_begun, 1)  # until then it may still be closing what it inherited
             client.settimeout(20)
             assert client.recv(1) == b""
             bind(f"{host}:{port}").close()
@@ -71,3 +75,4 @@ def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
             os.close(done)
             os.waitpid(child, 0)
             os.close(go_on)
+            os.close(has_begun)
