@@ -11,6 +11,7 @@ decisions, 17.
 | 2 | `kv.commands.Conditional`: sessions have an owner, and a change may name its key's version |
 | 3 | the configuration may name a state machine of the user's own, whose commands bear the time |
 | 4 | transactions, leases, and a history of changes; a key's row may say where it was made |
+| 5 | lock queues, numeric conditions, `Get` with a limit; results hold no sentences |
 """
 
 from __future__ import annotations
@@ -20,5 +21,5 @@ from typing import Final
 OLDEST: Final = 1
 """The oldest level that this release can be a member at."""
 
-NEWEST: Final = 4
+NEWEST: Final = 5
 """The newest level that this release understands."""
