@@ -1,0 +1,109 @@
+"""Shrink the store's limits so that a short simulation reaches them, and count when it does.
+
+    with small_limits():
+        ...  # run nodes in this process
+    print(REACHED)  # {"kv.limits.RANGE_KEYS_MAX": 12, ...}
+
+A limit is named by its module below `huffleraft` and its constant.
+"""
+
+from __future__ import annotations
+
+import operator
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from enum import IntEnum
+from importlib import import_module
+from typing import Any, Final
+
+SMALL: Final[Mapping[str, int]] = {
+    "kv.limits.KEY_BYTES_MAX": 24,
+    "kv.limits.BOUND_BYTES_MAX": 25,
+    "kv.limits.VALUE_BYTES_MAX": 200,
+    "kv.limits.STEPS_MAX": 48,  # with fewer, lease ids would not wrap at the indexes of a restore
+    "kv.limits.NESTED_MAX": 2,
+    "kv.limits.RANGE_KEYS_MAX": 5,
+    "kv.limits.RANGE_KEY_BYTES_MAX": 36,
+    "kv.limits.READ_BYTES_MAX": 250,
+    "kv.limits.LEASE_KEYS_AT_ONCE": 2,
+    "kv.queries.PAGE_KEYS_MAX": 5,
+    "kv.queries.PAGE_BYTES_MAX": 150,
+    "kv.queries.PAGE_READ_BYTES_MAX": 220,
+    "kv.queries.SELECTED_BYTES_MAX": 1_200,
+    "kv.scan.SCANNED_ROWS": 3,
+    "kv.history.HISTORY_BYTES": 6_000,
+    "kv.history._PART_BYTES": 1_000,
+    "kv.history._NEW_MAX": 4,
+    "kv.watching._TOLD_BYTES": 100,
+    "machine.limits.SESSIONS_MAX": 8,
+    "machine.limits.ANSWER_BYTES_MAX": 600,
+    "machine.row_reader._RANGE_ROWS": 2,
+    "machine.row_reader._RANGE_BYTES": 220,
+    "raftstore.lease_keeper._AT_ONCE": 2,
+}
+
+REACHED: Final[Counter[str]] = Counter()
+"""How often each limit was compared with a number at least as large."""
+
+
+def _counting(compare: Callable[[int, Any], bool]) -> Callable[[IntEnum, Any], bool]:
+    def method(limit: IntEnum, other: Any) -> bool:
+        value = int(limit)
+        if type(other) is int and other >= value:
+            REACHED[limit._name_] += 1
+        return compare(value, int(other) if isinstance(other, _Counted) else other)
+
+    return method
+
+
+class _Counted(IntEnum):
+    """An enum, because msgspec encodes no other subclass of int."""
+
+    __lt__ = _counting(operator.lt)
+    __le__ = _counting(operator.le)
+    __gt__ = _counting(operator.gt)
+    __ge__ = _counting(operator.ge)
+    __eq__ = _counting(operator.eq)
+    __hash__ = int.__hash__
+
+
+def counted(name: str, value: int) -> int:
+    """Return *value* as an integer that counts in `REACHED[name]` when it is reached."""
+    make: Any = _Counted
+    limit: int = make("Limit", {name: value})[name]
+    return limit
+
+
+def value_of(name: str) -> int:
+    """Return the current value of the limit *name*, as a plain integer."""
+    module, _, constant = name.rpartition(".")
+    return int(getattr(import_module(f"huffleraft.{module}"), constant))
+
+
+@contextmanager
+def small_limits(values: Mapping[str, int] = SMALL) -> Iterator[None]:
+    """Set these limits in every module that has imported them, while the block runs.
+
+    Import what you will run first: a module that is imported later may derive constants from them.
+    """
+    import_module("huffleraft.raftstore.store")
+    swaps = []
+    for name, value in values.items():
+        module, _, constant = name.rpartition(".")
+        original = getattr(import_module(f"huffleraft.{module}"), constant)
+        swaps.append((constant, original, counted(name, value)))
+    _swap(swaps)
+    try:
+        yield
+    finally:
+        _swap([(constant, small, original) for constant, original, small in swaps])
+
+
+def _swap(swaps: list[tuple[str, int, int]]) -> None:
+    for name, module in list(sys.modules.items()):
+        if name.startswith("huffleraft."):
+            for constant, old, new in swaps:
+                if vars(module).get(constant) is old:
+                    setattr(module, constant, new)
