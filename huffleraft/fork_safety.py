@@ -37,10 +37,10 @@ def close_after_forks(one: socket.socket) -> None:
 
 
 def _tell_all() -> None:
-    for one in list(_open):
-        one.after_fork_in_child()
     for connection in list(_sockets):
         connection.close()
+    for one in list(_open):
+        one.after_fork_in_child()
 
 
 os.register_at_fork(after_in_child=_tell_all)

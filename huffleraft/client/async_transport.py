@@ -2,24 +2,34 @@
 
 A scope keeps the whole of a request within its seconds, an answer that drips in byte by byte
 included.
+
+A connection belongs to the event loop and the process that opened it.  So each loop has its own
+pool, which closes when the loop ends, and a forked child starts without any.
 """
 
 from __future__ import annotations
 
+import asyncio
+import os
+import socket
 import ssl
-from collections import deque
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from collections import defaultdict
+from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
 from typing import Final
 
 import anyio
-from anyio.abc import ByteStream
+import anyio.lowlevel
+from anyio.abc import ByteStream, SocketAttribute
 
+from huffleraft.asyncio_loop import running_loop
 from huffleraft.client import messages
 from huffleraft.client.exchange import Exchange
+from huffleraft.client.idle_connections import IdleConnections
 from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Response
 from huffleraft.client.pipelining import Batch, Batches
 from huffleraft.client.retries import Send
+from huffleraft.fork_safety import protect_from_forks
 from huffleraft.socket_stream import connect, is_quiet
 from huffleraft.tls.client import client_contexts
 from huffleraft.tls.files import TlsFiles
@@ -37,23 +47,79 @@ _LOST: Final = (
 
 
 class Http:
-    """A pool of connections: no redirect, repeat or proxy of its own."""
+    """Sends requests from any event loop: no redirect, repeat or proxy of its own."""
 
     def __init__(self, files: TlsFiles | None) -> None:
         self._tls = client_contexts(files)
-        self._idle: dict[str, deque[_Connection]] = {}
-        self._slots: anyio.Semaphore | None = None  # it belongs to the loop of the first request
-        self._batches = Batches(anyio.Event)
+        self._pools: dict[object, _Pool] = {}
         self._closed = False
+        protect_from_forks(self)
+
+    def after_fork_in_child(self) -> None:
+        """Leave the pools to the parent."""
+        _inherited.extend(self._pools.values())
+        self._pools = {}
 
     async def ask(self, send: Send) -> Response:
         """Send the request, and return its response."""
         if self._closed:
             raise RuntimeError("the client is closed, and asks nobody")
+        loop = _current_loop()
+        pool = self._pools.get(loop)
+        if pool is None:
+            self._forget_finished_loops()
+            pool = self._pools[loop] = _Pool(self._tls)
+            await anext(pool.lifetime)
+        return await pool.ask(send)
+
+    def _forget_finished_loops(self) -> None:
+        for loop, pool in list(self._pools.items()):  # other threads may change them
+            if pool.is_closed or (isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed()):
+                self._pools.pop(loop, None)
+
+    async def aclose(self) -> None:
+        """Close the connections of this event loop.  Those of another close when it ends."""
+        self._closed = True
+        pool = self._pools.pop(_current_loop(), None)
+        if pool is not None:
+            await pool.lifetime.aclose()
+
+
+def _current_loop() -> object:
+    return running_loop() or anyio.lowlevel.current_token().native_token
+
+
+class _Pool:
+    """The connections of one client in one event loop."""
+
+    def __init__(self, tls: Callable[[], ssl.SSLContext | None]) -> None:
+        self._tls = tls
+        self._idle: IdleConnections[_Connection] = IdleConnections()
+        self._slots: defaultdict[str, anyio.Semaphore] = defaultdict(
+            lambda: anyio.Semaphore(CONNECTIONS)
+        )
+        self._batches = Batches(anyio.Event)
+        self.is_closed = False
+        self.lifetime = self._lifetime()
+        """Closing this closes the pool.  asyncio and trio close all generators as they finish."""
+
+    async def _lifetime(self) -> AsyncGenerator[None, None]:
+        try:
+            yield
+        finally:
+            self.is_closed = True
+            for connection in self._idle.take_all():
+                await connection.aclose()
+
+    async def ask(self, send: Send) -> Response:
+        """Send the request, and return its response."""
         batch, place = self._batches.join(send)
         try:
             with anyio.move_on_after(send.seconds):
-                if place and batch.done is not None:
+                if send.is_long_poll:
+                    await anyio.lowlevel.checkpoint()
+                    await self._ask(batch)
+                elif place and batch.done is not None:
                     await batch.done.wait()
                 else:
                     await self._carry(batch)
@@ -65,51 +131,74 @@ class Http:
         return messages.timed_out(send.endpoint, send.seconds)
 
     async def _carry(self, batch: Batch[anyio.Event]) -> None:
-        if self._slots is None:
-            self._slots = anyio.Semaphore(CONNECTIONS)
-        async with self._slots:  # other tasks run meanwhile, and may join
+        async with self._slots[batch.endpoint]:  # other tasks run meanwhile, and may join
             self._batches.close(batch)
-            try:
-                connection = await self._connection(batch.endpoint)
-            except (*_LOST, ValueError, OverflowError) as error:  # not there, or no address
-                batch.failure = messages.unreachable(batch.endpoint, error)
-                return
-            try:
-                async with self._kept(batch.endpoint, connection):
-                    await connection.ask(batch)
-            except _LOST as error:
-                batch.failure = messages.connection_lost(batch.endpoint, error)
+            await self._ask(batch)
+
+    async def _ask(self, batch: Batch[anyio.Event]) -> None:
+        try:
+            connection = await self._connection(batch.endpoint)
+        except (*_LOST, ValueError, OverflowError) as error:  # not there, or no address
+            batch.failure = messages.unreachable(batch.endpoint, error)
+            return
+        try:
+            await connection.ask(batch)
+        except _LOST as error:
+            batch.failure = messages.connection_lost(batch.endpoint, error)
+        finally:
+            if connection.is_reusable and connection.tls is self._tls() and not self.is_closed:
+                self._idle.add(batch.endpoint, connection)
+            else:
+                await connection.aclose()
 
     async def _connection(self, endpoint: str) -> _Connection:
         """An idle one, if the node has kept it too, or a new one; by the certificate in use now."""
         tls = self._tls()
-        idle = self._idle.setdefault(endpoint, deque())
-        while idle:
-            connection = idle.pop()
+        while (connection := self._idle.take(endpoint)) is not None:
             if connection.tls is tls and connection.is_open:
                 return connection
             await connection.aclose()
+        if (surplus := self._idle.take_surplus()) is not None:
+            await surplus.aclose()
         with anyio.fail_after(CONNECT_SECONDS):
             return await _Connection.to(endpoint, tls)
 
-    @asynccontextmanager
-    async def _kept(self, endpoint: str, connection: _Connection) -> AsyncIterator[None]:
-        """Keep *connection* after the block, if another request may use it."""
-        try:
-            yield
-        finally:
-            is_current = connection.tls is self._tls()
-            if connection.is_reusable and is_current and not self._closed:
-                self._idle[endpoint].append(connection)
-            else:
-                await connection.aclose()
 
-    async def aclose(self) -> None:
-        """Close all connections."""
-        self._closed = True
-        for idle in self._idle.values():
-            while idle:
-                await idle.pop().aclose()
+_inherited: Final[list[_Pool]] = []
+"""The parent's pools in a forked child.  Collecting them would call into the parent's loop."""
+
+
+class _ForkGuard:
+    """Disconnects a forked child from the socket of *stream*, for as long as this object lives.
+
+    The child inherits the loop's objects, and shares its selector with the parent.  Reading, or
+    closing, the stream there would take the parent's answers or stop its loop from seeing them.  So
+    the child's descriptor is pointed at an unconnected socket, with which it can do no harm.
+    """
+
+    def __init__(self, stream: ByteStream) -> None:
+        raw = stream.extra(SocketAttribute.raw_socket)  # noqa: S610  # no Django here
+        self._descriptor = -1 if raw is None else raw.fileno()
+        self._identity = _identity(self._descriptor)
+        protect_from_forks(self)
+
+    def after_fork_in_child(self) -> None:
+        """Replace the descriptor, unless it was closed and now belongs to something else."""
+        if self._identity is not None and self._identity == _identity(self._descriptor):
+            os.close(self._descriptor)  # first, in case the process has none to spare
+            unconnected = socket.socket().detach()
+            if unconnected != self._descriptor:
+                os.dup2(unconnected, self._descriptor, inheritable=False)
+                os.close(unconnected)
+
+
+def _identity(descriptor: int) -> tuple[int, int] | None:
+    """Return the device and inode of *descriptor*, or None if it is not open."""
+    try:
+        status = os.fstat(descriptor)
+    except OSError:
+        return None
+    return status.st_dev, status.st_ino
 
 
 class _Connection:
@@ -118,6 +207,7 @@ class _Connection:
     def __init__(self, stream: ByteStream, endpoint: str, tls: ssl.SSLContext | None) -> None:
         self.tls = tls
         self._stream = stream
+        self._guard = _ForkGuard(stream)
         self._exchange = Exchange(endpoint)
 
     @classmethod

@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from huffleraft.client import long_polls
 from huffleraft.client.messages import Request
 from huffleraft.client.outcomes import Transacted
 from huffleraft.client.retries import Operation, Steps
@@ -54,16 +55,25 @@ _REFUSAL: Final = msgspec.json.Decoder(_Refusal)
 
 
 def transact(
-    state: ClientState, then: Sequence[Step], when: Sequence[Compare], otherwise: Sequence[Step]
+    state: ClientState,
+    then: Sequence[Step],
+    when: Sequence[Compare],
+    otherwise: Sequence[Step],
+    *,
+    idempotent: bool = False,
+    most: float = math.inf,
 ) -> Steps[Transacted]:
-    """Do *then* if all of *when* hold, else *otherwise*."""
+    """Do *then* if all of *when* hold, else *otherwise*, within *most* seconds.
+
+    An *idempotent* transaction needs no session to be repeated.
+    """
     asked = Transaction(tuple(when), tuple(then), tuple(otherwise))
     check_transaction(asked)
-    operation = Operation("transaction", state)
+    operation = Operation("transaction", state, most)
     request = Request("POST", "/v1/transactions", body=msgspec.json.encode(asked))
     # What only reads needs no session, which would keep an answer of up to 1 MiB.
     only_reads = all(isinstance(one, Compare | Get | Transaction) for one in parts_of(asked))
-    ask = operation.read if only_reads else operation.write
+    ask = operation.read if only_reads or idempotent else operation.write
     response = yield from ask(request, (TransactionRefused.code,))
     if response.attempt.code is not None:
         refusal = operation.document(response, _REFUSAL)
@@ -105,8 +115,10 @@ def changes(
         query = f"prefix={quote(prefix, safe='')}"
     if after is not None:
         query += f"&after_index={after}"
-    operation = Operation("watch", state, most)
-    response = yield from operation.read(Request("GET", "/v1/watch", query), (HistoryGone.code,))
+    request = Request("GET", "/v1/watch", query)
+    operation, response = yield from long_polls.poll(
+        state, "watch", request, (HistoryGone.code,), most
+    )
     if response.attempt.code is not None:
         raise HistoryGone((after or 0) + 1, response.problem.get("first", 0))
     heard = operation.document(response, _CHANGES)

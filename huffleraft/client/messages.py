@@ -21,7 +21,7 @@ ANSWER_BYTES_MAX: Final = 8 * VALUE_BYTES_MAX
 CONNECT_SECONDS: Final = 1.0
 
 CONNECTIONS: Final = 100
-"""Connections of one client at once; one more operation waits for one of them."""
+"""Concurrent requests of one client to one node, not counting long polls; further ones wait."""
 
 
 class Request(msgspec.Struct, frozen=True):
@@ -41,6 +41,17 @@ class Request(msgspec.Struct, frozen=True):
     def target(self) -> bytes:
         """Path and query, as they go on the wire."""
         return (f"{self.path}?{self.query}" if self.query else self.path).encode("ascii")
+
+    def with_option(self, option: str) -> Request:
+        """Return a copy with *option*, such as `leader=forward`, added to the query."""
+        query = f"{self.query}&{option}" if self.query else option
+        return msgspec.structs.replace(self, query=query)
+
+    def with_timeout(self, seconds: float) -> Request:
+        """Return a copy that allows the node *seconds*, and so takes no further `timeout`."""
+        option = f"timeout={max(seconds, 0.001):.3f}"
+        query = f"{self.query}&{option}" if self.query else option
+        return msgspec.structs.replace(self, query=query, timed=False)
 
 
 class Response(msgspec.Struct, frozen=True):
@@ -118,6 +129,11 @@ def too_long(endpoint: str) -> Response:
 def unreachable(endpoint: str, why: object) -> Response:
     """Nothing was sent, as there is no connection."""
     return _failure(endpoint, "unreachable", f"no connection: {why}", definite=True)
+
+
+def no_free_connection(endpoint: str) -> Response:
+    """Nothing was sent, because other requests used all connections until the deadline."""
+    return unreachable(endpoint, f"{CONNECTIONS} other requests to this node are in flight")
 
 
 def connection_lost(endpoint: str, error: Exception) -> Response:

@@ -3,6 +3,10 @@
 The node that answered last is asked first.  One that does not lead redirects to the leader, which
 is followed; after any other refusal the next endpoint is asked.
 
+A frozen node refuses nothing.  So a request that can be repeated at another node gets only a part
+of the operation's time.  A node that stays silent that long is avoided for a while, and a node that
+redirects to it is asked to forward the request instead.
+
 A read may always be repeated, and so may a change of members: done twice, it is done.  A write may
 while every request so far was definitely without effect; after one that was not, only under a
 session, with the same number, for then it runs once however often it arrives.
@@ -23,7 +27,7 @@ from typing import Final, TypeAlias, TypeVar
 
 import msgspec
 
-from huffleraft.client.messages import Request, Response, foreign_answer
+from huffleraft.client.messages import CONNECT_SECONDS, Request, Response, foreign_answer
 from huffleraft.client.outcomes import Attempt, OperationFailed
 from huffleraft.client.state import REQUEST_SECONDS_MAX, ClientState, Session
 
@@ -34,6 +38,9 @@ _SESSIONS: Final = "/v1/sessions"
 _ANSWER_SECONDS: Final = 0.25
 """In which a node answers, or refuses, unless something is wrong."""
 
+_FIRST_REQUEST_SECONDS_MAX: Final = 2.0
+"""The longest wait for the first node before another one is tried."""
+
 
 class Send(msgspec.Struct, frozen=True):
     """Send *request* to *endpoint*, and hear the answer out for at most *seconds*."""
@@ -43,6 +50,8 @@ class Send(msgspec.Struct, frozen=True):
     seconds: float
     may_share: bool = False
     """Whether it may share a connection: it is a first attempt, and would be repeated."""
+    is_long_poll: bool = False
+    """Whether the node may hold it.  It then does not count against the limit on connections."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,10 +80,16 @@ class Operation:
         self._name = name
         self._state = state
         self._patience = state.patience
-        self._deadline = time.monotonic() + min(self._patience.total, most)
+        self.restart(most)
         self._attempts: list[Attempt] = []
         self._in_doubt = False
         self._harmless = False  # whether what was asked last changes nothing
+
+    def restart(self, most: float) -> None:
+        """Start the clock, for `Patience.total` or *most* seconds, whichever is less."""
+        self._began = time.monotonic()
+        self._seconds = min(self._patience.total, most)
+        self._deadline = self._began + self._seconds
 
     @property
     def attempts(self) -> tuple[Attempt, ...]:
@@ -82,18 +97,41 @@ class Operation:
         return tuple(self._attempts)
 
     def read(
-        self, request: Request, accept: Sequence[str] = (), *, stale: bool = False
+        self,
+        request: Request,
+        accept: Sequence[str] = (),
+        *,
+        stale: bool = False,
+        slow: bool = False,
     ) -> Steps[Response]:
         """Have *request* answered, well or with a code in *accept*.
 
-        A *stale* read asks the endpoints in turn, since any node may answer it.
+        A *stale* read asks the endpoints in turn, since any node may answer it.  For a *slow* one,
+        a node may take all of the operation's time.
         """
-        if not stale:
-            return (yield from self._answered(request, accept, repeatable=True, harmless=True))
-        begin = self._state.rotate()
+        begin = self._state.rotate() if stale else None
         return (
-            yield from self._answered(request, accept, repeatable=True, harmless=True, begin=begin)
+            yield from self._answered(
+                request, accept, repeatable=True, harmless=True, begin=begin, slow=slow
+            )
         )
+
+    def long_poll(self, request: Request, accept: Sequence[str], seconds: float) -> Steps[Response]:
+        """Send the read *request* once, to a node that may hold it for *seconds*.
+
+        Returns a failed response too, if another node may do better.
+        """
+        self._harmless = True
+        endpoint = self._state.endpoint
+        request = request.with_timeout(seconds)
+        seconds += self._first_request_seconds()
+        response = yield from self._asked(endpoint, request, seconds, is_long_poll=True)
+        attempt = response.attempt
+        if attempt.code is not None and attempt.code not in accept:
+            if not (self._patience.retries and attempt.may_pass):
+                raise self._failed()
+            self._state.next_endpoint(endpoint)
+        return response
 
     def write(self, request: Request, accept: Sequence[str] = ()) -> Steps[Response]:
         """Have the write *request* answered: under a session, unless this client has none."""
@@ -128,7 +166,7 @@ class Operation:
 
         Where it is not *repeatable* it is not asked again once it is in doubt.
         """
-        return (yield from self._answered(request, repeatable=repeatable))
+        return (yield from self._answered(request, repeatable=repeatable, slow=True))
 
     def registered(self) -> Steps[Session]:
         """A new session."""
@@ -185,53 +223,84 @@ class Operation:
         repeatable: bool,
         harmless: bool = False,
         begin: str | None = None,
+        slow: bool = False,
     ) -> Steps[Response]:
         """Send *request* until it is answered.
 
         - *repeatable*: also after a request in doubt.
         - *harmless*: it changes nothing that anybody sees, so nothing of it is ever in doubt.
         - *begin* is the first to be asked, and is then not remembered for having answered.
+        - *slow*: a node may take all the time that is left.
         """
         state, self._harmless = self._state, harmless
-        endpoint, hops = begin or state.endpoint, 0
+        endpoint = origin = begin or state.endpoint
+        asked, hops = request, 0
         may_share = repeatable and self._patience.retries
+        may_move_on = may_share and not slow
         while True:
-            response = yield from self._asked(endpoint, request, may_share=may_share)
+            seconds = self._left()
+            if seconds <= 0:
+                raise self._failed()
+            if may_move_on and state.has_other_than(endpoint):
+                seconds = min(seconds, self._request_seconds())
+            response = yield from self._asked(endpoint, asked, seconds, may_share=may_share)
             attempt = response.attempt
             if attempt.code is None or attempt.code in accept:
                 if self._patience.retries and begin is None:
                     state.prefer(endpoint)
                 return response
             if response.leader is not None and hops < self._patience.hops:
-                endpoint, hops = response.leader, hops + 1
+                if state.is_silent(response.leader):
+                    asked = request.with_option("leader=forward")
+                else:
+                    endpoint = response.leader
+                hops += 1
                 continue
             self._in_doubt = self._in_doubt or not (harmless or attempt.definite)
-            safe = repeatable or not self._in_doubt
-            if not (self._patience.retries and safe and attempt.may_pass):
+            if not (self._patience.retries and attempt.may_pass):
+                raise self._failed()
+            endpoint = origin = state.next_endpoint(origin)  # for the next operation, too
+            if self._in_doubt and not repeatable:
                 raise self._failed()
             yield Wait(self._pause(response))
-            endpoint = state.next_endpoint() if begin is None else state.rotate()
-            hops, may_share = 0, False
+            asked, hops, may_share = request, 0, False
 
-    def _asked(self, endpoint: str, request: Request, *, may_share: bool) -> Steps[Response]:
-        left = self._left()
-        if left <= 0:
-            raise self._failed()
+    def _asked(
+        self,
+        endpoint: str,
+        request: Request,
+        seconds: float,
+        *,
+        may_share: bool = False,
+        is_long_poll: bool = False,
+    ) -> Steps[Response]:
+        """Send *request* once, and wait *seconds* for the response."""
         if shown := self._state.authorization.headers(endpoint):
             request = msgspec.structs.replace(request, headers={**request.headers, **shown})
-        response = yield Send(endpoint, self._within(request, left), left, may_share)
+        if request.timed:
+            allowed = min(self._patience.server or 0.9 * seconds, REQUEST_SECONDS_MAX)
+            request = request.with_timeout(allowed)
+        sent = time.monotonic()
+        response = yield Send(endpoint, request, seconds, may_share, is_long_poll)
         assert response is not None, "every request has a response, if only that none came"
         self._attempts.append(response.attempt)
+        if response.attempt.may_pass and self._patience.retries:
+            if response.attempt.code == "unreachable":
+                seconds = min(seconds, CONNECT_SECONDS)
+            if time.monotonic() - sent >= 0.8 * seconds:  # the node itself gives up at 0.9
+                self._state.mark_silent(endpoint)
         return response
 
-    def _within(self, request: Request, left: float) -> Request:
-        """*request*, and with it how long the node may take of the seconds that are *left*."""
-        if not request.timed:
-            return request
-        allowed = min(self._patience.server or 0.9 * left, REQUEST_SECONDS_MAX)
-        timeout = f"timeout={max(allowed, 0.001):.3f}"
-        query = f"{request.query}&{timeout}" if request.query else timeout
-        return msgspec.structs.replace(request, query=query)
+    def _first_request_seconds(self) -> float:
+        return min(max(self._seconds / 4, _ANSWER_SECONDS), _FIRST_REQUEST_SECONDS_MAX)
+
+    def _request_seconds(self) -> float:
+        """Return how long to wait for one node before trying another.
+
+        The wait grows with the time spent, so a cluster that is merely slow still gets to answer.
+        """
+        granted = (self._patience.server or 0.0) / 0.9
+        return max(self._first_request_seconds(), time.monotonic() - self._began, granted)
 
     def _pause(self, response: Response) -> float:
         """How long to wait before the next request.

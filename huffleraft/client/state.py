@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import random
 import threading
+import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
@@ -17,6 +19,9 @@ from huffleraft.naming import parse_endpoint
 REQUEST_SECONDS_MAX: Final = 300.0
 """The longest time that a node lets a request ask for."""
 
+SILENT_SECONDS: Final = 10.0
+"""How long a client avoids a node that let a request time out."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Patience:
@@ -25,7 +30,7 @@ class Patience:
     total: float = 5.0
     """For an operation with all its requests and pauses."""
     server: float | None = None
-    """What each request allows the node; None allows nine tenths of what is left."""
+    """What each request allows the node; None allows nine tenths of the request's own time."""
     hops: int = 3
     """Redirects followed in a row."""
     retries: bool = True
@@ -45,6 +50,8 @@ class Session:
 
     id: int
     sequence: int = 0
+    process: int = field(default_factory=os.getpid)
+    """The only process that may use it."""
 
 
 class ClientState:
@@ -70,6 +77,9 @@ class ClientState:
         count = len(self._endpoints)
         self._turn = min(int(self.dice(0, count)), count - 1)
         self._endpoint = self._endpoints[self._turn]
+        self._silent_until: dict[str, float] = {}
+        self.confirmed_at = time.monotonic()
+        """When a watch last checked that its node is up to date."""
         self.has_sessions = self.patience.sessions
         """Whether writes are made under sessions; nodes give none to who may use a part of the keys
         alone."""
@@ -90,17 +100,45 @@ class ClientState:
     def prefer(self, endpoint: str) -> None:
         """Ask *endpoint* first from now on."""
         self._endpoint = endpoint
+        self._silent_until.pop(endpoint, None)
 
-    def next_endpoint(self) -> str:
-        """Give up on the node asked last; the one to ask instead."""
-        self._endpoint = self.rotate()
-        return self._endpoint
+    def mark_silent(self, endpoint: str) -> None:
+        """Avoid *endpoint* for a while, or until it answers."""
+        self._silent_until[endpoint] = time.monotonic() + SILENT_SECONDS
+
+    def is_silent(self, endpoint: str) -> bool:
+        """Whether *endpoint* has recently let a request time out."""
+        until = self._silent_until.get(endpoint)
+        return until is not None and time.monotonic() < until
+
+    def has_other_than(self, endpoint: str) -> bool:
+        """Whether there is another node to try."""
+        return self._endpoints != (endpoint,)
+
+    def next_endpoint(self, failed: str) -> str:
+        """Give up on *failed*, and return the endpoint to try instead.
+
+        The result follows from *failed*, so each operation reaches every node, however many others
+        fail at the same time.
+        """
+        known = self._endpoints
+        following = self._after(known.index(failed)) if failed in known else None
+        endpoint = self.rotate() if following is None else known[following]
+        if self._endpoint == failed:
+            self._endpoint = endpoint
+        return endpoint
 
     def rotate(self) -> str:
         """The endpoint after the one that this named last."""
         with self._lock:
-            self._turn = (self._turn + 1) % len(self._endpoints)
+            self._turn = self._after(self._turn)
             return self._endpoints[self._turn]
+
+    def _after(self, position: int) -> int:
+        """Return the next position among the endpoints, skipping silent ones unless all are."""
+        count = len(self._endpoints)
+        others = [(position + step) % count for step in range(1, count + 1)]
+        return next((one for one in others if not self.is_silent(self._endpoints[one])), others[0])
 
     @property
     def free_sessions(self) -> tuple[int, ...]:
@@ -115,6 +153,8 @@ class ClientState:
 
     def return_session(self, session: Session) -> None:
         """Leave *session* to the next write."""
+        if session.process != os.getpid():  # a forked child is unwinding its parent's write
+            return
         with self._lock:
             self._sessions.append(session)
 

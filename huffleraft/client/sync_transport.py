@@ -13,17 +13,17 @@ import select
 import socket
 import threading
 import time
-from collections import deque
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from huffleraft.client import messages
 from huffleraft.client.exchange import Exchange
+from huffleraft.client.idle_connections import IdleConnections
 from huffleraft.client.messages import CONNECT_SECONDS, CONNECTIONS, Response
 from huffleraft.client.pipelining import Batch, Batches
 from huffleraft.client.retries import Send
-from huffleraft.fork_safety import protect_from_forks
+from huffleraft.fork_safety import close_after_forks, protect_from_forks
 from huffleraft.tls.client import client_contexts
 from huffleraft.tls.files import TlsFiles
 
@@ -41,20 +41,18 @@ class Http:
 
     def __init__(self, files: TlsFiles | None) -> None:
         self._tls = client_contexts(files)
-        self._idle: dict[str, deque[_Connection]] = {}
-        self._slots = threading.BoundedSemaphore(CONNECTIONS)
-        self._batches = Batches(threading.Event)
         self._closed = False
+        self._reset()
         protect_from_forks(self)
+
+    def _reset(self) -> None:
+        self._idle: IdleConnections[_Connection] = IdleConnections()
+        self._slots: dict[str, threading.Semaphore] = {}
+        self._batches = Batches(threading.Event)
 
     def after_fork_in_child(self) -> None:
         """Leave the connections to the parent: an answer is heard by one process alone."""
-        for idle in self._idle.values():
-            for connection in idle:
-                connection.close()
-        self._idle = {}
-        self._slots = threading.BoundedSemaphore(CONNECTIONS)
-        self._batches = Batches(threading.Event)
+        self._reset()
 
     def ask(self, send: Send) -> Response:
         """Send the request, and return its response."""
@@ -63,7 +61,9 @@ class Http:
         deadline = time.monotonic() + send.seconds
         batch, place = self._batches.join(send)
         try:
-            if not place:
+            if send.is_long_poll:
+                self._ask(batch, deadline)
+            elif not place:
                 self._carry(batch, deadline)
             elif batch.done is not None and not batch.done.wait(send.seconds):
                 raise TimeoutError  # noqa: TRY301  # as of its own socket
@@ -78,14 +78,16 @@ class Http:
         if batch.done is not None:
             time.sleep(_GATHER_SECONDS)
             self._batches.close(batch)
-        if not self._slots.acquire(timeout=max(0.0, deadline - time.monotonic())):
-            why = f"{CONNECTIONS} requests are under way"
-            batch.failure = messages.unreachable(batch.endpoint, why)
+        slots = self._slots.get(batch.endpoint) or self._slots.setdefault(
+            batch.endpoint, threading.Semaphore(CONNECTIONS)
+        )
+        if not slots.acquire(timeout=max(0.0, deadline - time.monotonic())):
+            batch.failure = messages.no_free_connection(batch.endpoint)
             return
         try:
             self._ask(batch, deadline)
         finally:
-            self._slots.release()
+            slots.release()
 
     def _ask(self, batch: Batch[threading.Event], deadline: float) -> None:
         try:
@@ -102,28 +104,26 @@ class Http:
         finally:
             is_current = connection.tls is self._tls()
             if connection.is_reusable and is_current and not self._closed:
-                self._idle[batch.endpoint].append(connection)
+                self._idle.add(batch.endpoint, connection)
             else:
                 connection.close()
 
     def _connection(self, endpoint: str, deadline: float) -> _Connection:
         """An idle one, if the node has kept it too, or a new one; by the certificate in use now."""
         tls = self._tls()
-        idle = self._idle.setdefault(endpoint, deque())
-        with suppress(IndexError):  # raised where none is left
-            while True:
-                connection = idle.pop()
-                if connection.tls is tls and connection.is_open:
-                    return connection
-                connection.close()
+        while (connection := self._idle.take(endpoint)) is not None:
+            if connection.tls is tls and connection.is_open:
+                return connection
+            connection.close()
+        if (surplus := self._idle.take_surplus()) is not None:
+            surplus.close()
         return _Connection(endpoint, deadline, tls)
 
     def close(self) -> None:
         """Close all connections."""
         self._closed = True
-        for idle in list(self._idle.values()):  # other threads may add to them
-            while idle:
-                idle.pop().close()
+        for connection in self._idle.take_all():
+            connection.close()
 
 
 class _Connection:
@@ -138,6 +138,7 @@ class _Connection:
         if tls is not None:
             self._socket.settimeout(_left(deadline))
             self._socket = tls.wrap_socket(self._socket, server_hostname=name)
+        close_after_forks(self._socket)
         self._exchange = Exchange(endpoint)
 
     @property

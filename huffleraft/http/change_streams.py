@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import Final
 
@@ -21,6 +21,9 @@ from huffleraft.machine.ranges import Range
 
 MARK_SECONDS: Final = 10.0
 """After so long without a change a watch is told up to where there was none."""
+
+_SHORT_POLL_SECONDS: Final = 0.01
+"""A poll with at most this timeout is an ordinary request, and does not count as a watch."""
 
 _CHANGE_BYTES: Final = 100
 """What a change takes in JSON besides its key and value."""
@@ -48,7 +51,7 @@ class ChangeStreams:
 
         Raises HistoryGone, and NoLeader where others may know more.
         """
-        with self._counted(), self._api.watching(keys, after) as watch:
+        with self.counted(seconds), self._api.watching(keys, after) as watch:
             return await self._next(watch, seconds), watch.told
 
     async def _next(self, watch: Watch, seconds: float) -> tuple[Change, ...]:
@@ -81,10 +84,15 @@ class ChangeStreams:
         except HuffleraftError as error:
             yield Piece(0, partial(ended, error))
 
-    def require_room(self) -> None:
-        """Raise TooManyWatches if there can be no more."""
-        if self._count >= self._most:
+    def require_room(self, seconds: float | None = None) -> None:
+        """Raise TooManyWatches if no further watch may wait for *seconds*; None is for ever."""
+        if self._count >= self._most and (seconds is None or seconds > _SHORT_POLL_SECONDS):
             raise TooManyWatches(self._most)
+
+    def counted(self, seconds: float) -> AbstractContextManager[None]:
+        """Count a long poll of *seconds* as a watch during the block.  Raises TooManyWatches."""
+        self.require_room(seconds)
+        return self._counted() if seconds > _SHORT_POLL_SECONDS else nullcontext()
 
     @contextmanager
     def _counted(self) -> Iterator[None]:

@@ -116,6 +116,7 @@ def render(response: Response, *, head: bool, keep_alive: bool, http_1_1: bool) 
     status, body = response.status, response.body
     lines = [_BEGINNINGS[status], *map(b": ".join, response.headers)]
     if response.pieces is not None:
+        lines.append(b"X-Accel-Buffering: no")  # or nginx holds the pieces back
         lines += (b"Transfer-Encoding: chunked",) if http_1_1 else ()
     elif status in _BODILESS:
         body = b""

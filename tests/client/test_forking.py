@@ -25,7 +25,7 @@ def test_a_forked_child_asks_by_connections_of_its_own() -> None:
 
             def tell_port() -> None:
                 client.get("k")
-                (idle,) = client._http._idle.values()
+                (idle,) = client._http._idle._idle.values()
                 os.write(told, b"%d\n" % idle[0]._socket.getsockname()[1])
 
             tell_port()

@@ -48,7 +48,8 @@ async def test_only_what_would_be_sent_again_shares_a_connection(retries: bool) 
             for number in range(MANY):
                 tasks.start_soon(client.get, str(number))
 
-        assert len(client._http._idle[server.address]) == (5 if retries else MANY)
+        (pool,) = client._http._pools.values()
+        assert len(pool._idle._idle[server.address]) == (5 if retries else MANY)
 
 
 async def test_the_others_are_written_once_where_their_carrier_is_cancelled() -> None:

@@ -114,13 +114,16 @@ class WatchRoute:
             raise BadRequest("watch a key or a prefix, and not both")
         keys = Range.of_key(options.key) if options.key else Range.of_prefix(options.prefix)
         require_within(keys, request.prefix)
-        self._streams.require_room()
+        self._streams.require_room(options.timeout)
         after = await self._api.watch_from(options.watch_after, timeout=options.timeout)
+        # A client whose stream breaks before the first line resumes from this index.
+        start = self._position.at(after, self._api.term)
+        headers = (_LINES, *(start if options.watch_after is None else self._place()))
         if request.method == "HEAD":
-            return Response(200, (_LINES, *self._place()))
+            return Response(200, headers)
         if options.timeout is None:
             pieces = self._streams.pieces(keys, after, _lines, _error_line)
-            return Response(200, (_LINES, *self._place()), pieces=pieces)
+            return Response(200, headers, pieces=pieces)
         changes, told = await self._streams.next(keys, after, options.timeout)
         body = _encode({"index": told, "changes": changes}) + b"\n"
         return Response(200, (_JSON, *self._place()), body)
