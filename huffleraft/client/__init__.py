@@ -37,6 +37,7 @@ thread's whole operation.
 
 from typing import TYPE_CHECKING
 
+from huffleraft.client.lock_sync import SyncLock
 from huffleraft.client.outcomes import (
     Attempt,
     CasOutcome,
@@ -60,12 +61,13 @@ from huffleraft.client.outcomes import (
     Written,
 )
 from huffleraft.client.state import Patience
-from huffleraft.client.synchronous import SyncClient, SyncLock
+from huffleraft.client.synchronous import SyncClient
 from huffleraft.kv.changes import Change, KeyValue
 from huffleraft.kv.transactions import Add, Compare, Delete, Done, End, Get, Grant, Put, Transaction
 
 if TYPE_CHECKING:
-    from huffleraft.client.asynchronous import Client, Lock
+    from huffleraft.client.asynchronous import Client
+    from huffleraft.client.lock_async import Lock
 
 __all__ = [
     "Add",

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager, closing, suppress
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import AbstractAsyncContextManager, closing
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Self, TypeVar
 
 import anyio
 
 from huffleraft.client import (
     coordination_requests,
     key_requests,
-    locks,
+    lock_async,
     member_requests,
     method_requests,
     node_requests,
 )
 from huffleraft.client.async_transport import Http
 from huffleraft.client.key_requests import PAGE_KEYS, PAGE_KEYS_MAX
+from huffleraft.client.lock_async import Lock
 from huffleraft.client.outcomes import (
     CasOutcome,
     Deleted,
@@ -39,38 +40,11 @@ from huffleraft.client.outcomes import (
 from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
 from huffleraft.consistency import Consistency
-from huffleraft.errors import HuffleraftError, LockLost
 from huffleraft.kv.changes import Change
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
 from huffleraft.tls.files import TlsFiles
 
 T = TypeVar("T")
-
-
-_RELEASE_SECONDS: Final = 2.0
-"""How long a lock is being given back; else it is free after its lease."""
-
-
-class Lock(locks.HeldLock):
-    """A lock that is held: see `Client.lock`."""
-
-    def __init__(
-        self,
-        held: locks.Held,
-        state: ClientState,
-        run: Callable[[Steps[Transacted]], Awaitable[Transacted]],
-    ) -> None:
-        super().__init__(held, state)
-        self._run = run
-
-    async def transact(
-        self, *then: Step, when: Sequence[Compare] = (), otherwise: Sequence[Step] = ()
-    ) -> Transacted:
-        """As `Client.transact`, and nothing is done where somebody else has had the lock since.
-
-        Then it raises LockLost.
-        """
-        return await self._run(locks.guarded(self._state, self._held, then, when, otherwise))
 
 
 class Client:
@@ -230,47 +204,16 @@ class Client:
             for change in found:
                 yield change
 
-    @asynccontextmanager
-    async def lock(
-        self,
-        key: str,
-        *,
-        ttl: int = 10,
-        value: bytes = b"",
-        timeout: float | None = None,  # noqa: ASYNC109  # as `SyncClient.lock` has it
-    ) -> AsyncIterator[Lock]:
-        """Hold the lock *key* while the block runs; *value* tells others who does.
+    def lock(
+        self, key: str, *, ttl: int = 10, value: bytes = b"", timeout: float | None = None
+    ) -> AbstractAsyncContextManager[Lock]:
+        """Hold the lock *key* while an `async with` block runs; *value* becomes the key's value.
 
-        It is free again *ttl* seconds after its holder was heard of last.  If somebody else may
-        have it by then, the block is cancelled, and LockLost raised.  Raises TimeoutError where it
-        was not free within *timeout* seconds.
+        If the holder dies, the lock is free again after *ttl* seconds.  If the lock is lost, the
+        block is cancelled and LockLost is raised.  Raises TimeoutError if the lock could not be
+        acquired within *timeout* seconds.
         """
-        held = await self._run(locks.acquire(self._state, key, value, ttl, timeout))
-        raised: BaseException | None = None
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(self._keep, held, tasks.cancel_scope)
-            try:
-                yield Lock(held, self._state, self._run)
-            except anyio.get_cancelled_exc_class():
-                raise
-            except BaseException as error:  # noqa: BLE001  # raised below, outside of the group
-                raised = error
-            finally:
-                if held.is_held:
-                    with (
-                        anyio.move_on_after(_RELEASE_SECONDS, shield=True),
-                        suppress(HuffleraftError),
-                    ):
-                        await self._run(locks.release(self._state, held))
-                else:
-                    raised = raised or LockLost(key, held.number)
-            tasks.cancel_scope.cancel()
-        if raised is not None:
-            raise raised
-
-    async def _keep(self, held: locks.Held, holder: anyio.CancelScope) -> None:
-        await self._run(locks.keep(self._state, held))
-        holder.cancel()
+        return lock_async.hold(self._state, self._run, key, ttl=ttl, value=value, timeout=timeout)
 
     async def call(self, method: Callable[..., Any] | str, *arguments: Any, **named: Any) -> Any:
         """What *method* of the replicated class returns; it, or its name, may be given.

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
 from huffleraft.client import (
     coordination_requests,
     key_requests,
-    locks,
+    lock_sync,
     member_requests,
     method_requests,
     node_requests,
 )
 from huffleraft.client.key_requests import PAGE_KEYS, PAGE_KEYS_MAX
+from huffleraft.client.lock_sync import SyncLock
 from huffleraft.client.outcomes import (
     CasOutcome,
     Deleted,
@@ -39,35 +39,11 @@ from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
 from huffleraft.client.sync_transport import Http
 from huffleraft.consistency import Consistency
-from huffleraft.errors import HuffleraftError, LockLost
 from huffleraft.kv.changes import Change
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
 from huffleraft.tls.files import TlsFiles
 
 T = TypeVar("T")
-
-
-class _StopKeeping(Exception):  # noqa: N818  # a fact is named for what happened
-    """The lock is given back."""
-
-
-class SyncLock(locks.HeldLock):
-    """A lock that is held: see `SyncClient.lock`."""
-
-    def __init__(
-        self, held: locks.Held, state: ClientState, run: Callable[[Steps[Transacted]], Transacted]
-    ) -> None:
-        super().__init__(held, state)
-        self._run = run
-
-    def transact(
-        self, *then: Step, when: Sequence[Compare] = (), otherwise: Sequence[Step] = ()
-    ) -> Transacted:
-        """As `SyncClient.transact`, and nothing is done where somebody else has had it since.
-
-        Then it raises LockLost.
-        """
-        return self._run(locks.guarded(self._state, self._held, then, when, otherwise))
 
 
 class SyncClient:
@@ -224,39 +200,16 @@ class SyncClient:
             found, after = self._run(steps)
             yield from found
 
-    @contextmanager
     def lock(
         self, key: str, *, ttl: int = 10, value: bytes = b"", timeout: float | None = None
-    ) -> Iterator[SyncLock]:
-        """Hold the lock *key* while the block runs; *value* tells others who does.
+    ) -> AbstractContextManager[SyncLock]:
+        """Hold the lock *key* while a `with` block runs; *value* becomes the key's value.
 
-        It is free again *ttl* seconds after its holder was heard of last.  If somebody else may
-        have it by the end of the block, LockLost is raised there; until then `is_held` tells.
-        Raises TimeoutError where it was not free within *timeout* seconds.
+        If the holder dies, the lock is free again after *ttl* seconds.  If the lock is lost,
+        `is_held` turns false and LockLost is raised at the end of the block.  Raises TimeoutError
+        if the lock could not be acquired within *timeout* seconds.
         """
-        held = self._run(locks.acquire(self._state, key, value, ttl, timeout))
-        stop = threading.Event()
-        keeper = threading.Thread(target=self._keep, args=(held, stop), daemon=True)
-        keeper.start()
-        was_held = False
-        try:
-            yield SyncLock(held, self._state, self._run)
-        finally:
-            stop.set()
-            keeper.join()
-            if was_held := held.is_held:
-                with suppress(HuffleraftError):  # else it is free after its lease
-                    self._run(locks.release(self._state, held))
-        if not was_held:
-            raise LockLost(key, held.number)
-
-    def _keep(self, held: locks.Held, stop: threading.Event) -> None:
-        def pause(seconds: float) -> None:
-            if stop.wait(seconds):
-                raise _StopKeeping
-
-        with suppress(_StopKeeping):
-            self._run(locks.keep(self._state, held), pause)
+        return lock_sync.hold(self._state, self._run, key, ttl=ttl, value=value, timeout=timeout)
 
     def call(self, method: Callable[..., Any] | str, *arguments: Any, **named: Any) -> Any:
         """What *method* of the replicated class returns; it, or its name, may be given.
