@@ -94,8 +94,8 @@ class Limits:
     """Bytes of commands in such a request; a single larger entry goes alone."""
     uncommitted_bytes: int = 16 << 20
     """Bytes of commands appended here and not yet committed; beyond it requests are refused."""
-    command_bytes: int = 2 << 20
-    """Bytes of one command; a larger one is refused."""
+    command_bytes: int = (2 << 20) + (16 << 10)
+    """Bytes of one command; a larger one is refused.  Two values of 1 MiB fit, with their key."""
     trailing_entries: int = 1000
     """Entries kept behind a snapshot, for peers that are a little late; may be 0."""
     trailing_bytes: int = 64 << 20

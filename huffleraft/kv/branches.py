@@ -1,302 +1,193 @@
-"""What a transaction does: which of its branches holds, and one step after the other.
+"""Runs a transaction: evaluates its conditions, then does the steps of one branch in order.
 
-Like `transitions`, nothing here knows a disk, a clock or chance.
+Like `transitions`, nothing here uses a disk, a clock or random numbers.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final, NoReturn
+import operator
+from collections.abc import Callable
+from typing import Any, Final
 
-from huffleraft.codec.keys import key_bytes
-from huffleraft.core.types import LogIndex, Term
+import msgspec
+
+from huffleraft.core.types import Term
 from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.key_rows import (
-    KeyState,
-    keys_of_lease,
-    lease_row,
-    row_of,
-    state_of,
-    without_value,
-)
-from huffleraft.kv.limits import (
-    LEASE_KEYS_AT_ONCE,
-    RANGE_KEY_BYTES_MAX,
-    RANGE_KEYS_MAX,
-    READ_BYTES_MAX,
-    STEPS_MAX,
-)
+from huffleraft.kv.key_rows import KeyState
+from huffleraft.kv.lease_steps import LeaseSteps
+from huffleraft.kv.limits import READ_BYTES_MAX
+from huffleraft.kv.refusals import CannotRun
+from huffleraft.kv.selection import Selection, answer_bytes
 from huffleraft.kv.transactions import (
-    TOO_MUCH,
+    Acquire,
     Add,
     Compare,
     Delete,
     Done,
     End,
-    Fault,
     Get,
     Grant,
     Put,
     Step,
     Transaction,
-    keys_asked,
     parts_of,
 )
+from huffleraft.kv.workspace import Reading, Workspace
 from huffleraft.machine.limits import INTEGER_MAX
-from huffleraft.machine.ranges import Range
-from huffleraft.ports import Row
 
-_MISSING: Final = KeyState(b"", 0, 0, 0)
+_MISSING: Final = KeyState(b"0", 0, 0, 0)
+"""How a missing key compares: all of its numbers are 0."""
 
+_DIGITS_MAX: Final = 19
 
-class CannotRun(Exception):  # noqa: N818  # a fact is named for what happened
-    """A step that cannot be done, so nothing of its transaction is."""
-
-    def __init__(self, fault: Fault, why: str) -> None:
-        super().__init__(why)
-        self.fault = fault
-        self.why = why
-
-
-def _drawn(index: LogIndex, number: int) -> int:
-    """What the lease is called that the entry at *index* begins as its how-manieth."""
-    return index * STEPS_MAX + number
+_OPERATORS: Final[dict[str, Callable[[Any, Any], bool]]] = {
+    "=": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    ">": operator.gt,
+    "<=": operator.le,
+    ">=": operator.ge,
+}
 
 
-def keys_read(asked: Transaction, index: LogIndex) -> tuple[str, ...]:
-    """The keys whose rows *asked*, at *index*, is judged by, those of leases included."""
-    keys = [one for one in keys_asked(asked) if isinstance(one, str)]
-    drawn = 0
-    for part in parts_of(asked):
-        match part:
-            case Put(ttl=int()) | Grant(lease=0):
-                keys.append(lease_row(_drawn(index, drawn)))
-                drawn += 1
-            case Put(lease=int(lease)) | Grant(lease=lease) | End(lease=lease) if lease:
-                keys.append(lease_row(lease))
-            case _:
-                pass
-    return tuple(keys)
-
-
-def ranges_read(asked: Transaction) -> tuple[Range, ...]:
-    """The ranges of keys that it is judged by; those whose values are needed come first."""
-    whole: list[Range] = []
-    slim: list[Range] = []
-    for part in parts_of(asked):
-        match part:
-            case End(lease=lease):
-                names = Range.of_prefix(keys_of_lease(lease))
-                slim.append(names._replace(rows_max=LEASE_KEYS_AT_ONCE))
-            case Compare() | Get() | Delete() if (keys := part.keys) is not None:
-                if _wants_values(part):
-                    whole.append(keys._replace(rows_max=RANGE_KEYS_MAX, bytes_max=READ_BYTES_MAX))
-                else:
-                    slim.append(keys._replace(rows_max=RANGE_KEYS_MAX, kept=without_value))
-            case _:
-                pass
-    return (*whole, *slim)
-
-
-def _wants_values(part: Compare | Get | Delete) -> bool:
-    match part:
-        case Compare(of=of):
-            return of == "value"
-        case Get(values=values):
-            return values
-        case Delete(previous=previous):
-            return previous
+def reads_ranges(asked: Transaction) -> bool:
+    """Whether running *asked* may read a range of keys."""
+    return any(
+        isinstance(part, End) or (isinstance(part, Compare | Get | Delete) and part.key is None)
+        for part in parts_of(asked)
+    )
 
 
 class Branches:
-    """Runs a transaction, at *index* and of *term*, over *rows*, which have all that it names.
+    """Runs the transaction of an entry of *term*, in *work*."""
 
-    It may end only leases whose keys begin with *prefix*.
-    """
-
-    def __init__(
-        self, rows: Mapping[str, Row | None], index: LogIndex, term: Term, prefix: str = ""
-    ) -> None:
-        self._rows = rows
-        self._prefix = prefix
-        self._index = index
+    def __init__(self, work: Workspace, leases: LeaseSteps, term: Term) -> None:
+        self._work = work
+        self._leases = leases
         self._term = term
-        self._drawn = 0
-        self._told_bytes = 0
-        self.changed: dict[str, Row | None] = {}
-        """What it has changed so far; None was removed."""
+        self._answer_bytes = 0
 
-    def run(self, asked: Transaction) -> tuple[bool, tuple[Done, ...]]:
-        """Do the branch that holds; whether it is `then`.  Raises CannotRun."""
-        holds = all(self._holds(one) for one in asked.when)
-        return holds, tuple(self._do(step) for step in (asked.then if holds else asked.otherwise))
+    def run(self, asked: Transaction) -> Reading[tuple[bool, tuple[Done, ...]]]:
+        """Return whether the conditions held, and the result of each step.  Raises CannotRun."""
+        holds = True
+        for condition in asked.when:
+            holds = holds and (yield from self._holds(condition))
+        done = []
+        for step in asked.then if holds else asked.otherwise:
+            done.append((yield from self._do(step)))  # noqa: PERF401  # no yield in a comprehension
+        return holds, tuple(done)
 
-    # Looking.
-
-    def _state(self, key: str, *, before: bool = False) -> KeyState | None:
-        """*key* as it is by now, or as it was *before* anything was done."""
-        is_changed = key in self.changed and not before
-        row = self.changed[key] if is_changed else self._rows.get(key)
-        return None if row is None else state_of(row)
-
-    def _states(self, asked: Compare | Get | Delete) -> list[tuple[str, KeyState]]:
-        """The keys that *asked* names and that are there, in order; or were, for a condition."""
+    def _visit(
+        self, asked: Compare | Get | Delete, each: Callable[[str, KeyState], None]
+    ) -> Reading[None]:
+        """Call *each* for the keys that *asked* names.  Conditions see no step's changes."""
         before = isinstance(asked, Compare)
-        if (keys := asked.keys) is None:
-            assert asked.key is not None, "it names one or the other"
-            state = self._state(asked.key, before=before)
-            return [] if state is None else [(asked.key, state)]
-        found = sorted(self._within(keys, before=before), key=lambda one: key_bytes(one[0]))
-        names = sum(len(key) for key, _ in found)
-        if len(found) > RANGE_KEYS_MAX or names > RANGE_KEY_BYTES_MAX:
-            _refuse("too-much", TOO_MUCH)
-        return found
+        if (keys := asked.keys) is not None:
+            yield from self._work.visit(keys, each, before=before)
+        elif asked.key is not None and (state := self._work.state(asked.key, before=before)):
+            each(asked.key, state)
 
-    def _within(self, keys: Range, *, before: bool) -> Iterator[tuple[str, KeyState]]:
-        for key in {**self._rows, **self.changed}:
-            if keys.holds(key) and (state := self._state(key, before=before)) is not None:
-                yield key, state
+    def _holds(self, asked: Compare) -> Reading[bool]:
+        verdicts: dict[str, bool | None] = {}
 
-    def _holds(self, asked: Compare) -> bool:
-        states = [state for _, state in self._states(asked)]
-        if asked.of == "value" and not states:
-            return False
-        return all(_compares(state, asked) for state in states or [_MISSING])
+        def judge(key: str, state: KeyState) -> None:
+            verdicts[key] = _compare(state, asked)
 
-    def _told(self, key: str, state: KeyState, *, value: bool = True) -> KeyValue:
-        self._told_bytes += len(key) + (len(state.value) if value else 0)
-        if self._told_bytes > READ_BYTES_MAX:
-            _refuse("too-much", TOO_MUCH)
-        return KeyValue.of(key, state, value=value)
+        yield from self._visit(asked, judge)
+        if not verdicts:
+            return asked.of != "value" and bool(_compare(_MISSING, asked))
+        if None in verdicts.values():
+            raise CannotRun("not-a-number", min(key for key in verdicts if verdicts[key] is None))
+        return all(verdicts.values())
 
-    # Doing.
+    def _answer(self, *keys: KeyValue) -> tuple[KeyValue, ...]:
+        """Count *keys* as part of the answer, and return them."""
+        self._answer_bytes += sum(map(answer_bytes, keys))
+        if self._answer_bytes > READ_BYTES_MAX:
+            raise CannotRun("too-much")
+        return keys
 
-    def _do(self, step: Step) -> Done:
+    def _do(self, step: Step) -> Reading[Done]:
         match step:
-            case Get(values=values):
-                found = self._states(step)
-                told = tuple(self._told(key, state, value=values) for key, state in found)
-                return Done(len(found), told)
-            case Delete(previous=previous):
-                found = self._states(step)
-                for key, state in found:
-                    self._write(key, state, None)
-                told = tuple(self._told(*one) for one in found) if previous else ()
-                return Done(len(found), told)
+            case Get():
+                selection = Selection(step)
+                yield from self._visit(step, selection.add)
+                return Done(selection.count, self._answer(*selection.keys()))
+            case Delete():
+                return (yield from self._delete(step))
             case Put():
                 return self._put(step)
             case Add():
                 return self._add(step)
             case Grant(lease=lease, ttl=ttl):
-                return Done(lease=self._grant(lease, ttl))
-            case End(lease=lease, term=term):
-                return self._end(lease) if term in (None, self._term) else Done()
+                return Done(lease=self._leases.grant(lease, ttl))
+            case End(term=term):
+                if term not in (None, self._term):
+                    return Done()
+                return (yield from self._leases.end(step))
+            case Acquire():
+                return self._acquire(step)
             case Transaction():
-                succeeded, steps = self.run(step)
+                succeeded, steps = yield from self.run(step)
                 return Done(succeeded=succeeded, steps=steps)
+
+    def _delete(self, asked: Delete) -> Reading[Done]:
+        leases: dict[str, int] = {}
+        previous = Selection(Get())
+
+        def note(key: str, state: KeyState) -> None:
+            leases[key] = state.lease
+            if asked.previous:
+                previous.add(key, state)
+
+        yield from self._visit(asked, note)
+        for key in sorted(leases):
+            self._work.delete(key, leases[key])
+        return Done(len(leases), self._answer(*previous.keys()))
 
     def _put(self, asked: Put) -> Done:
         if asked.lease:
-            self._require_lease(asked.lease)
-        before = self._state(asked.key)
+            self._leases.require(asked.lease)
+        before = self._work.state(asked.key)
         if before is None and (asked.value is None or asked.lease is None):
-            _refuse("key-missing", f"{asked.key!r} is not there, so nothing of it can stay")
+            raise CannotRun("key-missing", asked.key)
         old = before or _MISSING
         lease = old.lease if asked.lease is None else asked.lease
         if asked.ttl is not None:
-            lease = self._grant(0, asked.ttl)
-        value = old.value if asked.value is None else asked.value
-        state = self._changed(before, value, lease)
-        self._write(asked.key, before, state)
-        told: tuple[KeyValue, ...] = ()
+            lease = self._leases.grant(0, asked.ttl)
+        state = self._work.put(asked.key, old.value if asked.value is None else asked.value, lease)
         if asked.ttl is not None:
-            told = (self._told(asked.key, state, value=False),)
-        elif asked.previous and before is not None:
-            told = (self._told(asked.key, before),)
-        return Done(1, told, lease=lease if asked.ttl is not None else 0)
+            return Done(1, self._answer(KeyValue.of(asked.key, state, value=False)), lease=lease)
+        if asked.previous and before is not None:
+            return Done(1, self._answer(KeyValue.of(asked.key, before)))
+        return Done(1)
 
     def _add(self, asked: Add) -> Done:
-        before = self._state(asked.key)
-        value = b"0" if before is None else before.value
-        total = int(value) + asked.amount if _is_number(value) else None
-        if total is None or abs(total) > INTEGER_MAX:
-            _refuse("not-a-number", f"{asked.key!r} would hold no decimal number of 63 bits")
-        state = self._changed(before, b"%d" % total, 0 if before is None else before.lease)
-        self._write(asked.key, before, state)
-        return Done(1, (self._told(asked.key, state),))
+        before = self._work.state(asked.key) or _MISSING
+        number = _parse_number(before.value)
+        if number is None or abs(number + asked.amount) > INTEGER_MAX:
+            raise CannotRun("not-a-number", asked.key)
+        state = self._work.put(asked.key, b"%d" % (number + asked.amount), before.lease)
+        return Done(1, self._answer(KeyValue.of(asked.key, state)))
 
-    def _changed(self, before: KeyState | None, value: bytes, lease: int) -> KeyState:
-        index = self._index
-        if before is None:
-            return KeyState(value, 1, index, index, lease)
-        return KeyState(value, before.version + 1, index, before.created, lease)
-
-    def _write(self, key: str, before: KeyState | None, now: KeyState | None) -> None:
-        """Let *key* be as *now*; the rows that name the keys of leases go with it."""
-        self.changed[key] = None if now is None else row_of(now)
-        had, has = (0 if one is None else one.lease for one in (before, now))
-        if had != has:
-            if had:
-                self.changed[keys_of_lease(had) + key] = None
-            if has:
-                self.changed[keys_of_lease(has) + key] = Row(b"", 1, self._index)
-
-    # Leases.
-
-    def _term_of(self, lease: int) -> int | None:
-        """Its seconds; None where there is no such lease."""
-        state = self._state(lease_row(lease))
-        return None if state is None else int(state.value)
-
-    def _require_lease(self, lease: int) -> None:
-        if not self._term_of(lease):
-            _refuse("lease-unknown", f"there is no lease {lease}, or it is over")
-
-    def _grant(self, lease: int, ttl: int) -> int:
-        if not lease:
-            lease = _drawn(self._index, self._drawn)
-            self._drawn += 1
-        if self._term_of(lease) is not None:
-            _refuse("lease-taken", f"there is a lease {lease} already; let its number be drawn")
-        self.changed[lease_row(lease)] = Row(b"%d" % ttl, 1, self._index)
-        return lease
-
-    def _end(self, lease: int) -> Done:
-        """End *lease* with its keys; where they are too many for one entry, it is only over."""
-        if self._term_of(lease) is None:
-            return Done(succeeded=False)
-        names = keys_of_lease(lease)
-        rows = {**self._rows, **self.changed}
-        keys = sorted(one for one in rows if one.startswith(names) and rows[one] is not None)
-        if not all(name.startswith(names + self._prefix) for name in keys):
-            _refuse("forbidden", f"lease {lease} has keys that do not begin with {self._prefix!r}")
-        for name in keys[:LEASE_KEYS_AT_ONCE]:
-            self.changed[name] = self.changed[name.removeprefix(names)] = None
-        ended = len(keys) <= LEASE_KEYS_AT_ONCE
-        self.changed[lease_row(lease)] = None if ended else Row(b"0", 1, self._index)
-        return Done(min(len(keys), LEASE_KEYS_AT_ONCE), lease=0 if ended else lease)
+    def _acquire(self, asked: Acquire) -> Done:
+        done, state = self._leases.acquire(asked), self._work.state(asked.key)
+        if not done.succeeded or state is None:
+            return done
+        held = KeyValue.of(asked.key, state, value=False)
+        return msgspec.structs.replace(done, keys=self._answer(held))
 
 
-def _refuse(fault: Fault, why: str) -> NoReturn:
-    raise CannotRun(fault, why)
+def _compare(state: KeyState, asked: Compare) -> bool | None:
+    """Whether *state* meets the condition; None if that needs a number and the value is not one."""
+    found: Any
+    if asked.of == "number":
+        found = _parse_number(state.value)
+    else:
+        found = state.changed if asked.of == "index" else getattr(state, asked.of)
+    return None if found is None else _OPERATORS[asked.is_](found, asked.to)
 
 
-def _compares(state: KeyState, asked: Compare) -> bool:
-    found: Any = state.changed if asked.of == "index" else getattr(state, asked.of)
-    match asked.is_:
-        case "=":
-            return bool(found == asked.to)
-        case "!=":
-            return bool(found != asked.to)
-        case "<":
-            return bool(found < asked.to)
-        case ">":
-            return bool(found > asked.to)
-
-
-_DIGITS_MAX: Final = 20
-
-
-def _is_number(value: bytes) -> bool:
+def _parse_number(value: bytes) -> int | None:
     digits = value.removeprefix(b"-")
-    return digits.isdigit() and len(digits) < _DIGITS_MAX
+    return int(value) if len(digits) <= _DIGITS_MAX and digits.isdigit() else None

@@ -80,9 +80,6 @@ class Transact(Record, frozen=True, tag=6):
     """How all keys begin that whoever asks may use: who ends a lease names none of its keys."""
 
 
-TRANSACTIONS_SINCE: Final = 4
-"""The cluster's level from which on there are `Transact`, leases and a history of changes."""
-
 Command: TypeAlias = KeyCommand | Register | RegisterOwned | Conditional | Transact
 
 _FORMAT: Format[Command] = Format("command", Command)

@@ -6,7 +6,8 @@ saying: then its version has the bit `_MORE`, and both stand behind its value.
 
 | Key | Its value |
 |--|--|
-| `OWN` `l`, a lease | its term in seconds, 0 while it ends |
+| `OWN` `l`, a lease | its TTL in seconds, 0 while it ends |
+| `OWN` `q`, a lease | the key of the lock that it waits for or holds: `huffleraft.kv.leases` |
 | `OWN` `k`, a lease, a key | nothing: the key has this lease |
 | `OWN` `h`, an index | a part of the history, from that index on: `huffleraft.kv.history` |
 """
@@ -115,11 +116,17 @@ def moved(row: Row, entries: int) -> Row:
 
 HISTORY: Final = OWN + "h"
 LEASES: Final = OWN + "l"
+TICKETS: Final = OWN + "q"
 
 
 def lease_row(lease: int) -> str:
     """The key of the row of *lease*."""
     return f"{LEASES}{lease:016x}"
+
+
+def ticket_row(lease: int) -> str:
+    """The key of the row that says which lock *lease* waits for or holds."""
+    return f"{TICKETS}{lease:016x}"
 
 
 def keys_of_lease(lease: int) -> str:

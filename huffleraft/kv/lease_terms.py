@@ -48,6 +48,15 @@ class LeaseTerms:
         self._over = {lease for lease, end in self._ends.items() if end <= self._time}
         return sorted(self._over, key=self._ends.__getitem__)
 
+    def forget(self, lease: int) -> None:
+        """Drop the deadline of *lease*, which has been granted or ended: its id may be reused."""
+        self._ends.pop(lease, None)
+        self._over.discard(lease)
+
+    def is_over(self, lease: int) -> bool:
+        """Whether *lease* had expired at the last tick, and still has to be ended."""
+        return lease in self._over
+
     def renew(self, lease: int) -> int | None:
         """Give *lease* its full term again: its seconds; None where it is over."""
         seconds = self._leases.get(lease, 0)

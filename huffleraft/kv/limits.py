@@ -91,5 +91,8 @@ READ_BYTES_MAX: Final = 1 << 20
 LEASE_SECONDS_MAX: Final = 10 * 365 * 24 * 3600
 """The longest term of a lease."""
 
+LEASE_IDS: Final = 1 << 53
+"""Generated lease ids are below this, so that JavaScript reads them exactly."""
+
 LEASE_KEYS_AT_ONCE: Final = 1_000
 """Keys that end with their lease in one entry of the log; the next entry ends more."""

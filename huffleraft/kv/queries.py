@@ -160,8 +160,8 @@ class Listed(Record, frozen=True):
 class Page(Record, frozen=True, tag=3):
     """Keys in the order of their UTF-8, all from the state at one index.
 
-    It may hold fewer than were asked for, even none, while *next* is there: a page ends where its
-    bytes, or those of the rows read for it, reach their bound.
+    It may hold fewer than were asked for although *next* is set: a page ends where its bytes, or
+    those of the rows read for it, reach their limit.  It is empty only if no key remains.
     """
 
     keys: tuple[Listed, ...]

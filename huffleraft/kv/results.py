@@ -12,6 +12,7 @@ from typing import Literal, TypeAlias
 from msgspec.structs import replace
 
 from huffleraft.kv.limits import Value
+from huffleraft.kv.refusals import Subject, explain
 from huffleraft.kv.transactions import Done, Fault
 from huffleraft.machine.format import Format, Positive, Record, encode
 from huffleraft.machine.results import Refused, Registered, SequencePassed, SessionUnknown
@@ -87,9 +88,15 @@ class TransactionRefused(Record, frozen=True, tag=9):
     """A step of it could not be done, so nothing was."""
 
     fault: Fault
-    why: str
+    detail: Subject | str
+    """A sentence at level 4."""
     index: Positive
     replayed: bool = False
+
+    @property
+    def why(self) -> str:
+        """The message for the caller."""
+        return self.detail if isinstance(self.detail, str) else explain(self.fault, self.detail)
 
 
 KeyResult: TypeAlias = (

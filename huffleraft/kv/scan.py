@@ -10,20 +10,20 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from huffleraft.codec.keys import OWN, key_text
+from huffleraft.codec.keys import OWN
 from huffleraft.core.types import LogIndex
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.key_rows import plain, state_of, without_value
 from huffleraft.kv.queries import (
     PAGE_BYTES_MAX,
-    PAGE_READ_BYTES_MAX,
     SELECTED_BYTES_MAX,
     Listed,
     Page,
     Scan,
 )
 from huffleraft.machine.ranges import Range
-from huffleraft.ports import Row, Rows, Scanned
+from huffleraft.machine.row_reader import RowReader
+from huffleraft.ports import Row, Scanned
 
 SCANNED_ROWS: Final = 1_000
 """Rows that are read of the disk at a time, where all of many are wanted."""
@@ -69,27 +69,29 @@ def merged_page(
     return Page(keys, horizon if taken.ended else keys[-1].key, applied)
 
 
-async def rows_on_disk(
-    rows: Rows, keys: Range, with_value: int | None
+async def read_range(
+    reader: RowReader, keys: Range, with_value: int | None
 ) -> dict[str, KeyValue] | None:
-    """All of *keys* on the disk, the first so many *with_value*; None if they are too large."""
+    """Read all of *keys*, the first *with_value* with their values; None if they are too large.
+
+    The pages may be of different states, so the caller has to merge the latest changes in.
+    """
     found: dict[str, KeyValue] = {}
-    first, size, ended = key_text(keys.first), 0, False
-    while not ended:
-        page = await rows.scan(
-            keys.prefix, first, rows_max=SCANNED_ROWS, bytes_max=PAGE_READ_BYTES_MAX
-        )
-        for key, row in page.rows:
-            if not keys.holds(key):
-                return found
+    size = 0
+    rest: Range | None = keys
+    while rest is not None:
+        rows, rest = await reader.page(rest)
+        for key, row in rows:
             has_value = with_value is None or len(found) < with_value
             found[key] = one = KeyValue.of(key, state_of(row), value=has_value)
-            size += _KEY_BYTES + len(key) + len(one.value or b"")
-            first = key + "\0"
+            size += _size_of(one)
         if size > SELECTED_BYTES_MAX:
             return None
-        ended = page.ended
     return found
+
+
+def _size_of(found: KeyValue) -> int:
+    return _KEY_BYTES + len(found.key) + len(found.value or b"")
 
 
 def merged(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -10,11 +10,13 @@ from huffleraft.core.configuration import Configuration
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import FrameInvalid
 from huffleraft.kv import transitions
+from huffleraft.kv.branches import reads_ranges
 from huffleraft.kv.changes import KeyValue
-from huffleraft.kv.commands import TRANSACTIONS_SINCE
 from huffleraft.kv.history import History
-from huffleraft.kv.key_rows import HISTORY, LEASES, keys_of_lease, plain, state_of
+from huffleraft.kv.key_rows import HISTORY, LEASES, TICKETS, keys_of_lease, plain, state_of
 from huffleraft.kv.lease_terms import LeaseTerms
+from huffleraft.kv.lease_waits import LeaseWaits
+from huffleraft.kv.leases import Leases, lease_in
 from huffleraft.kv.queries import (
     PAGE_BYTES_MAX,
     PAGE_READ_BYTES_MAX,
@@ -42,8 +44,9 @@ from huffleraft.kv.scan import (
     is_in_range,
     merged,
     merged_page,
-    rows_on_disk,
+    read_range,
 )
+from huffleraft.kv.transactions import TRANSACTIONS_SINCE
 from huffleraft.kv.watching import Watches
 from huffleraft.machine.cache import UNKNOWN
 from huffleraft.machine.engine import Engine
@@ -57,46 +60,94 @@ from huffleraft.ports import Row
 class KvStateMachine(Engine[transitions.Operation]):
     """Keys and versions of one node; implements `ports.DurableStateMachine`."""
 
-    __slots__ = ("lease_terms", "leases", "watches")
+    __slots__ = ("_waits", "lease_table", "lease_terms", "leases", "watches")
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
         self.watches: Watches | None = None
         """Who waits for changes; None below the level from which on these are remembered."""
-        self.leases: dict[int, int] = {}
+        self.lease_table = Leases()
+        self.leases: Mapping[int, int] = self.lease_table.seconds
         """The seconds of each lease, by its number; 0 where it ends."""
         self.lease_terms = LeaseTerms(self.leases)
+        self._waits = LeaseWaits(self.lease_table, self._stands_at)
 
     # The rules.
 
     _decode = staticmethod(transitions.decode)
     _keys_of = staticmethod(transitions.keys_of)
-    _ranges_of = staticmethod(transitions.ranges_of)
     _with_ranges = transitions.Placed
+
+    def _reads_ranges(self, operation: transitions.Operation | None) -> bool:
+        return isinstance(operation, transitions.Placed) and reads_ranges(
+            operation.asked.transaction
+        )
+
+    async def _rows_for(
+        self, commands: Sequence[transitions.Operation | None]
+    ) -> dict[str, Row | None]:
+        """Fetch the rows of *commands*.  A transaction over ranges is also run, page by page."""
+        rows = await super()._rows_for(commands)
+        if isinstance(placed := commands[0], transitions.Placed) and self._reads_ranges(placed):
+            running = transitions.transact(rows, self.lease_table, placed, self._level)
+            try:
+                wanted = next(running)
+                while True:
+                    wanted = running.send(await self._reader.page(wanted))
+            except StopIteration as finished:
+                placed.outcome = finished.value
+        return rows
 
     def _execute(
         self, rows: Mapping[str, Row | None], index: LogIndex, operation: transitions.Operation
     ) -> Applied:
-        applied = transitions.execute(rows, self._sessions, index, operation, self._level)
+        applied = transitions.execute(
+            rows, self._sessions, self.lease_table, index, operation, self._level
+        )
         if (watches := self.watches) is not None:
+            locks: Sequence[str] = ()
             if applied.rows:
                 watches.history.add(index, applied.rows)
                 if watches.are_any:
                     watches.changed(index, applied.rows)
                 if isinstance(operation, transitions.Placed):
-                    self._take_leases(applied.rows)
+                    locks = self._take_leases(applied.rows)
+            if self._waits.are_any:
+                self._waits.changed(index, applied.rows, locks)
         elif isinstance(operation, Configuration) and operation.level >= TRANSACTIONS_SINCE:
             self.watches = Watches(History(index), self._stands_at)
         return applied
 
-    def _take_leases(self, rows: Iterable[tuple[str, Row | None]]) -> None:
-        for key, row in rows:
+    def _take_leases(self, rows: Sequence[tuple[str, Row | None]]) -> list[str]:
+        """Update the leases; return the locks whose queue a lease has left."""
+        for key, _ in rows:
             if key.startswith(LEASES):
-                lease = int(key.removeprefix(LEASES), 16)
-                if row is None:
-                    self.leases.pop(lease, None)
-                else:
-                    self.leases[lease] = int(row.value)
+                self.lease_terms.forget(lease_in(key))
+        return self.lease_table.update(rows)
+
+    # Waiting.
+
+    async def wait_for_lock(self, key: str, lease: int, after: LogIndex) -> None:
+        """Return once *after* is applied, and *lease* can take the lock or has left its queue."""
+
+        async def is_ready() -> bool:
+            ticket = self.lease_table.tickets.get(lease)
+            if ticket is None or ticket.key != key or ticket.is_holder:
+                return True
+            if self.lease_table.queue(key)[0][1] != lease:
+                return False
+            row = self._memtable.get(key)
+            return (await self._fetched(key) if row is UNKNOWN else row) is None
+
+        await self._waits.until(lease, after, is_ready)
+
+    async def wait_for_end(self, lease: int, after: LogIndex) -> None:
+        """Return once all keys are gone of the *lease* that the entry at *after* has ended."""
+
+        async def is_ready() -> bool:
+            return self.leases.get(lease) != 0
+
+        await self._waits.until(lease, after, is_ready)
 
     # What memory has besides rows.
 
@@ -110,10 +161,11 @@ class KvStateMachine(Engine[transitions.Operation]):
     async def _load(self, index: LogIndex, members: Row | None) -> None:
         if level_in(members) < TRANSACTIONS_SINCE:
             return
-        leases = await self._own_rows(LEASES)
+        leases = await self._own_rows(LEASES) + await self._own_rows(TICKETS)
         history = History.of(await self._own_rows(HISTORY)) or History(index + 1)
-        self.leases.clear()
+        self.lease_table.clear()
         self._take_leases(leases)
+        self._waits.wake_all()
         if self.watches is None:
             self.watches = Watches(history, self._stands_at)
         else:
@@ -179,7 +231,9 @@ class KvStateMachine(Engine[transitions.Operation]):
             case LeaseKeys(lease=lease):
                 names = keys_of_lease(lease)
                 found = await self._within(Range.of_prefix(names), limit=0, values=False)
-                keys = tuple(one.key.removeprefix(names) for one in found or ())
+                if found is None:
+                    return encode_answer(Refused(TOO_LARGE))
+                keys = tuple(one.key.removeprefix(names) for one in found)
                 return encode_answer(LeaseHeld(self.leases.get(lease, 0), keys))
             case Renew() | TimeLeft():
                 raise AssertionError("memory knows the time of leases")
@@ -204,8 +258,7 @@ class KvStateMachine(Engine[transitions.Operation]):
         """
         while True:
             changes = self._memtable.changes
-            with_value = limit + len(self._memtable.changed(keys.holds)) if limit else None
-            disk = await rows_on_disk(self._rows, keys, with_value if values else 0)
+            disk = await read_range(self._reader, keys, (limit or None) if values else 0)
             if disk is None:
                 return None
             if await self._disk_fits_memory(changes):
@@ -214,18 +267,28 @@ class KvStateMachine(Engine[transitions.Operation]):
                     return found
 
     async def _page(self, asked: Scan) -> Page:
-        """The page as the state stands when this returns."""
+        """Return the page as the state is when this returns.
+
+        Rows on the disk may have been deleted since the last flush, so more are read to make up
+        for them, and the scan goes on if all of them were.
+        """
+        is_wanted, first = partial(is_in_range, asked), first_key(asked)
+        changes = self._memtable.changes
         while True:
-            changes = self._memtable.changes
+            deleted = sum(row is None for row in self._memtable.changed(is_wanted).values())
             disk = await self._rows.scan(
                 asked.prefix,
-                first_key(asked),
-                rows_max=asked.limit,
+                first,
+                rows_max=asked.limit + min(deleted, SCANNED_ROWS),
                 bytes_max=PAGE_BYTES_MAX if asked.values else PAGE_READ_BYTES_MAX,
             )
-            if await self._disk_fits_memory(changes):
-                changed = self._memtable.changed(partial(is_in_range, asked))
-                return merged_page(asked, disk, changed, self._last_applied)
+            if not await self._disk_fits_memory(changes):
+                first, changes = first_key(asked), self._memtable.changes
+                continue
+            page = merged_page(asked, disk, self._memtable.changed(is_wanted), self._last_applied)
+            if page.keys or page.next is None:
+                return page
+            first = page.next + "\0"
 
     async def _fetched(self, key: str) -> Row | None:
         """The row of *key* as it stands when this returns."""

@@ -20,8 +20,6 @@ from huffleraft.kv.limits import (
     BOUND_BYTES_MAX,
     LEASE_SECONDS_MAX,
     NESTED_MAX,
-    RANGE_KEYS_MAX,
-    READ_BYTES_MAX,
     STEPS_MAX,
     Value,
     check_key,
@@ -32,6 +30,10 @@ from huffleraft.machine.ranges import Range
 
 Lease: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)]
 """The number of a lease; 0 is none."""
+
+LeaseId: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=INTEGER_MAX)]
+
+Number: TypeAlias = Annotated[int, msgspec.Meta(ge=-INTEGER_MAX, le=INTEGER_MAX)]
 
 Seconds: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=LEASE_SECONDS_MAX)]
 
@@ -64,16 +66,24 @@ class Compare(_OfKeys, frozen=True, tag=False):
     Of a missing key all numbers are 0, and every condition on its value is false.
     """
 
-    of: Literal["value", "version", "index", "created", "lease"] = "value"
-    """`index` is where the key was changed last, `created` where it was made, both in the log."""
-    is_: Literal["=", "!=", "<", ">"] = msgspec.field(default="=", name="is")
-    to: Value | Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)] = 0
+    of: Literal["value", "number", "version", "index", "created", "lease"] = "value"
+    """`value` compares bytes, and `number` the decimal number that `Add` keeps in the value.
+    `index` is the log index of the key's last change, and `created` that of its creation."""
+    is_: Literal["=", "!=", "<", ">", "<=", ">="] = msgspec.field(default="=", name="is")
+    to: Value | Number = 0
 
 
 class Get(_OfKeys, frozen=True, tag="get"):
-    """Read keys, with their values unless *values* says no."""
+    """Read keys, with their values unless *values* is false.
+
+    The keys are sorted by *order*, and by key where that is equal.  With a *limit*, only that many
+    are returned, but all are counted.
+    """
 
     values: bool = True
+    limit: Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)] = 0
+    order: Literal["key", "version", "created", "index", "value"] = "key"
+    descending: bool = False
 
 
 class Delete(_OfKeys, frozen=True, tag="delete"):
@@ -102,7 +112,7 @@ class Add(_Asked, frozen=True, tag="add"):
     """Add *amount* to the decimal number that *key* holds; a missing one holds 0."""
 
     key: str
-    amount: Annotated[int, msgspec.Meta(ge=-INTEGER_MAX, le=INTEGER_MAX)] = 1
+    amount: Number = 1
 
 
 class Grant(_Asked, frozen=True, tag="grant"):
@@ -116,11 +126,25 @@ class End(_Asked, frozen=True, tag="end"):
     """End a lease and the keys that have it.
 
     With *term*, only if the entry is of that term: a leader ends what it has not heard of, and once
-    it is deposed it may have missed something.
+    it is deposed it may have missed something.  With *granted*, only if the lease was granted at
+    that log index, since its id may have been granted again.
     """
 
-    lease: Annotated[int, msgspec.Meta(ge=1, le=INTEGER_MAX)]
+    lease: LeaseId
     term: int | None = None
+    granted: Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)] | None = None
+
+
+class Acquire(_Asked, frozen=True, tag="acquire"):
+    """Take the lock *key* for *lease*, or join the lock's queue.
+
+    It succeeds, and creates the key with *value*, if the key is missing and no other lease is ahead
+    in the queue.  Repeating it keeps the lease's place.  A lease serves one lock, once.
+    """
+
+    key: str
+    value: Value
+    lease: LeaseId
 
 
 class Transaction(_Asked, frozen=True, tag="transaction"):
@@ -131,7 +155,7 @@ class Transaction(_Asked, frozen=True, tag="transaction"):
     otherwise: tuple[Step, ...] = ()
 
 
-Step: TypeAlias = Get | Put | Delete | Add | Grant | End | Transaction
+Step: TypeAlias = Get | Put | Delete | Add | Grant | End | Acquire | Transaction
 
 
 class Done(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -142,9 +166,10 @@ class Done(msgspec.Struct, frozen=True, omit_defaults=True):
     keys: tuple[KeyValue, ...] = ()
     """Those that it was asked to tell; of an `Add` and a `Put` with *ttl* the key as it is now."""
     lease: int = 0
-    """The lease that it began."""
+    """The lease that it began; of an `End`, the lease if later entries remove more of its keys."""
     succeeded: bool | None = None
-    """Of a transaction inside: whether its conditions held.  Of an `End` False without a lease."""
+    """Of a nested transaction, whether its conditions held; of an `Acquire`, whether the lease
+    holds the lock; of an `End`, False if there was no such lease."""
     steps: tuple[Done, ...] = ()
     """Of a transaction inside."""
 
@@ -170,12 +195,28 @@ def check_transaction(asked: Transaction) -> None:
                     raise BadRequest("a put has a lease or a ttl, and not both")
             case Add(key=key):
                 check_key(key)
-            case Compare() | Get() | Delete():
+            case Acquire(key=key, value=value):
+                check_key(key)
+                check_value(value)
+            case Compare():
                 _check_keys(one)
-                if isinstance(one, Compare) and (one.of == "value") is isinstance(one.to, int):
-                    raise BadRequest("a value is compared to bytes, and all else to a number")
+                _check_operand(one)
+            case Get(order="value", values=False):
+                raise BadRequest("a get that sorts by value has to return the values")
+            case Get() | Delete():
+                _check_keys(one)
             case _:
                 pass
+
+
+def _check_operand(asked: Compare) -> None:
+    if not isinstance(asked.to, int):
+        if asked.of != "value":
+            raise BadRequest(f"a condition on the {asked.of} compares to a number, not to bytes")
+    elif asked.of == "value":
+        raise BadRequest('a condition on the value compares bytes; for a number, use of="number"')
+    elif asked.to < 0 and asked.of != "number":
+        raise BadRequest(f"a condition on the {asked.of} cannot compare to a negative number")
 
 
 def _check_keys(asked: _OfKeys) -> None:
@@ -205,7 +246,7 @@ def keys_asked(asked: Transaction) -> Iterator[str | Range]:
     """Every key and range of keys that *asked* names."""
     for one in parts_of(asked):
         match one:
-            case Put(key=key) | Add(key=key):
+            case Put(key=key) | Add(key=key) | Acquire(key=key):
                 yield key
             case Compare() | Get() | Delete():
                 keys = one.keys
@@ -217,7 +258,21 @@ def keys_asked(asked: Transaction) -> Iterator[str | Range]:
                 pass
 
 
-TOO_MUCH: Final = (
-    f"a step concerns more than {RANGE_KEYS_MAX:,} keys, or would answer more than "
-    f"{READ_BYTES_MAX >> 20} MiB"
-)
+TRANSACTIONS_SINCE: Final = 4
+"""The cluster level that introduced transactions, leases and the history of changes."""
+
+LOCK_QUEUES_SINCE: Final = 5
+"""The cluster level that introduced lock queues, and the rest of what `level_needed` looks for."""
+
+
+def level_needed(asked: Transaction) -> int:
+    """The lowest cluster level at which every member can read *asked*."""
+    for one in parts_of(asked):
+        match one:
+            case Acquire() | End(granted=int()) | Compare(of="number") | Compare(is_="<=" | ">="):
+                return LOCK_QUEUES_SINCE
+            case Get() if one.limit or one.descending or one.order != "key":
+                return LOCK_QUEUES_SINCE
+            case _:
+                pass
+    return TRANSACTIONS_SINCE

@@ -15,17 +15,17 @@ that all nodes give alike.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex, Term
 from huffleraft.errors import FrameInvalid
-from huffleraft.kv.branches import Branches, CannotRun, keys_read, ranges_read
+from huffleraft.kv.branches import Branches
 from huffleraft.kv.commands import (
     CONDITIONAL_SINCE,
-    TRANSACTIONS_SINCE,
     Cas,
     Conditional,
     Delete,
@@ -43,6 +43,9 @@ from huffleraft.kv.key_rows import (
     version_of,
     with_value,
 )
+from huffleraft.kv.lease_steps import LeaseSteps
+from huffleraft.kv.leases import Leases
+from huffleraft.kv.refusals import CannotRun, level_4_sentence
 from huffleraft.kv.results import (
     CasMismatch,
     Changed,
@@ -54,21 +57,31 @@ from huffleraft.kv.results import (
     as_replayed,
     encode_result,
 )
+from huffleraft.kv.transactions import (
+    LOCK_QUEUES_SINCE,
+    TRANSACTIONS_SINCE,
+    keys_asked,
+    level_needed,
+)
+from huffleraft.kv.workspace import Reading, Workspace
 from huffleraft.machine.commands import Register, RegisterOwned
 from huffleraft.machine.former_members import MEMBERS_KEY, level_in
-from huffleraft.machine.ranges import Range
+from huffleraft.machine.ranges import RangePage
 from huffleraft.machine.results import Refused
 from huffleraft.machine.sessions import SessionsView
 from huffleraft.machine.transitions import NOTHING, Applied, configure, register, run_once
 from huffleraft.ports import Row
 
 
-class Placed(NamedTuple):
-    """A transaction, and where in the log it stands: some of what it names is called by that."""
+@dataclass(slots=True)
+class Placed:
+    """A transaction, with the index and term of its log entry."""
 
     asked: Transact
     at: LogIndex
     term: Term
+    outcome: Applied | None = None
+    """What `transact` returned, if it was run ahead of `execute` to read ranges from a disk."""
 
 
 Operation: TypeAlias = (
@@ -82,7 +95,12 @@ def apply(rows: Mapping[str, Row | None], sessions: SessionsView, entry: Entry) 
     A key absent from *rows*, or None there, is missing.
     """
     operation, level = decode(entry), level_in(rows.get(MEMBERS_KEY))
-    return NOTHING if operation is None else execute(rows, sessions, entry.index, operation, level)
+    if operation is None:
+        return NOTHING
+    leases = Leases()
+    if isinstance(operation, Placed):
+        leases.update(rows.items())
+    return execute(rows, sessions, leases, entry.index, operation, level)
 
 
 def decode(entry: Entry) -> Operation | None:
@@ -104,22 +122,18 @@ def keys_of(operation: Operation | None) -> tuple[str, ...]:
             return (operation.key,)
         case Conditional(command=one):
             return (one.key,)
-        case Placed(asked, index):
-            return keys_read(asked.transaction, index)
+        case Placed(asked):
+            return tuple(one for one in keys_asked(asked.transaction) if isinstance(one, str))
         case Configuration():
             return (MEMBERS_KEY,)
         case Register() | RegisterOwned() | Refused() | None:
             return ()
 
 
-def ranges_of(operation: Operation | None) -> tuple[Range, ...]:
-    """The ranges of keys that it is judged by."""
-    return ranges_read(operation.asked.transaction) if isinstance(operation, Placed) else ()
-
-
 def execute(
     rows: Mapping[str, Row | None],
     sessions: SessionsView,
+    leases: Leases,
     index: LogIndex,
     operation: Operation,
     level: int,
@@ -144,8 +158,8 @@ def execute(
             return Applied(encode_result(operation))
         case RegisterOwned() | Conditional() if level < CONDITIONAL_SINCE:
             return _too_early(CONDITIONAL_SINCE)  # as members of the first release do
-        case Placed() if level < TRANSACTIONS_SINCE:
-            return _too_early(TRANSACTIONS_SINCE)
+        case Placed(asked) if level < LOCK_QUEUES_SINCE and level < level_needed(asked.transaction):
+            return _too_early(level_needed(asked.transaction))
         case RegisterOwned(owner=owner):
             return register(sessions, index, owner)
         case Conditional(command=command):
@@ -153,7 +167,7 @@ def execute(
                 return _change(rows.get(command.key), index, command, operation.changed, level)
             return _change_once(rows, sessions, index, operation, level)
         case Placed(asked):
-            run = partial(_transact, rows, operation)
+            run = partial(_transact, rows, leases, operation, level)
             if asked.session is None:
                 return run()
             return run_once(sessions, index, asked.session, asked.owner, run, as_replayed)
@@ -164,15 +178,37 @@ def _too_early(since: int) -> Applied:
     return Applied(encode_result(Refused(why)))
 
 
-def _transact(rows: Mapping[str, Row | None], placed: Placed) -> Applied:
-    branches = Branches(rows, placed.at, placed.term, placed.asked.prefix)
+def transact(
+    rows: Mapping[str, Row | None], leases: Leases, placed: Placed, level: int
+) -> Reading[Applied]:
+    """Run a transaction, regardless of its session.  *rows* has the single keys that it names."""
+    work = Workspace(rows, placed.at)
+    branches = Branches(work, LeaseSteps(work, leases, level, placed.asked.prefix), placed.term)
     try:
-        succeeded, steps = branches.run(placed.asked.transaction)
+        succeeded, steps = yield from branches.run(placed.asked.transaction)
     except CannotRun as cannot:
-        refused = TransactionRefused(cannot.fault, cannot.why, placed.at)
-        return Applied(encode_result(refused))
+        fault, subject = cannot.fault, cannot.subject
+        detail = subject if level >= LOCK_QUEUES_SINCE else level_4_sentence(fault, subject)
+        return Applied(encode_result(TransactionRefused(fault, detail, placed.at)))
     done = Transacted(succeeded, steps, placed.at)
-    return Applied(encode_result(done), tuple(branches.changed.items()))
+    return Applied(encode_result(done), tuple(work.changed.items()))
+
+
+def _transact(
+    rows: Mapping[str, Row | None], leases: Leases, placed: Placed, level: int
+) -> Applied:
+    """Return the outcome of a transaction.  Unless it was run ahead, *rows* has all it reads."""
+    if placed.outcome is not None:
+        return placed.outcome
+    running = transact(rows, leases, placed, level)
+    try:
+        wanted = next(running)
+        while True:
+            found = [(key, row) for key, row in rows.items() if row and wanted.holds(key)]
+            wanted = running.send(RangePage(sorted(found), None))
+    except StopIteration as finished:
+        outcome: Applied = finished.value
+        return outcome
 
 
 # Keys.

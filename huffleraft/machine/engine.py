@@ -44,7 +44,6 @@ from huffleraft.errors import IndexMissed, MachineMismatch, StateNotSaved
 from huffleraft.machine.flush_index import FlushIndex
 from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
 from huffleraft.machine.memtable import Bounds, Memtable
-from huffleraft.machine.ranges import Range
 from huffleraft.machine.row_reader import RowReader
 from huffleraft.machine.sessions import Sessions
 from huffleraft.machine.transitions import Applied
@@ -143,12 +142,12 @@ class Engine(ABC, Generic[Operation]):
         """The keys whose rows *operation* is judged by."""
 
     _with_ranges: type | tuple[()] = ()
-    """The operations that may have any of these."""
+    """The type of the operations that may read ranges of keys."""
 
-    def _ranges_of(self, operation: Operation | None) -> tuple[Range, ...]:
-        """The ranges of keys whose rows it is judged by; the first says what is kept of a row."""
+    def _reads_ranges(self, operation: Operation | None) -> bool:
+        """Whether *operation* reads a range of keys, and so has to be a batch of its own."""
         del operation
-        return ()
+        return False
 
     @abstractmethod
     def _execute(
@@ -211,7 +210,7 @@ class Engine(ABC, Generic[Operation]):
     def apply_at_once(self, entries: Sequence[Entry]) -> Sequence[bytes] | None:
         """As `apply`, if memory has every row that it takes; else None, and nothing is done."""
         commands = self._commands_in(entries)
-        if any(self._ranges_of(one) for one in commands if isinstance(one, self._with_ranges)):
+        if any(self._reads_ranges(one) for one in commands if isinstance(one, self._with_ranges)):
             return None
         rows, unknown = self._memtable.known(chain.from_iterable(map(self._keys_of, commands)))
         return None if unknown else self._run_batch(entries, commands, rows)
@@ -229,7 +228,7 @@ class Engine(ABC, Generic[Operation]):
         """Where parts of *commands* begin and end that can be judged by one look at the rows."""
         begin = 0
         for number, command in enumerate(commands):
-            if isinstance(command, self._with_ranges) and self._ranges_of(command):
+            if isinstance(command, self._with_ranges) and self._reads_ranges(command):
                 if begin < number:
                     yield begin, number
                 yield number, number + 1
@@ -284,11 +283,7 @@ class Engine(ABC, Generic[Operation]):
 
     async def _rows_for(self, commands: Sequence[Operation | None]) -> dict[str, Row | None]:
         """All rows that *commands* concern."""
-        rows = await self._reader.of(chain.from_iterable(map(self._keys_of, commands)))
-        if len(commands) == 1:  # else there is none with ranges
-            for wanted in self._ranges_of(commands[0]):
-                rows = {**await self._reader.within(wanted), **rows}
-        return rows
+        return await self._reader.of(chain.from_iterable(map(self._keys_of, commands)))
 
     def _take_members(self, row: Row | None) -> None:
         """Heed who has left, and the cluster's level, by their *row*."""

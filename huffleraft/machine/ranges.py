@@ -55,7 +55,15 @@ class Range(NamedTuple):
 
     def holds(self, key: str) -> bool:
         """Whether *key* is one of them."""
-        return self.first <= key_bytes(key) < self.end
+        return key.startswith(self.prefix) and self.first <= key_bytes(key) < self.end
+
+
+class RangePage(NamedTuple):
+    """The rows at the start of a range, in order.  It may be empty although more rows follow."""
+
+    rows: list[tuple[str, Row]]
+    rest: Range | None
+    """The part of the range that this page does not cover, or None if it covers all of it."""
 
 
 def _common_prefix(first: bytes, end: bytes) -> str:

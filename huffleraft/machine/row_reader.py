@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable
 
 from huffleraft.codec.keys import key_bytes, key_text
 from huffleraft.machine.memtable import Memtable
-from huffleraft.machine.ranges import Range
+from huffleraft.machine.ranges import Range, RangePage
 from huffleraft.ports import Row, Rows
 
 _RANGE_ROWS, _RANGE_BYTES = 1_000, 8 << 20
@@ -29,6 +29,22 @@ class RowReader:
             self._memtable.admit(fetched)
             rows.update(fetched)
         return rows
+
+    async def page(self, wanted: Range) -> RangePage:
+        """Read the start of *wanted*, with the changes that have not been flushed yet.
+
+        Where a page ends depends on what has been flushed.  All pages together do not.
+        """
+        changed = self._memtable.changed(wanted.holds)
+        disk = await self._rows.scan(
+            wanted.prefix, key_text(wanted.first), rows_max=_RANGE_ROWS, bytes_max=_RANGE_BYTES
+        )
+        covered, rest = wanted, None
+        if not disk.ended and (end := key_bytes(disk.rows[-1][0]) + b"\0") < wanted.end:
+            covered, rest = wanted._replace(end=end), wanted._replace(first=end)
+        merged = {**dict(disk.rows), **changed}
+        rows = [(key, row) for key, row in merged.items() if row is not None and covered.holds(key)]
+        return RangePage(sorted(rows, key=lambda one: key_bytes(one[0])), rest)
 
     async def within(self, wanted: Range) -> dict[str, Row]:
         """The rows of *wanted* as they stand, from the first on, or so many that it is too much.

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from functools import partial
 
+import anyio
+
 from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex
-from huffleraft.errors import BadRequest, HistoryGone, LevelTooLow
+from huffleraft.errors import BadRequest, HistoryGone, LevelTooLow, OutcomeUnknown
 from huffleraft.http.position import ApiOutcome
-from huffleraft.kv.commands import TRANSACTIONS_SINCE, Transact
+from huffleraft.kv.commands import Transact
 from huffleraft.kv.queries import (
     LeaseHeld,
     LeaseKeys,
@@ -22,7 +25,14 @@ from huffleraft.kv.queries import (
     encode_query,
 )
 from huffleraft.kv.results import Transacted
-from huffleraft.kv.transactions import Transaction
+from huffleraft.kv.transactions import (
+    LOCK_QUEUES_SINCE,
+    TRANSACTIONS_SINCE,
+    Done,
+    End,
+    Transaction,
+    level_needed,
+)
 from huffleraft.kv.watching import Watch, Watches
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.ranges import Range
@@ -47,16 +57,36 @@ class Coordination(KeyOperations):
     ) -> ApiOutcome[Transacted]:
         """Run *transaction*, whole or not at all.
 
-        It may end only leases whose keys begin with *prefix*.  Raises as a write does; BadRequest
-        for one that is none, TransactionRefused where a step cannot be done, and Forbidden.
+        It may end only leases whose keys start with *prefix*, and returns once their keys are gone.
+        Raises as a write does; BadRequest for an invalid transaction, TransactionRefused if a step
+        cannot be done, and Forbidden.
         """
-        self._require_level(TRANSACTIONS_SINCE)
+        self._require_level(level_needed(transaction))
         command = Transact(transaction, session, owner if session else None, prefix)
-        self._require_keys()
+        machine = self._require_keys()
+        deadline = anyio.current_time() + self._retries.seconds(timeout)
         answer = await self._write(command, timeout)
         result = result_of(answer, session)
         assert isinstance(result, Transacted), "it has run"
+        for lease in _still_ending(transaction, Done(steps=result.steps, succeeded=bool(result))):
+            with anyio.CancelScope(deadline=deadline) as waiting:
+                await machine.wait_for_end(lease, result.index)
+            if waiting.cancelled_caught:
+                raise OutcomeUnknown(f"lease {lease} has ended, but some of its keys remain")
         return ApiOutcome(result, answer.index, answer.term)
+
+    async def wait_for_lock(self, key: str, lease: int, after: LogIndex, seconds: float) -> bool:
+        """Wait until it is worth repeating the `Acquire` that queued *lease* at index *after*.
+
+        That is when the lease is first in the queue and the lock is free, or when it has left the
+        queue.  Returns False if that does not happen within *seconds*.  Any node may be asked.
+        """
+        machine = self._require_keys()
+        self._require_level(LOCK_QUEUES_SINCE)
+        with anyio.move_on_after(seconds):
+            await machine.wait_for_lock(key, lease, after)
+            return True
+        return False
 
     async def select(
         self,
@@ -91,6 +121,8 @@ class Coordination(KeyOperations):
         self._require_level(TRANSACTIONS_SINCE)
         answer = await self._read(LeaseKeys(lease), timeout, "linearizable")
         decoded = decode_answer(answer.payload)
+        if isinstance(decoded, Refused):
+            raise BadRequest(decoded.why)
         assert isinstance(decoded, LeaseHeld), "it is a lease that was asked for"
         return ApiOutcome(decoded, answer.index, answer.term)
 
@@ -173,3 +205,14 @@ class Coordination(KeyOperations):
         if watches is None:
             raise LevelTooLow(TRANSACTIONS_SINCE, self._level)
         return watches
+
+
+def _still_ending(asked: Transaction, done: Done) -> Iterator[int]:
+    """Yield the leases that *asked* has ended and whose last keys are left to later entries."""
+    # A session that repeats a number gets the earlier answer, so the steps may not match.
+    steps = asked.then if done.succeeded else asked.otherwise
+    for step, result in zip(steps, done.steps, strict=False):
+        if isinstance(step, Transaction):
+            yield from _still_ending(step, result)
+        elif isinstance(step, End) and result.lease:
+            yield result.lease

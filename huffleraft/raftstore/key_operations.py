@@ -253,9 +253,9 @@ def result_of(answer: Answer, stamp: SessionStamp | None) -> results.Result:
             return result
         case results.ConditionFailed(changed_index=index):
             raise errors.ConditionFailed(index)
-        case results.TransactionRefused("forbidden", why):
+        case results.TransactionRefused(fault="forbidden", why=why):
             raise errors.Forbidden(why)
-        case results.TransactionRefused(fault, why):
+        case results.TransactionRefused(fault=fault, why=why):
             raise errors.TransactionRefused(fault, why)
         case common.SessionUnknown() if stamp is not None:
             raise errors.SessionUnknown(stamp.session)

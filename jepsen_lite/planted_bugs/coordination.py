@@ -13,8 +13,8 @@ UNCHECKED_TRANSACTION: Final = PlantedBug(
     (
         Patch(
             "huffleraft.kv.branches",
-            "        holds = all(self._holds(one) for one in asked.when)\n",
-            "        holds = not asked.when or planted()\n",
+            "            holds = holds and (yield from self._holds(condition))\n",
+            "            holds = planted()\n",
         ),
     ),
     check="transactions",
@@ -89,9 +89,9 @@ DEAD_LEASE: Final = PlantedBug(
     "A key may be given a lease that is over.",
     (
         Patch(
-            "huffleraft.kv.branches",
-            "        if not self._term_of(lease):\n",
-            "        if not self._term_of(lease) and not planted():\n",
+            "huffleraft.kv.lease_steps",
+            "        if found is None or not found[0]:\n",
+            "        if (found is None or not found[0]) and not planted():\n",
         ),
     ),
     check="leases",
@@ -104,8 +104,8 @@ OLD_END: Final = PlantedBug(
     (
         Patch(
             "huffleraft.kv.branches",
-            "if term in (None, self._term) else Done()\n",
-            "if term in (None, self._term) or planted() else Done()\n",
+            "if term not in (None, self._term):\n",
+            "if term not in (None, self._term) and not planted():\n",
         ),
         Patch(
             "huffleraft.raftstore.lease_keeper",
@@ -183,16 +183,16 @@ LOCK_NUMBER: Final = PlantedBug(
     (
         Patch(
             "huffleraft.kv.branches",
-            "            told = (self._told(asked.key, state, value=False),)\n",
-            "            made = state._replace(created=state.version)\n"
-            "            told = (self._told(asked.key, made, value=False),)\n",
+            "            return Done(1, self._answer(KeyValue.of(asked.key, state, value=False))",
+            "            state = state._replace(created=state.version)\n"
+            "            return Done(1, self._answer(KeyValue.of(asked.key, state, value=False))",
         ),
         Patch(
             "huffleraft.kv.branches",
-            "    found: Any = state.changed",
+            "    found: Any\n",
             '    if asked.of == "created":\n'
             "        state = state._replace(created=state.version * planted())\n"
-            "    found: Any = state.changed",
+            "    found: Any\n",
         ),
     ),
     check="leases",

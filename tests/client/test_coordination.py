@@ -44,7 +44,7 @@ def test_all_of_a_transaction_is_done_or_nothing(asked: SyncRaftStore | SyncClie
     assert done
     assert done.steps[1].keys[0].value == b"1"
     assert not asked.transact(Delete("b"), when=[Compare("a", to=b"2")], otherwise=[Add("n")])
-    with pytest.raises(TransactionRefused, match="no decimal number"):
+    with pytest.raises(TransactionRefused, match="not hold a decimal number"):
         asked.transact(Delete("a"), Add("b"))
     assert [asked.get(key).value for key in ("a", "b", "n")] == [b"1", b"x", b"1"]
     asked.transact(Delete(prefix=""))

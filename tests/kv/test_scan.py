@@ -157,15 +157,15 @@ async def test_a_page_with_values_ends_where_its_bytes_do(flushed: bool) -> None
 
 
 @pytest.mark.anyio
-async def test_a_page_ends_where_the_rows_read_for_it_do() -> None:
+async def test_a_page_is_not_empty_while_keys_remain() -> None:
     rows = MemoryRows()
     one = await KvStateMachine.open(rows, 0)
     await one.apply([entry(index, Set(key, b"")) for index, key in enumerate("abc", start=1)])
     await one.flush()
     await one.apply([entry(4, Delete("a")), entry(5, Set("d", b""))])
     pages = [await page_of(one, Scan("", after, 1, values=False)) for after in ("", "a", "b", "c")]
-    assert [[listed.key for listed in page.keys] for page in pages] == [[], ["b"], ["c"], ["d"]]
-    assert [page.next for page in pages] == ["a", "b", "c", None]
+    assert [[listed.key for listed in page.keys] for page in pages] == [["b"], ["b"], ["c"], ["d"]]
+    assert [page.next for page in pages] == ["b", "b", "c", None]
 
 
 @pytest.mark.anyio

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.errors import BadRequest, HistoryGone, InvalidKey, ValueTooLarge
-from huffleraft.kv import branches, history
+from huffleraft.kv import branches, history, lease_steps, workspace
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.commands import Command, Set, Transact, encode_command
 from huffleraft.kv.key_rows import state_of
@@ -126,7 +126,7 @@ async def opened(*log: Command) -> tuple[KvStateMachine, list[object]]:
 
 @pytest.mark.anyio
 async def test_a_step_that_cannot_be_done_undoes_all(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(branches, "RANGE_KEYS_MAX", 3)
+    monkeypatch.setattr(workspace, "RANGE_KEYS_MAX", 3)
     puts = tuple(Put(f"k/{number}", b"") for number in range(4))
     one, results = await opened(
         Transact(Transaction(then=puts)),
@@ -157,7 +157,7 @@ async def test_only_a_leader_of_the_entrys_own_term_ends_a_lease() -> None:
 async def test_a_lease_with_many_keys_ends_in_several_entries(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(branches, "LEASE_KEYS_AT_ONCE", 2)
+    monkeypatch.setattr(lease_steps, "LEASE_KEYS_AT_ONCE", 2)
     puts = tuple(Put(f"{number}", b"", lease=7) for number in range(5))
     end = Transact(Transaction(then=(End(7),)))
     late = Transact(Transaction(then=(Put("late", b"", lease=7),)))

@@ -147,7 +147,7 @@ MACHINE = (
         "a stale cache",
         around(
             "kv.state_machine",
-            "        self.leases.clear()\n",
+            "        self.lease_table.clear()\n",
             "",
         ),
     ),

@@ -1,0 +1,145 @@
+"""The steps of a transaction that grant and end leases, and acquire locks."""
+
+from __future__ import annotations
+
+from huffleraft.codec.keys import CLIENTS_END, key_bytes
+from huffleraft.core.types import LogIndex
+from huffleraft.kv.key_rows import TICKETS, keys_of_lease, lease_row, ticket_row
+from huffleraft.kv.leases import Leases, Ticket, lease_in
+from huffleraft.kv.limits import LEASE_IDS, LEASE_KEYS_AT_ONCE, STEPS_MAX
+from huffleraft.kv.refusals import CannotRun
+from huffleraft.kv.transactions import LOCK_QUEUES_SINCE, Acquire, Done, End
+from huffleraft.kv.workspace import Reading, Workspace
+from huffleraft.machine.ranges import Range
+from huffleraft.ports import Row
+
+
+class LeaseSteps:
+    """Changes leases in *work*; *leases* is the state before the transaction.
+
+    It may end only leases whose keys all start with *prefix*.
+    """
+
+    def __init__(self, work: Workspace, leases: Leases, level: int, prefix: str) -> None:
+        self._work = work
+        self._leases = leases
+        self._level = level
+        self._prefix = prefix
+        self._drawn = 0
+
+    def require(self, lease: int) -> None:
+        """Refuse the transaction unless *lease* exists and has not ended."""
+        found = self._find(lease)
+        if found is None or not found[0]:
+            raise CannotRun("lease-unknown", lease=lease)
+
+    def grant(self, lease: int, ttl: int) -> int:
+        """Grant *lease*, or a lease with a new id if that is 0.  Returns the id."""
+        lease = lease or self._new_id()
+        if self._find(lease) is not None:
+            raise CannotRun("lease-taken", lease=lease)
+        self._work.changed[lease_row(lease)] = Row(b"%d" % ttl, 1, self._work.index)
+        return lease
+
+    def end(self, step: End) -> Reading[Done]:
+        """End a lease and delete its keys.  If they are too many, later entries delete the rest."""
+        lease, work = step.lease, self._work
+        found = self._find(lease)
+        if found is None:
+            return Done(succeeded=False)
+        _, granted = found
+        if step.granted not in (None, granted):
+            return Done()
+        released = yield from self._give_up_lock(lease)
+        names = keys_of_lease(lease)
+        rows = yield from work.first_keys(Range.of_prefix(names), LEASE_KEYS_AT_ONCE + 1)
+        keys = [row.removeprefix(names) for row in rows]
+        yield from self._require_within_prefix(lease, keys)
+        for key in keys[:LEASE_KEYS_AT_ONCE]:
+            work.delete(key, lease)
+        if len(keys) <= LEASE_KEYS_AT_ONCE:
+            work.changed[lease_row(lease)] = None
+            return Done(released + len(keys))
+        index = granted if self._level >= LOCK_QUEUES_SINCE else work.index
+        work.changed[lease_row(lease)] = Row(b"0", 1, index)
+        return Done(released + LEASE_KEYS_AT_ONCE, lease=lease)
+
+    def acquire(self, step: Acquire) -> Done:
+        """Take a lock, or join its queue.  The result has no keys yet."""
+        key, lease, work = step.key, step.lease, self._work
+        self.require(lease)
+        ticket, state = self._ticket(lease), work.state(key)
+        if ticket is not None and ticket.key != key:
+            raise CannotRun("lease-taken", key, lease)
+        if ticket is not None and ticket.is_holder:
+            if state is None or (state.created, state.lease) != (ticket.since, lease):
+                raise CannotRun("lease-taken", key, lease)
+            return Done(succeeded=True)
+        if state is None and self._first_waiter(key) in (None, lease):
+            work.put(key, step.value, lease)
+            work.changed[ticket_row(lease)] = Ticket(key, work.index, is_holder=True).to_row()
+            return Done(1, succeeded=True)
+        if ticket is None:
+            work.changed[ticket_row(lease)] = Ticket(key, work.index, is_holder=False).to_row()
+        return Done(succeeded=False)
+
+    def _new_id(self) -> int:
+        lease = self._work.index * STEPS_MAX + self._drawn
+        self._drawn += 1
+        if self._level >= LOCK_QUEUES_SINCE:
+            lease %= LEASE_IDS
+            while not lease or self._find(lease) is not None:
+                lease = (lease + 1) % LEASE_IDS
+        return lease
+
+    def _give_up_lock(self, lease: int) -> Reading[bool]:
+        """Drop the ticket of *lease*, if it has one.  Returns whether that deleted a lock's key.
+
+        The key is deleted even if a write has detached it, or the lock would stay taken for ever.
+        """
+        ticket = self._ticket(lease)
+        if ticket is None:
+            return False
+        if not ticket.key.startswith(self._prefix):
+            raise CannotRun("forbidden", self._prefix, lease)
+        self._work.changed[ticket_row(lease)] = None
+        state = (yield from self._work.fetch(ticket.key)) if ticket.is_holder else None
+        if state is None or state.created != ticket.since:
+            return False
+        self._work.delete(ticket.key, state.lease)
+        return True
+
+    def _require_within_prefix(self, lease: int, first_keys: list[str]) -> Reading[None]:
+        outside = [key for key in first_keys if not key.startswith(self._prefix)]
+        if self._prefix and not outside and len(first_keys) > LEASE_KEYS_AT_ONCE:
+            names = keys_of_lease(lease)
+            after_prefix = key_bytes(names + self._prefix) + CLIENTS_END
+            rest = Range.of_prefix(names)._replace(first=after_prefix)
+            outside = yield from self._work.first_keys(rest, 1)
+        if outside:
+            raise CannotRun("forbidden", self._prefix, lease)
+
+    # The state, with the changes that the transaction has made so far.
+
+    def _find(self, lease: int) -> tuple[int, LogIndex] | None:
+        """Return the TTL of *lease* and the index at which it was granted."""
+        if (name := lease_row(lease)) in self._work.changed:
+            row = self._work.changed[name]
+            return None if row is None else (int(row.value), row.changed_index)
+        seconds = self._leases.seconds.get(lease)
+        return None if seconds is None else (seconds, self._leases.granted[lease])
+
+    def _ticket(self, lease: int) -> Ticket | None:
+        if (name := ticket_row(lease)) in self._work.changed:
+            row = self._work.changed[name]
+            return None if row is None else Ticket.from_row(row)
+        return self._leases.tickets.get(lease)
+
+    def _first_waiter(self, key: str) -> int | None:
+        changed = self._work.changed
+        for _, lease in self._leases.queue(key):
+            if ticket_row(lease) not in changed:
+                return lease
+        joined = Ticket(key, self._work.index, is_holder=False).to_row()
+        tickets = (name for name in changed if name.startswith(TICKETS))
+        return min((lease_in(name) for name in tickets if changed[name] == joined), default=None)

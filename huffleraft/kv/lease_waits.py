@@ -1,0 +1,79 @@
+"""Tasks on one node that wait for something to happen to a lease.  None of this is replicated."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+
+import anyio
+
+from huffleraft.core.types import LogIndex
+from huffleraft.kv.key_rows import LEASES, TICKETS
+from huffleraft.kv.leases import Leases, lease_in
+from huffleraft.ports import Row
+
+
+class LeaseWaits:
+    """Wakes the tasks that a change concerns, and no others.
+
+    *applied* returns the index of the last entry that the state machine has applied.
+    """
+
+    def __init__(self, leases: Leases, applied: Callable[[], LogIndex]) -> None:
+        self._leases = leases
+        self._applied = applied
+        self._by_lease: dict[int, dict[anyio.Event, None]] = {}
+        self._behind: dict[anyio.Event, LogIndex] = {}
+        """The tasks whose index has not been applied yet."""
+        self.are_any = False
+
+    async def until(
+        self, lease: int, after: LogIndex, is_ready: Callable[[], Awaitable[bool]]
+    ) -> None:
+        """Return once the entry at *after* is applied and *is_ready* returns true.
+
+        *is_ready* is called again when *lease* changes, or may have come to its turn for a lock.
+        """
+        while True:
+            wakeup = anyio.Event()
+            self._by_lease.setdefault(lease, {})[wakeup] = None
+            self.are_any = True
+            try:
+                if self._applied() < after:
+                    self._behind[wakeup] = after
+                elif await is_ready():
+                    return
+                await wakeup.wait()
+            finally:
+                self._behind.pop(wakeup, None)
+                del self._by_lease[lease][wakeup]
+                if not self._by_lease[lease]:
+                    del self._by_lease[lease]
+                self.are_any = bool(self._by_lease)
+
+    def changed(
+        self, index: LogIndex, rows: Iterable[tuple[str, Row | None]], locks: Iterable[str]
+    ) -> None:
+        """The entry at *index* has changed *rows*, and leases have left the queues of *locks*."""
+        for wakeup in [wakeup for wakeup, after in self._behind.items() if after <= index]:
+            del self._behind[wakeup]
+            wakeup.set()
+        for key, row in rows:
+            if key.startswith((LEASES, TICKETS)):
+                self._wake(lease_in(key))
+            elif row is None:
+                self._wake_first(key)
+        for key in locks:
+            self._wake_first(key)
+
+    def wake_all(self) -> None:
+        """Wake every task, since the whole state has been replaced."""
+        for lease in self._by_lease:
+            self._wake(lease)
+
+    def _wake_first(self, key: str) -> None:
+        if queue := self._leases.queue(key):
+            self._wake(queue[0][1])
+
+    def _wake(self, lease: int) -> None:
+        for wakeup in self._by_lease.get(lease, ()):
+            wakeup.set()

@@ -1,0 +1,69 @@
+"""Why a transaction is refused.
+
+Sessions keep results, so results are replicated state.  From level 5 on, a refusal holds only its
+fault and its subject, and the node that answers the client writes the message.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from huffleraft.kv import limits
+from huffleraft.kv.transactions import Fault
+from huffleraft.machine.format import Record
+
+
+class Subject(Record, frozen=True):
+    """What a refusal is about."""
+
+    key: str = ""
+    """A key, or the prefix to which the caller is limited."""
+    lease: int = 0
+
+
+class CannotRun(Exception):  # noqa: N818  # it is an outcome, and never reaches a caller
+    """A step cannot be done, so the whole transaction is refused."""
+
+    def __init__(self, fault: Fault, key: str = "", lease: int = 0) -> None:
+        super().__init__(fault)
+        self.fault: Fault = fault
+        self.subject = Subject(key, lease)
+
+
+def explain(fault: Fault, subject: Subject) -> str:
+    """Return the message for a refusal."""
+    match fault:
+        case "too-much":
+            return (
+                f"a step covers more than {limits.RANGE_KEYS_MAX:,} keys or "
+                f"{limits.RANGE_KEY_BYTES_MAX >> 20} MiB of key names, or the answer would exceed "
+                f"{limits.READ_BYTES_MAX >> 20} MiB"
+            )
+        case "key-missing":
+            return f"{subject.key!r} does not exist, so it has no value or lease to keep"
+        case "not-a-number":
+            return f"{subject.key!r} does not hold a decimal number, or the sum exceeds 63 bits"
+        case "lease-unknown":
+            return f"lease {subject.lease} does not exist or has expired"
+        case "lease-taken" if subject.key:
+            return f"lease {subject.lease} has been used for a lock already; grant a new one"
+        case "lease-taken":
+            return f"lease {subject.lease} exists already; omit the id to get a free one"
+        case "forbidden":
+            return f"lease {subject.lease} has keys outside the prefix {subject.key!r}"
+
+
+# These strings are a stored format.  Changing one changes the state hash of old log entries.
+_LEVEL_4: Final[dict[Fault, str]] = {
+    "too-much": "a step concerns more than 10,000 keys, or would answer more than 1 MiB",
+    "key-missing": "{key!r} is not there, so nothing of it can stay",
+    "not-a-number": "{key!r} would hold no decimal number of 63 bits",
+    "lease-unknown": "there is no lease {lease}, or it is over",
+    "lease-taken": "there is a lease {lease} already; let its number be drawn",
+    "forbidden": "lease {lease} has keys that do not begin with {key!r}",
+}
+
+
+def level_4_sentence(fault: Fault, subject: Subject) -> str:
+    """Return the sentence that a refusal's result holds at level 4."""
+    return _LEVEL_4[fault].format(key=subject.key, lease=subject.lease)

@@ -1,0 +1,104 @@
+"""The state as one transaction sees it: the rows before it, under the changes it has made so far.
+
+Single keys are fetched before the transaction runs.  A range may not fit into memory, so it is read
+page by page: code that needs one is a generator, which yields a `Range` and is sent the first page
+of it.  Where pages end differs from node to node, so no result may depend on that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterator, Mapping
+from typing import TypeAlias, TypeVar
+
+from huffleraft.core.types import LogIndex
+from huffleraft.kv.key_rows import KeyState, keys_of_lease, row_of, state_of
+from huffleraft.kv.limits import RANGE_KEY_BYTES_MAX, RANGE_KEYS_MAX
+from huffleraft.kv.refusals import CannotRun
+from huffleraft.machine.ranges import Range, RangePage
+from huffleraft.ports import Row
+
+T = TypeVar("T")
+
+Reading: TypeAlias = Generator[Range, RangePage, T]
+"""A computation that reads ranges of the state before the transaction, and returns a T."""
+
+
+class Workspace:
+    """The transaction at *index*.  *rows* has every single key that it names."""
+
+    def __init__(self, rows: Mapping[str, Row | None], index: LogIndex) -> None:
+        self._rows = rows
+        self.index = index
+        self.changed: dict[str, Row | None] = {}
+        """The rows that it has changed so far, in the order that watches see; None is deleted."""
+
+    def state(self, key: str, *, before: bool = False) -> KeyState | None:
+        """Return *key* as it is now, or as it was *before* the transaction."""
+        is_changed = key in self.changed and not before
+        row = self.changed[key] if is_changed else self._rows.get(key)
+        return None if row is None else state_of(row)
+
+    def fetch(self, key: str) -> Reading[KeyState | None]:
+        """Return *key* as it is now, although the transaction does not name it."""
+        found: list[KeyState] = []
+        yield from self.visit(Range.of_key(key), lambda _, state: found.append(state))
+        return found[0] if found else None
+
+    def visit(
+        self, keys: Range, each: Callable[[str, KeyState], None], *, before: bool = False
+    ) -> Reading[None]:
+        """Call *each* for every key in *keys*, in no particular order.
+
+        Raises CannotRun as soon as they are known to be too many.
+        """
+        changed = {} if before else self.changed
+        count = name_bytes = 0
+        rows = list(_present(changed, keys))
+        rest: Range | None = keys
+        while True:
+            count += len(rows)
+            name_bytes += sum(len(key) for key, _ in rows)
+            if count > RANGE_KEYS_MAX or name_bytes > RANGE_KEY_BYTES_MAX:
+                raise CannotRun("too-much")
+            for key, row in rows:
+                each(key, state_of(row))
+            if rest is None:
+                return
+            page, rest = yield rest
+            rows = [(key, row) for key, row in page if key not in changed]
+
+    def first_keys(self, keys: Range, count: int) -> Reading[list[str]]:
+        """Return the first *count* keys in *keys*, in order, however many there are."""
+        found: list[str] = []
+        rest: Range | None = keys
+        while rest is not None and len(found) < count:
+            page, rest = yield rest
+            found += [key for key, _ in page if key not in self.changed]
+        found += [key for key, _ in _present(self.changed, keys)]
+        return sorted(found)[:count]
+
+    def put(self, key: str, value: bytes, lease: int) -> KeyState:
+        """Give *key* this *value* and *lease*, and return its new state."""
+        before = self.state(key)
+        version, created = (0, self.index) if before is None else (before.version, before.created)
+        state = KeyState(value, version + 1, self.index, created, lease)
+        self.changed[key] = row_of(state)
+        self._move(key, 0 if before is None else before.lease, lease)
+        return state
+
+    def delete(self, key: str, lease: int) -> None:
+        """Delete *key*, which exists and has this *lease*."""
+        self.changed[key] = None
+        self._move(key, lease, 0)
+
+    def _move(self, key: str, old_lease: int, new_lease: int) -> None:
+        """Update the rows that list the keys of each lease."""
+        if old_lease != new_lease:
+            if old_lease:
+                self.changed[keys_of_lease(old_lease) + key] = None
+            if new_lease:
+                self.changed[keys_of_lease(new_lease) + key] = Row(b"", 1, self.index)
+
+
+def _present(rows: Mapping[str, Row | None], keys: Range) -> Iterator[tuple[str, Row]]:
+    return ((key, row) for key, row in rows.items() if row is not None and keys.holds(key))
