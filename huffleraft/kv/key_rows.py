@@ -22,7 +22,7 @@ from huffleraft.core.types import LogIndex
 from huffleraft.ports import Row
 
 _MORE: Final = 1 << 62
-_TRAILER: Final = Struct(">QQ")
+_TRAILER: Final = Struct(">Qq")
 _LEASE_BYTES: Final = 8
 _NO_LEASE: Final = bytes(_LEASE_BYTES)
 
@@ -121,14 +121,23 @@ TICKETS: Final = OWN + "q"
 
 def lease_row(lease: int) -> str:
     """The key of the row of *lease*."""
-    return f"{LEASES}{lease:016x}"
+    return f"{LEASES}{_hex(lease)}"
 
 
 def ticket_row(lease: int) -> str:
     """The key of the row that says which lock *lease* waits for or holds."""
-    return f"{TICKETS}{lease:016x}"
+    return f"{TICKETS}{_hex(lease)}"
 
 
 def keys_of_lease(lease: int) -> str:
     """How the rows begin that name the keys of *lease*."""
-    return f"{OWN}k{lease:016x}"
+    return f"{OWN}k{_hex(lease)}"
+
+
+def lease_in(key: str) -> int:
+    """Return the lease id in the key of a lease row or a ticket row."""
+    return int.from_bytes(bytes.fromhex(key[len(LEASES) :]), signed=True)
+
+
+def _hex(lease: int) -> str:
+    return lease.to_bytes(_LEASE_BYTES, signed=True).hex()

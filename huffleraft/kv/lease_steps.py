@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from huffleraft.codec.keys import CLIENTS_END, key_bytes
 from huffleraft.core.types import LogIndex
-from huffleraft.kv.key_rows import TICKETS, keys_of_lease, lease_row, ticket_row
-from huffleraft.kv.leases import Leases, Ticket, lease_in
+from huffleraft.kv.key_rows import TICKETS, keys_of_lease, lease_in, lease_row, ticket_row
+from huffleraft.kv.leases import Leases, Ticket
 from huffleraft.kv.limits import LEASE_IDS, LEASE_KEYS_AT_ONCE, STEPS_MAX
 from huffleraft.kv.refusals import CannotRun
 from huffleraft.kv.transactions import LOCK_QUEUES_SINCE, Acquire, Done, End

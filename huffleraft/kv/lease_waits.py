@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Iterable
 import anyio
 
 from huffleraft.core.types import LogIndex
-from huffleraft.kv.key_rows import LEASES, TICKETS
-from huffleraft.kv.leases import Leases, lease_in
+from huffleraft.kv.key_rows import LEASES, TICKETS, lease_in
+from huffleraft.kv.leases import Leases
 from huffleraft.ports import Row
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from huffleraft.core.types import LogIndex
-from huffleraft.kv.key_rows import LEASES, TICKETS
+from huffleraft.kv.key_rows import LEASES, TICKETS, lease_in
 from huffleraft.ports import Row
 
 _WAITS: Final = 1
@@ -93,8 +93,3 @@ class Leases:
         self.tickets[lease] = ticket
         if not ticket.is_holder:
             insort(self._queues.setdefault(ticket.key, []), (ticket.since, lease))
-
-
-def lease_in(key: str) -> int:
-    """Return the lease id in the key of a lease row or a ticket row."""
-    return int(key[len(LEASES) :], 16)

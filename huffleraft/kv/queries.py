@@ -16,6 +16,7 @@ from huffleraft.consistency import Staleness
 from huffleraft.errors import FrameInvalid, InvalidKey
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.limits import BOUND_BYTES_MAX, Key, Value, check_key, key_fault
+from huffleraft.kv.transactions import Lease
 from huffleraft.machine.format import Format, Index, Positive, Record, encode
 from huffleraft.machine.ranges import Range
 from huffleraft.machine.results import Refused
@@ -67,13 +68,13 @@ class Scan(Record, frozen=True, tag=2):
 class Renew(Record, frozen=True, tag=3):
     """Give *lease* its full term again.  Only the leader is asked, once a quorum confirms it."""
 
-    lease: Positive
+    lease: Lease
 
 
 class TimeLeft(Record, frozen=True, tag=4):
     """How long *lease* still runs.  Likewise."""
 
-    lease: Positive
+    lease: Lease
 
 
 class Select(Record, frozen=True, tag=5):
@@ -101,7 +102,7 @@ class Select(Record, frozen=True, tag=5):
 class LeaseKeys(Record, frozen=True, tag=6):
     """The term and the keys of *lease*."""
 
-    lease: Positive
+    lease: Lease
 
 
 Query: TypeAlias = Get | StateHash | Scan | Renew | TimeLeft | Select | LeaseKeys

@@ -13,10 +13,18 @@ from huffleraft.kv import transitions
 from huffleraft.kv.branches import reads_ranges
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.history import History
-from huffleraft.kv.key_rows import HISTORY, LEASES, TICKETS, keys_of_lease, plain, state_of
+from huffleraft.kv.key_rows import (
+    HISTORY,
+    LEASES,
+    TICKETS,
+    keys_of_lease,
+    lease_in,
+    plain,
+    state_of,
+)
 from huffleraft.kv.lease_terms import LeaseTerms
 from huffleraft.kv.lease_waits import LeaseWaits
-from huffleraft.kv.leases import Leases, lease_in
+from huffleraft.kv.leases import Leases
 from huffleraft.kv.queries import (
     PAGE_BYTES_MAX,
     PAGE_READ_BYTES_MAX,

@@ -28,12 +28,8 @@ from huffleraft.kv.limits import (
 from huffleraft.machine.limits import INTEGER_MAX
 from huffleraft.machine.ranges import Range
 
-Lease: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)]
-"""The number of a lease; 0 is none."""
-
-LeaseId: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=INTEGER_MAX)]
-
-Number: TypeAlias = Annotated[int, msgspec.Meta(ge=-INTEGER_MAX, le=INTEGER_MAX)]
+Lease: TypeAlias = Annotated[int, msgspec.Meta(ge=-INTEGER_MAX - 1, le=INTEGER_MAX)]
+"""A lease id; 0 is none.  Clients of etcd may choose negative ones."""
 
 Seconds: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=LEASE_SECONDS_MAX)]
 
@@ -70,7 +66,7 @@ class Compare(_OfKeys, frozen=True, tag=False):
     """`value` compares bytes, and `number` the decimal number that `Add` keeps in the value.
     `index` is the log index of the key's last change, and `created` that of its creation."""
     is_: Literal["=", "!=", "<", ">", "<=", ">="] = msgspec.field(default="=", name="is")
-    to: Value | Number = 0
+    to: Value | Annotated[int, msgspec.Meta(ge=-INTEGER_MAX - 1, le=INTEGER_MAX)] = 0
 
 
 class Get(_OfKeys, frozen=True, tag="get"):
@@ -112,7 +108,7 @@ class Add(_Asked, frozen=True, tag="add"):
     """Add *amount* to the decimal number that *key* holds; a missing one holds 0."""
 
     key: str
-    amount: Number = 1
+    amount: Annotated[int, msgspec.Meta(ge=-INTEGER_MAX, le=INTEGER_MAX)] = 1
 
 
 class Grant(_Asked, frozen=True, tag="grant"):
@@ -130,7 +126,7 @@ class End(_Asked, frozen=True, tag="end"):
     that log index, since its id may have been granted again.
     """
 
-    lease: LeaseId
+    lease: Lease
     term: int | None = None
     granted: Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)] | None = None
 
@@ -144,7 +140,7 @@ class Acquire(_Asked, frozen=True, tag="acquire"):
 
     key: str
     value: Value
-    lease: LeaseId
+    lease: Lease
 
 
 class Transaction(_Asked, frozen=True, tag="transaction"):
@@ -195,6 +191,8 @@ def check_transaction(asked: Transaction) -> None:
                     raise BadRequest("a put has a lease or a ttl, and not both")
             case Add(key=key):
                 check_key(key)
+            case End(lease=0) | Acquire(lease=0):
+                raise BadRequest("0 is not a lease id")
             case Acquire(key=key, value=value):
                 check_key(key)
                 check_value(value)
@@ -215,7 +213,7 @@ def _check_operand(asked: Compare) -> None:
             raise BadRequest(f"a condition on the {asked.of} compares to a number, not to bytes")
     elif asked.of == "value":
         raise BadRequest('a condition on the value compares bytes; for a number, use of="number"')
-    elif asked.to < 0 and asked.of != "number":
+    elif asked.to < 0 and asked.of not in ("number", "lease"):
         raise BadRequest(f"a condition on the {asked.of} cannot compare to a negative number")
 
 
@@ -270,6 +268,10 @@ def level_needed(asked: Transaction) -> int:
     for one in parts_of(asked):
         match one:
             case Acquire() | End(granted=int()) | Compare(of="number") | Compare(is_="<=" | ">="):
+                return LOCK_QUEUES_SINCE
+            case Put(lease=int(lease)) | Grant(lease=lease) | End(lease=lease) if lease < 0:
+                return LOCK_QUEUES_SINCE
+            case Compare(to=int(number)) if number < 0:
                 return LOCK_QUEUES_SINCE
             case Get() if one.limit or one.descending or one.order != "key":
                 return LOCK_QUEUES_SINCE

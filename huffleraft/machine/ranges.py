@@ -68,8 +68,9 @@ class RangePage(NamedTuple):
 
 def _common_prefix(first: bytes, end: bytes) -> str:
     """What all keys from *first* on and below *end* begin with, as far as it is text."""
-    pairs = enumerate(zip(first, end, strict=False))
-    size = next((n for n, (one, other) in pairs if one != other), min(len(first), len(end)))
+    size = min(len(first), len(end))
+    differing = int.from_bytes(first[:size]) ^ int.from_bytes(end[:size])
+    size -= (differing.bit_length() + 7) // 8
     if size < len(first) and len(end) == size + 1 and end[size] == first[size] + 1:
         size += 1
     try:

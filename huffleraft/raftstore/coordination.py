@@ -164,7 +164,7 @@ class Coordination(KeyOperations):
         timeout: float | None,  # noqa: ASYNC109  # as above
     ) -> ApiOutcome[float | None]:
         self._require_keys()
-        self._require_level(TRANSACTIONS_SINCE)
+        self._require_level(LOCK_QUEUES_SINCE if query.lease < 0 else TRANSACTIONS_SINCE)
         payload, seconds = encode_query(query), self._retries.seconds(timeout)
         answer = await self._retries.attempt(
             lambda left: self._node.api.read(payload, left, forward=self._forward, of_leader=True),

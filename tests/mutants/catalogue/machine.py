@@ -177,8 +177,8 @@ MACHINE = (
         "a stale read",
         around(
             "kv.state_machine",
-            "changed = self._memtable.changed(partial(is_in_range, asked))",
-            "changed = {}",
+            "merged_page(asked, disk, self._memtable.changed(is_wanted),",
+            "merged_page(asked, disk, {},",
         ),
     ),
     above(
