@@ -73,9 +73,12 @@ class MethodRaised(Fact):
     definite = False
     method: str
     error: str
+    message: str = ""
+    """The exception's message. It is not replicated, so a repeated answer lacks it."""
 
     def __str__(self) -> str:
-        return f"{self.method} ran and raised {self.error}"
+        raised = f"{self.method} ran and raised {self.error}"
+        return f"{raised}: {self.message}" if self.message else raised
 
 
 @dataclass(eq=False)

@@ -199,7 +199,7 @@ def _call() -> Json:
         "call",
         "Call a method of the class that the cluster replicates",
         {200: returned},
-        {**ELSEWHERE, **IN_DOUBT, **SESSIONS, 422: "`method-raised`: it raised `error`."},
+        {**ELSEWHERE, **IN_DOUBT, **SESSIONS, 422: "`method-raised`: `error` and `message`."},
         parameters=(LEADER, TIMEOUT, *STAMP),
         body={"content": {"application/json": {"schema": ref("Arguments")}}},
     )

@@ -248,7 +248,7 @@ def problem_of(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
         case errors.ValueTooLarge():
             return Problem(413, error.code, str(error))
         case errors.MethodRaised():
-            more = {"method": error.method, "error": error.error}
+            more = {"method": error.method, "error": error.error, "message": error.message}
             return Problem(422, error.code, str(error), definite=False, more=more)
         case errors.SessionUnknown() | errors.SequencePassed():
             return Problem(409, error.code, str(error), definite=False)
