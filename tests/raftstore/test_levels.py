@@ -17,6 +17,7 @@ from anyio.abc import SocketStream
 from huffleraft import RaftStore
 from huffleraft.core import Configuration
 from huffleraft.errors import LevelTooLow, MemberRefused, MemberUnreachable
+from huffleraft.kv.transactions import Acquire, End
 from huffleraft.levels import NEWEST
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.raftstore.founders import Founders
@@ -63,6 +64,13 @@ async def test_changes_and_leases_of_level_4_are_still_there(tmp_path: Path) -> 
         assert [change.index for change in changes] == [3, 4, 5, 6, 8]
         (leased,) = changes[2].keys
         assert (await store.local_api.renew_lease(leased.lease)).result == 1_000_000
+
+
+async def test_a_lock_queue_of_level_5_is_still_there(tmp_path: Path) -> None:
+    """From level 5 on, lease 1 holds `lock`, and the leases -3 and 2 wait for it in that order."""
+    async with RaftStore.open(unpacked(5, tmp_path / "node")) as store:
+        done = await store.transact(End(1), Acquire("lock", b"", 2), Acquire("lock", b"", -3))
+        assert [step.succeeded for step in done.steps[1:]] == [False, True]
 
 
 async def test_a_cluster_is_raised_for_good(tmp_path: Path) -> None:
