@@ -24,6 +24,7 @@ def client_context(files: TlsFiles) -> ssl.SSLContext:
 
     files.read()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.hostname_checks_common_name = False  # the common name is a node's id, not a host
     load(context, files)
     return context
 

@@ -19,6 +19,7 @@ import anyio
 
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.reloading import LOOK_SECONDS, Reloaded
+from huffleraft.tls.chain import chain_of, expiry_of, name_of
 from huffleraft.tls.client import client_context
 from huffleraft.tls.files import REFUSAL, TlsFiles, load, reason_of
 from huffleraft.tls.handshake_queue import HandshakeQueue
@@ -44,7 +45,9 @@ class Contexts:
     """For what this node asks over HTTP."""
     identity: Identity
     expires: float
-    """In seconds since 1970."""
+    """When the certificate or a CA above it expires, whichever is first; a Unix time."""
+    expiring_ca: str | None
+    """The name of that CA, if it expires before the certificate does."""
 
     @classmethod
     def load(cls, files: TlsFiles, wanted: Identity | None = None) -> Contexts:
@@ -74,8 +77,9 @@ class Contexts:
             )
         if wanted not in (None, identity):
             raise ConfigurationInvalid(f"it speaks for {identity}, and this is {wanted}")
-        expires = ssl.cert_time_to_seconds(certificate["notAfter"])
-        return cls(server, peer, client_context(files), identity, expires)
+        first = min(chain_of(certificate, files), key=expiry_of)
+        expiring_ca = None if first is certificate else name_of(first)
+        return cls(server, peer, client_context(files), identity, expiry_of(first), expiring_ca)
 
 
 class Credentials:
@@ -153,4 +157,6 @@ class Credentials:
         passed = [mark for mark in _WARN_DAYS if days <= mark < self._warned_days]
         if passed:
             self._warned_days = min(passed)
-            _log.warning("the certificate of this node ends in %.1f days", days)
+            ca = self.contexts.expiring_ca
+            whose = "this node" if ca is None else f"this node's CA ({ca})"
+            _log.warning("the certificate of %s ends in %.1f days", whose, days)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from huffleraft.errors import ConfigurationInvalid
 
@@ -45,7 +45,16 @@ def load(context: ssl.SSLContext, files: TlsFiles) -> None:
     """Let *context* show and trust what *files* hold.  Raises ConfigurationInvalid."""
     import ssl  # noqa: PLC0415  # likewise
 
+    def refuse_passphrase() -> NoReturn:
+        # Without this callback OpenSSL prompts on the terminal, which blocks the event loop.
+        key = files.key or files.certificate
+        raise ConfigurationInvalid(
+            f"the private key in {key} is encrypted, and passphrases are not supported; decrypt it "
+            f"with `openssl pkey -in {key} -out NEW.key`"
+        )
+
     context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # trust an intermediate without its root
     try:
         context.load_verify_locations(cafile=files.authority)
     except (ssl.SSLError, OSError) as error:
@@ -55,7 +64,7 @@ def load(context: ssl.SSLContext, files: TlsFiles) -> None:
     if files.certificate is None:
         return
     try:
-        context.load_cert_chain(files.certificate, files.key)
+        context.load_cert_chain(files.certificate, files.key, refuse_passphrase)
     except (ssl.SSLError, OSError) as error:
         raise ConfigurationInvalid(
             f"{files.certificate} and {files.key or 'the key in it'} are no certificate and its "

@@ -16,6 +16,7 @@ from typing import Any, Final
 import anyio
 from anyio.abc import ByteStream
 
+from huffleraft.tls.chain import expiry_of
 from huffleraft.tls.handshake_queue import HandshakeQueue
 from huffleraft.tls.identity import Identity, identity_of
 
@@ -169,7 +170,7 @@ class TlsStream(ByteStream):
         OpenSSL does not look again at the one that a resumed session brings along.
         """
         certificate = self._tls.getpeercert()
-        if certificate and ssl.cert_time_to_seconds(str(certificate["notAfter"])) < time.time():
+        if certificate and expiry_of(certificate) < time.time():
             return None
         return identity_of(certificate)
 

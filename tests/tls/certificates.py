@@ -12,15 +12,22 @@ from __future__ import annotations
 import atexit
 import shutil
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import cache
 from itertools import count
 from pathlib import Path
 from typing import Any
 
-from cryptography.hazmat.primitives.asymmetric import rsa
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from cryptography.hazmat.primitives.serialization import (
+    BestAvailableEncryption,
+    Encoding,
+    PrivateFormat,
+    load_pem_private_key,
+)
 
 from huffleraft.tls.authority import CLIENT, SERVER, KeyPair, certify, new_authority
 
@@ -91,6 +98,26 @@ def for_servers_alone(node_id: str = "n1") -> Files:
 def with_rsa(node_id: str = "n1") -> Files:
     """Good, with a key of another kind."""
     return node(node_id, key=_rsa_key())
+
+
+def with_encrypted_key(files: Files, key_format: PrivateFormat = PrivateFormat.PKCS8) -> Files:
+    """Return *files* with a passphrase on the key."""
+    key = load_pem_private_key(files.key.read_bytes(), None)
+    file = _folder() / f"encrypted-{next(_numbers)}.key"
+    file.write_bytes(key.private_bytes(Encoding.PEM, key_format, BestAvailableEncryption(b"test")))
+    return replace(files, key=file)
+
+
+def ca(name: str, signer: KeyPair | None = None, *, days: float = 1_000) -> KeyPair:
+    """Return a CA that may sign other CAs: an intermediate, or a root without a *signer*."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = x509.Name.from_rfc4514_string(f"CN={name}")
+    issuer, issuer_key = (signer.certificate.subject, signer.key) if signer else (subject, key)
+    now = datetime.now(UTC)
+    builder = x509.CertificateBuilder(
+        issuer, subject, key.public_key(), next(_numbers) + 1, now - 10 * _DAY, now + days * _DAY
+    ).add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+    return KeyPair(builder.sign(issuer_key, hashes.SHA256()), key)
 
 
 @cache
