@@ -150,6 +150,20 @@ def _route_of(path: bytes) -> str:
     return path.decode("ascii")
 
 
+def _rule_of(head: Request) -> tuple[Role, Keys]:
+    """Return the role that *head* needs, and which keys it is about."""
+    if head.path == b"/v1/status" and b"hash=true" in head.query:  # it reads the whole state
+        return Role.ADMIN, Keys.ALL
+    rules = _ETCD_RULES if is_for_etcd(head.path) else RULES
+    method = "GET" if head.method == "HEAD" else head.method
+    return rules.get((_route_of(head.path), method), _NO_RULE)
+
+
+def only_reads(request: Request) -> bool:
+    """Whether *request* changes nothing, so that it can be cancelled and repeated."""
+    return request.method in ("GET", "HEAD") or _rule_of(request)[0] is Role.READ
+
+
 def _shown(request: Request) -> list[bytes]:
     """What *request* has to say who asks; etcd's clients send a token alone."""
     shown = [value for name, value in request.headers if name == b"authorization"]
@@ -179,6 +193,10 @@ class Access:
         self._take(self._said.made)
         self.level: Callable[[], int] = lambda: OLDEST
         """The cluster's level; whoever opens the node sets it."""
+        self.reloads = 0
+        """How often the rules have changed."""
+        self.on_reload: set[Callable[[], None]] = set()
+        """Callbacks to run after each change of the rules."""
 
     def _take(self, said: Callers) -> None:
         self._callers = said.callers
@@ -196,6 +214,9 @@ class Access:
         if self._said.reload():
             self._take(self._said.made)
             _log.info("read %s again: it says who may do what", self._path)
+            self.reloads += 1
+            for callback in self.on_reload:
+                callback()
 
     def refusal(self, head: Request, identity: Identity | None) -> Problem | None:
         """Why whoever sent *head* may not ask that; None if it may.
@@ -204,11 +225,9 @@ class Access:
         """
         if is_open(head, self._open) or head.path in ETCD_OPEN:
             return None
-        method = "GET" if head.method == "HEAD" else head.method
-        route = _route_of(head.path)
         shown = _shown(head)
         if not shown and identity is not None and identity.kind == "node":
-            if route == _MEMBERS and method in ("GET", "POST"):
+            if head.path == _MEMBERS.encode() and head.method in ("GET", "HEAD", "POST"):
                 return None
             return _forbidden("a node may only read the members, and ask to be one of them")
         name = self._caller_of(shown, identity)
@@ -220,8 +239,7 @@ class Access:
                 f"{name} may use keys that begin with {caller.prefix!r} alone, and sessions belong "
                 "to nobody before `huffleraft cluster upgrade`; write without one"
             )
-        rules = _ETCD_RULES if is_for_etcd(head.path) else RULES
-        return _refusal(name, caller, head, rules.get((route, method), _NO_RULE))
+        return _refusal(name, caller, head)
 
     def named(self, request: Request, identity: Identity | None) -> Request:
         """*request*, which was let in, with its caller, and how the keys begin that it may use."""
@@ -229,6 +247,18 @@ class Access:
         if isinstance(name, Problem):  # nobody, or gone since: no key begins so
             return msgspec.structs.replace(request, prefix=OWN)
         return msgspec.structs.replace(request, caller=name, prefix=self._callers[name].prefix)
+
+    def refusal_in_flight(self, request: Request, identity: Identity | None) -> Problem | None:
+        """Return why *request*, which `named` returned earlier, may not go on under today's rules.
+
+        It may go on if its caller may still send it, and may still use all of `request.prefix`.
+        """
+        if problem := self.refusal(request, identity):
+            return problem
+        now = self.named(request, identity)
+        if not is_about_many_keys(request) or request.prefix.startswith(now.prefix):
+            return None
+        return _forbidden(f"{now.caller} may now use only keys that begin with {now.prefix!r}")
 
     def is_token_of(self, name: str, token: str) -> bool:
         """Whether *token* shows that the caller *name* asks."""
@@ -244,11 +274,12 @@ class Access:
             identity is None
             or identity.kind != "node"
             or request.method != "POST"
+            or request.body is None  # it is checked once it has arrived
             or any(name == b"authorization" for name, _ in request.headers)
         ):
             return None
         try:
-            joins = msgspec.json.decode(request.body or b"", type=_Join).id == identity.name
+            joins = msgspec.json.decode(request.body, type=_Join).id == identity.name
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             joins = False
         return None if joins else _forbidden(f"{identity.name} may let nobody in but itself")
@@ -257,30 +288,29 @@ class Access:
         """Whose token the headers *shown* hold."""
         scheme, _, token = shown[0].partition(b" ")
         if len(shown) > 1 or scheme.lower() != b"bearer":
-            return _unauthenticated("one header `Authorization: Bearer TOKEN` is expected")
+            return unauthenticated("one header `Authorization: Bearer TOKEN` is expected")
         token = token.strip()
         name = token.partition(b".")[0].decode("latin-1")
         caller = self._callers.get(name)
         kept = caller.token_sha256 if caller is not None else None
         if kept is None or not compare_digest(hash_of(token), kept):
-            return _unauthenticated("this token is not known here; it may have been revoked")
+            why = "this token is not known here; it may have been revoked"
+            return unauthenticated(why, error="invalid_token")
         return name
 
     def _by_certificate(self, identity: Identity | None) -> str | Problem:
         """The caller whose certificate speaks for *identity*."""
         if identity is None:
-            return _unauthenticated(
+            return unauthenticated(
                 "nothing shows who asks; send a token, or show a client's certificate"
             )
         name = self._certified.get(identity.name)
         return name or _forbidden(f"no caller has the certificate of {identity.name}")
 
 
-def _refusal(name: str, caller: Caller, head: Request, rule: tuple[Role, Keys]) -> Problem | None:
-    """Why the caller *name* may not ask what *rule* is about; None if it may."""
-    needed, keys = rule
-    if head.path == b"/v1/status" and b"hash=true" in head.query:  # it reads the whole state
-        needed = Role.ADMIN
+def _refusal(name: str, caller: Caller, head: Request) -> Problem | None:
+    """Return why the caller *name* may not send *head*, or None if it may."""
+    needed, keys = _rule_of(head)
     if not caller.role.includes(needed):
         return _forbidden(f"{name} has the role {caller.role}, and this needs {needed}")
     prefix = caller.prefix
@@ -302,8 +332,10 @@ def _refusal(name: str, caller: Caller, head: Request, rule: tuple[Role, Keys]) 
     return _forbidden(f"{name} may {what} with {prefix!r} alone")
 
 
-def _unauthenticated(why: str) -> Problem:
-    return Problem(401, "unauthenticated", why, headers={"WWW-Authenticate": "Bearer"})
+def unauthenticated(why: str, *, error: str = "") -> Problem:
+    """Return a 401 with its challenge.  *error* is given only for a bad token (RFC 6750, 3.1)."""
+    challenge = 'Bearer realm="huffleraft"' + (f', error="{error}"' if error else "")
+    return Problem(401, "unauthenticated", why, headers={"WWW-Authenticate": challenge})
 
 
 def _forbidden(why: str) -> Problem:

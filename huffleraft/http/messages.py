@@ -75,6 +75,8 @@ class Response(msgspec.Struct, frozen=True):
     body: bytes = b""
     pieces: Pieces | None = None
     """What is sent in place of the body, for as long as there is more."""
+    prefix: str | None = None
+    """A prefix of every key in the pieces; None stands for the whole prefix of the caller."""
 
 
 async def at_once(response: Response) -> Response:

@@ -170,7 +170,7 @@ HEADERS: Final[Json] = {
         "required": True,
         "description": "The same request's address at the leader.",
     },
-    "WWW-Authenticate": {"schema": {"const": "Bearer"}, "required": True},
+    "WWW-Authenticate": {"schema": {"type": "string", "pattern": "^Bearer "}, "required": True},
     "Retry-After": {
         "schema": _WHOLE,
         "required": True,

@@ -111,11 +111,6 @@ def tls_required() -> Problem:
     return refused(403, "tls-required", "this node speaks TLS alone; ask again by https")
 
 
-def unauthenticated() -> Problem:
-    """A request of nobody that is known."""
-    return refused(401, "unauthenticated", "nothing shows who asks; show a client's certificate")
-
-
 def key_not_found() -> Problem:
     """A read of a key that is not there."""
     return refused(404, "key-not-found", "there is no such key")

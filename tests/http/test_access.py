@@ -106,6 +106,7 @@ def test_each_role_includes_the_ones_before_it(callers: Callers, asked: str, lea
         ("apple", "GET /v1/kv/app", 403),
         ("apple", "PUT /v1/kv/apple", 403),
         ("half", "GET /v1/members", 200),
+        ("half", "GET /v1/status?hash=true", 403),
         ("half", "GET /v1/kv/apple", 403),
         ("half", "GET /v1%2Fkv", 403),
     ],

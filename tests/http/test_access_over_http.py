@@ -53,7 +53,7 @@ async def test_a_stranger_is_refused_before_a_body_is_sent(
         answer = await response(stream)
 
     assert answer.startswith(b"HTTP/1.1 401 ")
-    assert b"\r\nWWW-Authenticate: Bearer\r\n" in answer
+    assert b'\r\nWWW-Authenticate: Bearer realm="huffleraft"' in answer
     assert b"\r\nConnection: close\r\n" in answer
     assert b'"code":"unauthenticated","definite":true' in answer
     assert server.store.applied == 0

@@ -123,7 +123,7 @@ class WatchRoute:
             return Response(200, headers)
         if options.timeout is None:
             pieces = self._streams.pieces(keys, after, _lines, _error_line)
-            return Response(200, headers, pieces=pieces)
+            return Response(200, headers, pieces=pieces, prefix=keys.prefix)
         changes, told = await self._streams.next(keys, after, options.timeout)
         body = _encode({"index": told, "changes": changes}) + b"\n"
         return Response(200, (_JSON, *self._place()), body)

@@ -7,7 +7,7 @@ that say where it comes from.
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from time import perf_counter
 
 import msgspec
@@ -90,15 +90,19 @@ class Router:
         _log.error("an internal error while answering %s", request.method, exc_info=error)
         return problem_response(worded(internal_error(), request.path))
 
-    async def answer_head(self, head: Request) -> Response | None:
+    async def answer_head(
+        self, head: Request, answer: Callable[[Request], Awaitable[Response]]
+    ) -> Response | None:
         """What *head* alone decides, its body still to come; None where that has a say.
 
         Who asks for leave to send a chunked body is spared it where the answer is known (RFC 9110,
         10.1.1): it may come from a pipe, and could not be sent again to the leader.  One of a known
         length is let in first, since some clients (Java's) wait for 100 and know nothing else.
+
+        *answer* is `Router.answer`, behind whatever access checks the connection has.
         """
         try:
-            return await self.answer(head)
+            return await answer(head)
         except BodyAwaited:  # which only writes do, and only a leader takes these, but for one
             if head.path == LOG_LEVEL_PATH or is_for_etcd(head.path):
                 return None

@@ -159,6 +159,11 @@ class Connection:
         """Reserve no memory for a body that should have come by *now*."""
         self._body.release_if_slow(now)
 
+    def close_if_expired(self, wall_time: float) -> None:
+        """Close it after the response in flight if the client's certificate has expired."""
+        if self._caller is not None and self._caller.expires < wall_time:
+            self.close_after_response()
+
     def cancel(self) -> None:
         """End it where it stands."""
         self._scope.cancel()
@@ -255,7 +260,7 @@ class Connection:
         head = http.incoming()
         self._deadline.answer()  # it is the node that keeps it waiting
         if (is_chunked(head) or not http.expects_continue) and (
-            answer := await self._router.answer_head(head)
+            answer := await self._router.answer_head(head, self._response_to)
         ):
             return self._respond(head, answer, keep_alive=False)
         if not has_memory:
@@ -291,6 +296,9 @@ class Connection:
             self._waited = 0.0
             self._body.complete()
         self.is_watching = requests[0].path in (WATCH_PATH, ETCD_WATCH_PATH)
+        if self.is_watching and self._closing:  # it would outlast the reason for closing
+            self._http.closing = True
+            return
         under_way = deque(map(self._response_to, requests))
         unsent, has_sent = b"", False
         try:

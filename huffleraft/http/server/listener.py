@@ -254,11 +254,12 @@ class Listener:
         interval = min(_SWEEP_MAX, shortest / _SWEEPS_A_DEADLINE)
         while True:
             await anyio.sleep(interval)
-            now = time.monotonic()
+            now, wall_time = time.monotonic(), time.time()
             self._idle, self._rank_again = [], 0.0  # some have asked again since
             ended = 0
             for connection in (*self._unidentified, *self._clients):
                 connection.release_if_slow(now)
+                connection.close_if_expired(wall_time)
                 if connection.is_overdue(now):
                     connection.cancel()
                     ended += 1

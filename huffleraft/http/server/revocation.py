@@ -1,0 +1,84 @@
+"""Stops a read or a stream as soon as its caller loses the right to it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import aclosing, contextmanager
+from functools import partial
+from http import HTTPStatus
+
+import anyio
+import msgspec
+
+from huffleraft.http.access import Access
+from huffleraft.http.etcd.refusals import Code
+from huffleraft.http.limits import is_for_etcd
+from huffleraft.http.messages import Piece, Pieces, Request, Response
+from huffleraft.http.problems import Problem
+from huffleraft.tls.identity import Identity
+
+
+class Revocation:
+    """Checks one request in flight again whenever the access file changes."""
+
+    def __init__(self, access: Access, identity: Identity | None, request: Request) -> None:
+        """*request* is one that has just passed *access*, with its caller's prefix filled in."""
+        self._access = access
+        self._identity = identity
+        self._request = request
+        self._checked_at = access.reloads
+        self.problem: Problem | None = None
+        """Why the request may not go on, once that is so."""
+
+    @contextmanager
+    def scope(self) -> Iterator[None]:
+        """Cancel the block if the right is lost.  Look at `problem` before using its result."""
+        with anyio.CancelScope() as scope:
+            check = partial(self._check, scope)
+            check()
+            self._access.on_reload.add(check)
+            try:
+                yield
+            finally:
+                self._access.on_reload.remove(check)
+
+    def _check(self, scope: anyio.CancelScope) -> None:
+        if self.problem is None and self._checked_at != self._access.reloads:
+            self._checked_at = self._access.reloads
+            self.problem = self._access.refusal_in_flight(self._request, self._identity)
+        if self.problem is not None:
+            scope.cancel()
+
+    def guard(self, response: Response) -> Response:
+        """Return *response*; if it is a stream, it ends with an error when the right is lost."""
+        if response.pieces is None:
+            return response
+        if response.prefix is not None:
+            self._request = msgspec.structs.replace(self._request, prefix=response.prefix)
+        return msgspec.structs.replace(response, pieces=self._while_allowed(response.pieces))
+
+    async def _while_allowed(self, pieces: Pieces) -> Pieces:
+        async with aclosing(pieces):
+            while True:
+                with self.scope():
+                    piece = await anext(pieces, None)
+                if self.problem is not None:
+                    break
+                if piece is None:
+                    return
+                yield piece
+        yield Piece(0, partial(_error_line, self.problem, self._request.path))
+
+
+def _error_line(problem: Problem, path: bytes) -> bytes:
+    """Return the last line of a stream, in the format of the API that *path* belongs to."""
+    if is_for_etcd(path):
+        code = Code.UNAUTHENTICATED if problem.status == 401 else Code.PERMISSION_DENIED
+        error = {
+            "grpc_code": code,
+            "http_code": problem.status,
+            "message": problem.detail,
+            "http_status": HTTPStatus(problem.status).phrase,
+        }
+        return msgspec.json.encode({"error": error}) + b"\n"
+    return b'{"error":%s}\n' % problem.document().strip()
