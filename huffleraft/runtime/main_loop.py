@@ -138,6 +138,7 @@ class MainLoop:
         now = driver.deliver_due()
         self.requests.expire(now)  # before the core is handed what is late already
         self._take_requests(now)
+        self.forwarding.follow(context.server.leader)
         self._spare_acks.release_due(now)
         self._take_snapshot()
         self._write_and_apply()

@@ -70,6 +70,7 @@ class Forwarding:
         self._settings = context.settings
         self._requests = requests
         self._awaited: dict[int, tuple[NodeId, Request]] = {}
+        self._leader: NodeId | None = None
         self._last_number = context.server.boot << _BOOT_BITS
 
     def forward(self, request: Request, leader: NodeId) -> None:
@@ -125,6 +126,19 @@ class Forwarding:
                     request, OutcomeUnknown(f"the connection to the leader, {peer}, was lost")
                 )
             else:
+                self._requests.finish(request, no_leader(self._settings))
+
+    def follow(self, leader: NodeId | None) -> None:
+        """Fail the reads that wait for any node but *leader*, so that their callers can retry.
+
+        A frozen leader keeps its connections open, so a lease could expire as its renewal waits.
+        """
+        if leader == self._leader:
+            return
+        self._leader = leader
+        for number, (asked, request) in list(self._awaited.items()):
+            if asked != leader and request.kind.is_read:
+                del self._awaited[number]
                 self._requests.finish(request, no_leader(self._settings))
 
     def _drop_finished(self) -> None:
