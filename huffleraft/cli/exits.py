@@ -145,12 +145,20 @@ def ended_by_sigterm() -> Iterator[None]:
 
 def with_advice(failed: OperationFailed, endpoints: str, *, in_doubt: str) -> str:
     """What failed, and what to do: *in_doubt* is the advice where it may have taken effect."""
+    if failed.code == "tls-required":  # its message has the advice
+        return str(failed)
     return f"{str(failed).rstrip('.')}; {_advice(failed, endpoints, in_doubt)}"
 
 
 def _advice(failed: OperationFailed, endpoints: str, in_doubt: str) -> str:
     if not failed.definite:
         return in_doubt
+    if failed.code == "certificate-refused":
+        return "give a certificate from the cluster's CA with --tls-cert and --tls-key"
+    if failed.code == "unreachable" and "CERTIFICATE_VERIFY_FAILED" in str(failed):
+        return "check that --tls-ca is the cluster's CA, and that the node's certificate is valid"
+    if failed.code == "unreachable" and "WRONG_VERSION_NUMBER" in str(failed):
+        return "the node does not use TLS, so leave out --tls-ca and HUFFLERAFT_TLS_CA"
     if failed.code == "unreachable":
         return (
             f"start a node at {endpoints}, or name running ones with --endpoints or "

@@ -23,6 +23,12 @@ CONNECT_SECONDS: Final = 1.0
 CONNECTIONS: Final = 100
 """Concurrent requests of one client to one node, not counting long polls; further ones wait."""
 
+_TLS_REQUIRED: Final = (
+    "this node accepts only TLS; give its CA certificate with --tls-ca or HUFFLERAFT_TLS_CA "
+    "(in Python, with tls=)"
+)
+"""Replaces the node's advice to use https, which is of no use with an endpoint."""
+
 
 class Request(msgspec.Struct, frozen=True):
     """What is to be sent, to whichever node."""
@@ -98,11 +104,12 @@ def parse_response(
         problem = _problem(headers, body)
     if node is None or (status >= 300 and not problem):
         return foreign_answer(endpoint, f"an answer with status {status} that no node gives")
+    code = problem.get("code")
     attempt = Attempt(
         endpoint=endpoint,
-        code=problem.get("code"),
+        code=code,
         definite=problem.get("definite") is not False,
-        detail=str(problem.get("detail", "")),
+        detail=_TLS_REQUIRED if code == "tls-required" else str(problem.get("detail", "")),
         status=status,
         node=node,
         term=_number(headers.get("huffleraft-term")),
