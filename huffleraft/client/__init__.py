@@ -17,13 +17,14 @@ What every operation promises, in both clients:
   that may have taken effect is sent again only under its session and with its number, so that it
   runs once.  Sessions are the client's own business: each write borrows one that no other uses.
   A change of members is sent again without one: done twice, it is done.
+- A node that does not answer gets only a part of that time, if another one can be asked.
 - `Patience.total` bounds the operation with everything it needs: sessions, redirects, pauses.
 - It returns a typed result that says who served it, or raises OperationFailed, whose `definite`
   says whether it can have had an effect.  What can never be stored is refused before anybody is
   asked: InvalidKey, ValueTooLarge.
 
-Any number of tasks may share a `Client`, all on the event loop that it was first used on.  Any
-number of threads may share a `SyncClient`.  Neither is to be carried over a fork.
+Any number of tasks may share a `Client`, in any number of event loops, and any number of threads a
+`SyncClient`.  After a fork, the child uses connections and sessions of its own.
 
 To be read in this order: `outcomes` (what comes back), `messages` (a request and its response),
 `state` (endpoints and sessions), `retries` (how the leader is found, and what is sent again: it

@@ -39,8 +39,9 @@ from huffleraft.client.outcomes import (
 )
 from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
+from huffleraft.client.watch_requests import WatchRequests
 from huffleraft.consistency import Consistency
-from huffleraft.kv.changes import Change
+from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
 from huffleraft.tls.files import TlsFiles
 
@@ -189,20 +190,23 @@ class Client:
         """Give *lease* its full term again: its seconds; None where it is over."""
         return await self._run(coordination_requests.renew(self._state, lease))
 
-    async def watch(
+    def watch(
         self, key: str | None = None, *, prefix: str = "", after: int | None = None
-    ) -> AsyncIterator[Change]:
-        """The changes of *key*, or of all keys that begin with *prefix*, as they come, for ever.
+    ) -> AsyncChanges:
+        """Return an endless iterator over the changes of *key*, or of the keys under *prefix*.
 
-        Those behind the index *after*: what was read there, and its changes since, miss nothing.
-        None is from now on.  Raises HistoryGone where some are no longer known, and OperationFailed
-        where no node answers; *after* the last change it may go on.
+        It starts after the index *after*.  Without one, it starts on entering `async with`, or else
+        when the first change is awaited; it does not report earlier writes.
+
+        Raises HistoryGone if the cluster no longer has some of the changes, and OperationFailed if
+        no node answers.  To resume, pass the index of the last change as *after*.
         """
-        while True:
-            steps = coordination_requests.changes(self._state, key, prefix, after)
-            found, after = await self._run(steps)
-            for change in found:
-                yield change
+        requests = WatchRequests(self._state, key, prefix)
+        return AsyncChanges(
+            lambda: self._run(requests.current_index()),
+            lambda index: self._run(requests.changes(index)),
+            after,
+        )
 
     def lock(
         self, key: str, *, ttl: int = 10, value: bytes = b"", timeout: float | None = None

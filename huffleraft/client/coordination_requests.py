@@ -102,24 +102,30 @@ def renew(state: ClientState, lease: int, most: float = math.inf) -> Steps[float
 
 
 def changes(
-    state: ClientState, key: str | None, prefix: str, after: int | None, most: float = math.inf
+    state: ClientState, key: str | None, prefix: str, after: int, most: float = math.inf
 ) -> Steps[tuple[tuple[Change, ...], int]]:
     """The next changes behind *after* of *key*, or of the keys that begin with *prefix*.
 
     There may be none yet; and the index up to which they are all.  Raises HistoryGone.
     """
+    found, index, _applied = yield from poll_changes(state, key, prefix, after, most)
+    return found, index
+
+
+def poll_changes(
+    state: ClientState, key: str | None, prefix: str, after: int, most: float = math.inf
+) -> Steps[tuple[tuple[Change, ...], int, int]]:
+    """Return the same as `changes`, and the index that the node has applied."""
     if key is not None:
         check_key(key)
         query = f"key={quote(key, safe='')}"
     else:
         query = f"prefix={quote(prefix, safe='')}"
-    if after is not None:
-        query += f"&after_index={after}"
-    request = Request("GET", "/v1/watch", query)
+    request = Request("GET", "/v1/watch", f"{query}&after_index={after}")
     operation, response = yield from long_polls.poll(
         state, "watch", request, (HistoryGone.code,), most
     )
     if response.attempt.code is not None:
-        raise HistoryGone((after or 0) + 1, response.problem.get("first", 0))
+        raise HistoryGone(after + 1, response.problem.get("first", 0))
     heard = operation.document(response, _CHANGES)
-    return heard.changes, heard.index
+    return heard.changes, heard.index, response.attempt.index or 0

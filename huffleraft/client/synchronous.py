@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import Any, Self, TypeVar
@@ -38,7 +38,9 @@ from huffleraft.client.outcomes import (
 from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
 from huffleraft.client.sync_transport import Http
+from huffleraft.client.watch_requests import WatchRequests
 from huffleraft.consistency import Consistency
+from huffleraft.kv.change_iterators import iterate_changes
 from huffleraft.kv.changes import Change
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
 from huffleraft.tls.files import TlsFiles
@@ -188,17 +190,19 @@ class SyncClient:
 
     def watch(
         self, key: str | None = None, *, prefix: str = "", after: int | None = None
-    ) -> Iterator[Change]:
-        """The changes of *key*, or of all keys that begin with *prefix*, as they come, for ever.
+    ) -> Generator[Change, None, None]:
+        """Return an endless iterator over the changes of *key*, or of the keys under *prefix*.
 
-        Those behind the index *after*: what was read there, and its changes since, miss nothing.
-        None is from now on.  Raises HistoryGone where some are no longer known, and OperationFailed
-        where no node answers; *after* the last change it may go on.
+        It starts after the index *after*.  Without one, this call asks the cluster for its index,
+        so the iterator reports every write that is made after the call returns.
+
+        Raises HistoryGone if the cluster no longer has some of the changes, and OperationFailed if
+        no node answers.  To resume, pass the index of the last change as *after*.
         """
-        while True:
-            steps = coordination_requests.changes(self._state, key, prefix, after)
-            found, after = self._run(steps)
-            yield from found
+        requests = WatchRequests(self._state, key, prefix)
+        if after is None:
+            after = self._run(requests.current_index())
+        return iterate_changes(lambda index: self._run(requests.changes(index)), after)
 
     def lock(
         self, key: str, *, ttl: int = 10, value: bytes = b"", timeout: float | None = None

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Final
 
 import anyio
+import anyio.lowlevel
 
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import HistoryGone
@@ -22,6 +23,9 @@ from huffleraft.machine.ranges import Range
 
 _TOLD_BYTES: Final = 256 << 10
 """Of changes that are told at once; all of one entry always are."""
+
+_SCANNED_KEYS: Final = 1_000
+"""Changed keys that a watch looks through before it lets other tasks run."""
 
 
 class Watch:
@@ -56,8 +60,11 @@ class Watch:
     async def next(self) -> tuple[Change, ...]:
         """The next changes, once there are any.  Raises HistoryGone where some are lost."""
         while not (changes := self._read()):
-            self._wakeup = anyio.Event()
-            await self._wakeup.wait()
+            if self._has_more:  # shielded, or a poll with a short timeout might never catch up
+                await anyio.lowlevel.cancel_shielded_checkpoint()
+            else:
+                self._wakeup = anyio.Event()
+                await self._wakeup.wait()
         return changes
 
     def _read(self) -> tuple[Change, ...]:
@@ -67,13 +74,14 @@ class Watch:
         if self._after + 1 < history.first:
             raise HistoryGone(self._after + 1, history.first)
         found: list[Change] = []
-        size = 0
+        size = scanned = 0
         for index, changed in history.since(self._after + 1):
             if told := tuple(_told(self.keys, changed)):
                 before = tuple(self._before(index, told)) if self.tells_previous else ()
                 found.append(Replaced(index, told, before) if before else Change(index, told))
                 size += sum(len(one.key) + len(one.value or b"") for one in told + before)
-            if size >= _TOLD_BYTES:
+            scanned += len(changed)
+            if size >= _TOLD_BYTES or scanned >= _SCANNED_KEYS:
                 self._after = index
                 return tuple(found)
         self._after, self._has_more = max(self._after, applied), False

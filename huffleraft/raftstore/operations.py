@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Sequence
 
 from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex
+from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.changes import Change
 from huffleraft.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
 from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
@@ -127,18 +128,19 @@ class StoreOperations(NodeOperations):
         asked = Transaction(tuple(when), then, tuple(otherwise))
         return (await self._keys.transact(asked, timeout=timeout, session=session)).result
 
-    async def watch(
+    def watch(
         self, key: str | None = None, *, prefix: str = "", after: LogIndex | None = None
-    ) -> AsyncIterator[Change]:
-        """The changes of *key*, or of all keys that begin with *prefix*, as they come, for ever.
+    ) -> AsyncChanges:
+        """Return an endless iterator over the changes of *key*, or of the keys under *prefix*.
 
-        Those behind the index *after*: what was read there, and its changes since, miss nothing.
-        None is from now on.  Raises HistoryGone where some are no longer known.
+        It starts after the index *after*.  Without one, it starts on entering `async with`, or else
+        when the first change is awaited.  Raises HistoryGone if some changes are no longer kept.
         """
-        while True:
-            changes, after = await self.changes(key, prefix=prefix, after=after)
-            for change in changes:
-                yield change
+        return AsyncChanges(
+            self._keys.watch_from,
+            lambda index: self.changes(key, prefix=prefix, after=index),
+            after,
+        )
 
     async def changes(
         self, key: str | None = None, *, prefix: str = "", after: LogIndex | None = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from functools import partial
 
 from anyio.from_thread import BlockingPortal
@@ -10,6 +10,7 @@ from anyio.from_thread import BlockingPortal
 from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex, NodeId
 from huffleraft.http.member_api import Joined, MembersChanged, Newcomer, Roster
+from huffleraft.kv.change_iterators import iterate_changes
 from huffleraft.kv.changes import Change
 from huffleraft.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
 from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
@@ -162,12 +163,17 @@ class SyncRaftStore(SyncNode):
 
     def watch(
         self, key: str | None = None, *, prefix: str = "", after: LogIndex | None = None
-    ) -> Iterator[Change]:
-        """The changes of *key*, or of all keys that begin with *prefix*, as `RaftStore.watch`."""
-        while True:
-            asked = partial(self._store.changes, key, prefix=prefix, after=after)
-            changes, after = self._portal.call(asked)
-            yield from changes
+    ) -> Generator[Change, None, None]:
+        """Return an endless iterator over the changes of *key*, or of the keys under *prefix*.
+
+        It starts after the index *after*, or else before this call returns.
+        """
+        if after is None:
+            after = self._portal.call(self._store.local_api.patient.watch_from)
+        changes = partial(self._store.changes, key, prefix=prefix)
+        return iterate_changes(
+            lambda index: self._portal.call(partial(changes, after=index)), after
+        )
 
     def page(
         self,

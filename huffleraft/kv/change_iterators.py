@@ -1,0 +1,84 @@
+"""What `watch()` returns, from a client and from an embedded node."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from types import TracebackType
+from typing import Any, Self, TypeAlias
+
+from huffleraft.kv.changes import Change
+
+Fetched: TypeAlias = tuple[tuple[Change, ...], int]
+"""Some changes, perhaps none, and the index after which the next ones come."""
+
+
+def iterate_changes(fetch: Callable[[int], Fetched], after: int) -> Generator[Change, None, None]:
+    """Yield every change after index *after*, as *fetch* returns them."""
+    while True:
+        changes, after = fetch(after)
+        yield from changes
+
+
+class AsyncChanges(AsyncGenerator[Change, None]):
+    """An endless asynchronous generator of changes, and a context manager that starts it.
+
+    It yields the changes after index *after*.  If that is None, it calls *current_index* on entry,
+    or else when the first change is awaited.  An error ends it.  Cancelling a wait for the next
+    change does not, and loses no change.
+    """
+
+    def __init__(
+        self,
+        current_index: Callable[[], Awaitable[int]],
+        fetch: Callable[[int], Awaitable[Fetched]],
+        after: int | None,
+    ) -> None:
+        self._current_index = current_index
+        self._fetch = fetch
+        self._start = self._after = after
+        self._pending: deque[Change] = deque()
+        self._is_running = False
+        self._is_closed = False
+
+    @property
+    def after(self) -> int | None:
+        """The index after which the watch starts; None until that is fixed."""
+        return self._start
+
+    async def __aenter__(self) -> Self:
+        await self._position()
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.aclose()
+
+    async def _position(self) -> int:
+        if self._after is None:
+            self._start = self._after = await self._current_index()
+        return self._after
+
+    async def asend(self, value: None) -> Change:  # noqa: ARG002  # a watch takes no input
+        """Return the next change."""
+        if self._is_running:
+            raise RuntimeError("another task is already waiting for this watch")
+        self._is_running = True
+        try:
+            while not (self._pending or self._is_closed):
+                changes, self._after = await self._fetch(await self._position())
+                self._pending.extend(changes)
+        except Exception:
+            self._is_closed = True
+            raise
+        finally:
+            self._is_running = False
+        if self._is_closed:
+            raise StopAsyncIteration
+        return self._pending.popleft()
+
+    async def athrow(
+        self, typ: Any, val: object = None, tb: TracebackType | None = None, /
+    ) -> Change:
+        """End the watch, and raise the given exception."""
+        self._is_closed = True
+        return await super().athrow(typ, val, tb)
