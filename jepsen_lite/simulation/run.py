@@ -34,32 +34,18 @@ def simulate(plan: Plan, folder: Path, clock: Clock, schedule: Schedule | None =
 
     Without a *schedule* it has every kind of fault.
     """
-    logger = logging.getLogger("huffleraft")
-    logger.setLevel(logging.INFO)
-    logger.addHandler(NodeLogs(clock))
-    logger.propagate = False
+    runner = simulated_runner(clock, plan.seed)
     SimulatedDisk.is_always_well = schedule is not None
-    gc.disable()  # it would let killed nodes clean up
-    if find_spec("sniffio") is not None:  # else anyio knows without it
-        import_module("sniffio").thread_local.name = "asyncio"  # or it is found out at every call
-    runner = asyncio.Runner(loop_factory=lambda: SimulatedLoop(clock))
-    loop = runner.get_loop()
-    assert isinstance(loop, SimulatedLoop), "made above"
-    SimulatedSocket.network = network = SimulatedNetwork(loop, plan.seed)
-    socket.socket = SimulatedSocket  # type: ignore[misc, assignment]  # only now: a loop has two
 
     @asynccontextmanager
     async def begin(config: ClusterConfig, folder: Path) -> AsyncIterator[tuple[Cluster, None]]:
-        for node in config.nodes:
-            await network.add(node)
-        async with Cluster.of(config, folder, network, node_type=SimulatedNode) as cluster:
-            await cluster.ready(READY_SECONDS)
+        async with simulated_cluster(config, folder) as cluster:
             yield cluster, None
 
     async def run() -> None:
         progress = Progress()
         signal.signal(signal.SIGINT, lambda *_: progress.stop.set())
-        telling = asyncio.create_task(_tell(progress, loop))
+        telling = asyncio.create_task(_tell(progress, clock))
         try:
             await perform(plan, folder, progress, schedule, begin=begin)
         finally:
@@ -73,8 +59,36 @@ def simulate(plan: Plan, folder: Path, clock: Clock, schedule: Schedule | None =
     ).write(folder)
 
 
-async def _tell(progress: Progress, loop: SimulatedLoop) -> None:
+def simulated_runner(clock: Clock, seed: int) -> asyncio.Runner:
+    """Return a runner on a simulated loop.  From now on this process has only simulated sockets."""
+    logger = logging.getLogger("huffleraft")
+    logger.setLevel(logging.INFO)
+    logger.addHandler(NodeLogs(clock))
+    logger.propagate = False
+    gc.disable()  # it would let killed nodes clean up
+    if find_spec("sniffio") is not None:  # else anyio knows without it
+        import_module("sniffio").thread_local.name = "asyncio"  # or it is found out at every call
+    runner = asyncio.Runner(loop_factory=lambda: SimulatedLoop(clock))
+    loop = runner.get_loop()
+    assert isinstance(loop, SimulatedLoop), "made above"
+    SimulatedSocket.network = SimulatedNetwork(loop, seed)
+    socket.socket = SimulatedSocket  # type: ignore[misc, assignment]  # only now: a loop has two
+    return runner
+
+
+@asynccontextmanager
+async def simulated_cluster(config: ClusterConfig, folder: Path) -> AsyncIterator[Cluster]:
+    """Run the nodes of *config* while the block runs.  They are ready when it begins."""
+    network = SimulatedSocket.network
+    for node in config.nodes:
+        await network.add(node)
+    async with Cluster.of(config, folder, network, node_type=SimulatedNode) as cluster:
+        await cluster.ready(READY_SECONDS)
+        yield cluster
+
+
+async def _tell(progress: Progress, clock: Clock) -> None:
     while True:
-        sys.stdout.write(f"{loop.time():.0f} simulated s | {progress.line()}\n")
+        sys.stdout.write(f"{clock.seconds:.0f} simulated s | {progress.line()}\n")
         sys.stdout.flush()
         await asyncio.sleep(1)

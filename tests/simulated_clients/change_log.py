@@ -1,0 +1,73 @@
+"""Every change that a node has applied, recorded below the code that serves reads and watches."""
+
+from bisect import bisect_right
+from collections import defaultdict
+
+from huffleraft.kv.changes import Change, KeyValue
+from huffleraft.kv.history import History
+from huffleraft.kv.key_rows import state_of
+
+
+class ChangeLog:
+    def __init__(self, now):
+        self.changes = []
+        self.applied_at = {}
+        """The time at which the first node applied each index."""
+        self.versions = defaultdict(list)
+        """For each key, all its states in order.  A deletion has the value None."""
+        self.last = 0
+        """The index of the last change."""
+        self.acknowledged = 0
+        """The highest index of a write that a client has seen succeed."""
+        self.listeners = []
+        """Called with each new change."""
+        self._now = now
+        add = History.add
+
+        def add_and_record(history, index, rows):
+            add(history, index, rows)
+            if index > self.last:
+                self._record(index, rows)
+
+        History.add = add_and_record
+
+    def _record(self, index, rows):
+        keys = tuple(
+            KeyValue(key, None) if row is None else KeyValue.of(key, state_of(row))
+            for key, row in rows
+            if key[:1].isalpha()  # the others are the store's own
+        )
+        change = Change(index, keys)
+        self.last = index
+        self.changes.append(change)
+        self.applied_at[index] = self._now()
+        for one in keys:
+            self.versions[one.key].append(
+                KeyValue(one.key, None, index=index) if one.value is None else one
+            )
+        for listener in self.listeners:
+            listener(change)
+
+    def acknowledge(self, index):
+        self.acknowledged = max(self.acknowledged, index)
+
+    def current(self, key):
+        return self.states(key, self.last)[-1]
+
+    def states(self, key, index):
+        """Return the state that *key* had at *index*, and all later ones."""
+        versions = self.versions[key]
+        count = bisect_right(versions, index, key=_index)
+        return versions[count - 1 :] if count else [KeyValue(key, None), *versions]
+
+    def next_change(self, after, matches):
+        """Return the first change after the index *after* of the keys that match, or None."""
+        for place in range(bisect_right(self.changes, after, key=_index), len(self.changes)):
+            change = self.changes[place]
+            if keys := tuple(one for one in change.keys if matches(one.key)):
+                return Change(change.index, keys)
+        return None
+
+
+def _index(item):
+    return item.index

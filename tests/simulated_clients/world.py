@@ -1,0 +1,128 @@
+"""What the workloads of one run share, and the machines that their clients run on."""
+
+import asyncio
+import itertools
+import math
+import traceback
+from collections import Counter
+
+import anyio
+
+from huffleraft.client import Client
+from jepsen_lite.randomness import dice
+from jepsen_lite.simulation.loop import Life
+from jepsen_lite.simulation.sockets import SimulatedSocket
+from jepsen_lite.simulation.system import MachineClock
+from tests.simulated_clients.change_log import ChangeLog
+from tests.simulated_clients.faults import Faults
+
+PROMPT = 1.0
+"""Seconds within which something must happen when there is no fault."""
+
+_CHECK_SECONDS = 0.05
+_CLOCK_DRIFT = 0.1
+
+
+class World:
+    def __init__(self, seed):
+        self.seed = seed
+        self._numbers = itertools.count(1)
+        self.network = SimulatedSocket.network
+        self.cluster = None
+        self.level = None
+        self.hosts = []
+        self.log = ChangeLog(lambda: self.now)
+        self.faults = Faults(self)
+        self.counts = Counter()
+        """How often each situation occurred."""
+        self.failures = {}
+        """The first failure of each check."""
+        self.checks = []
+        """Functions that are called many times a second."""
+        self._tasks = []
+
+    @property
+    def now(self):
+        """True time.  Nodes and hosts have clocks that drift."""
+        return self.network.loop.now
+
+    @property
+    def endpoints(self):
+        return list(self.cluster.addresses.values())
+
+    def rng(self):
+        return dice(self.seed, str(next(self._numbers)))
+
+    def unique(self, key):
+        """Return a value for *key* that nobody else writes."""
+        return f"{key}#{next(self._numbers)}".encode()
+
+    def require(self, condition, check, message):
+        if not condition:
+            self.failures.setdefault(check, f"at {self.now:.3f} s, {message}")
+
+    def fail(self, check, message):
+        self.require(False, check, message)
+
+    def spawn(self, coroutine, context=None):
+        """Run *coroutine* in the background.  An exception in it is a failure."""
+        task = self.network.loop.create_task(self._report_errors(coroutine), context=context)
+        self._tasks.append(task)  # a task of a killed host must not be finalized
+        return task
+
+    async def _report_errors(self, coroutine):
+        try:
+            await coroutine
+        except Exception:  # noqa: BLE001  # it is reported
+            self.fail("no-crash", traceback.format_exc())
+
+    async def keep_checking(self):
+        while True:
+            await asyncio.sleep(_CHECK_SECONDS)
+            for check in self.checks:
+                check()
+
+
+class Host:
+    """A machine with its own clock and links.  Its programs share one client.
+
+    A program is called with the client and a random generator, and again after each restart.
+    """
+
+    def __init__(self, world, programs, patience=None):
+        self.name = f"c{len(world.hosts) + 1}"
+        self.life = None
+        self._world = world
+        self._programs = programs
+        self._patience = patience
+        self._clock = MachineClock(_CLOCK_DRIFT)
+        world.hosts.append(self)
+        self.start()
+
+    def start(self):
+        self.life = Life(self.name, 1, self._clock)
+        self._world.spawn(self._run(), self.life.context())
+
+    async def _run(self):
+        world = self._world
+        async with Client(world.endpoints, patience=self._patience) as client:
+            await asyncio.wait([world.spawn(one(client, world.rng())) for one in self._programs])
+
+
+def any_duration(rng, shortest, longest):
+    """Draw seconds so that each order of magnitude is equally likely."""
+    return math.exp(rng.uniform(math.log(shortest), math.log(longest)))
+
+
+async def cancel_after(rng, seconds, coroutine):
+    """Run *coroutine*, and cancel it after *seconds*: by a scope, or as asyncio does."""
+    if rng.random() < 0.5:
+        with anyio.move_on_after(seconds):
+            await coroutine
+        return
+    task = asyncio.create_task(coroutine)
+    await asyncio.wait([task], timeout=seconds)
+    task.cancel()
+    await asyncio.wait([task])
+    if not task.cancelled():
+        task.result()
