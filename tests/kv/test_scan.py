@@ -17,7 +17,8 @@ from huffleraft.machine.memtable import Bounds
 from huffleraft.ports import Row
 from tests.kv.logs import entry
 from tests.kv.memory_rows import MemoryRows
-from tests.kv.reference import ReferenceMachine
+from tests.kv.referee import Referee
+from tests.kv.reference_adapter import key_rows
 
 SMALL = Bounds(dirty_rows=2, dirty_bytes=64, cached_rows=2, cached_bytes=64)
 
@@ -44,13 +45,7 @@ async def page_of(one: KvStateMachine, scan: Scan) -> Page:
 
 def states(log: Sequence[Entry]) -> list[dict[str, Row]]:
     """All rows at each index."""
-    reference, told = ReferenceMachine(), [dict[str, Row]()]
-    for one in log:
-        reference.apply(one)
-        told.append(
-            {key: Row(one.value, one.version, one.changed) for key, one in reference.cells.items()}
-        )
-    return told
+    return [key_rows(state) for state in Referee.of(log).states.values()]
 
 
 def require_true(page: Page, scan: Scan, rows: dict[str, Row]) -> None:

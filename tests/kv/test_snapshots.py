@@ -20,7 +20,8 @@ from huffleraft.machine.commands import Register, SessionStamp
 from huffleraft.ports import Row
 from tests.kv.logs import KEYS, entry, logs
 from tests.kv.memory_rows import Copied, MemoryRows
-from tests.kv.reference import ReferenceMachine
+from tests.kv.referee import Referee
+from tests.kv.reference_adapter import state_hash
 from tests.kv.test_write_behind import SMALL, Told, decoded, get
 
 VOTERS = Configuration.of({"n1": "a:1"})
@@ -159,9 +160,6 @@ async def test_a_session_goes_with_the_copy() -> None:
 async def test_a_restore_that_is_refused_changes_nothing() -> None:
     log = [entry(1, Set("k", b"1")), entry(2, Set("k", b"2"))]
     one, rows = await machine_over(log)
-    reference = ReferenceMachine()
-    for each in log:
-        reference.apply(each)
 
     async def refuse(snapshot: Snapshot) -> None:
         raise StorageFull("disk")
@@ -169,7 +167,7 @@ async def test_a_restore_that_is_refused_changes_nothing() -> None:
     rows.restore = refuse  # type: ignore[method-assign]  # a disk that is full once
     with pytest.raises(StorageFull):
         await one.restore(Snapshot(9, 1, VOTERS))
-    assert await one.digest() == (reference.digest(), 2)
+    assert await one.digest() == (state_hash(Referee.of(log).state), 2)
 
 
 @pytest.mark.anyio

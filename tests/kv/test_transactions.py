@@ -1,19 +1,14 @@
-"""Transactions, leases and the history of changes are what the log says, whatever is flushed."""
+"""Single rules of transactions, leases and the history. `test_model` checks them all together."""
 
 from collections.abc import Sequence
 
-import anyio
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from huffleraft.core.configuration import Configuration
-from huffleraft.core.log import Entry, Snapshot
+from huffleraft.core.log import Entry
 from huffleraft.errors import BadRequest, HistoryGone, InvalidKey, ValueTooLarge
-from huffleraft.kv import branches, history, lease_steps, workspace
-from huffleraft.kv.changes import KeyValue
+from huffleraft.kv import history, lease_steps, workspace
 from huffleraft.kv.commands import Command, Set, Transact, encode_command
-from huffleraft.kv.key_rows import state_of
 from huffleraft.kv.results import Transacted, TransactionRefused, decode_result
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.kv.transactions import (
@@ -27,95 +22,14 @@ from huffleraft.kv.transactions import (
     check_transaction,
 )
 from huffleraft.kv.transactions import Delete as Remove
-from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.ranges import Range
 from tests.kv.memory_rows import MemoryRows
-from tests.kv.test_snapshots import VOTERS, copied
-from tests.kv.transaction_model import KEYS, Aloud, commands, keys, values
 
-SMALL = Bounds(dirty_rows=2, dirty_bytes=64, cached_rows=2, cached_bytes=64)
 LEVEL = Entry(1, 1, Configuration.of({"n1": "a:1"}, level=4))
 
 
 def entries(asked: Sequence[Command]) -> list[Entry]:
     return [LEVEL, *(Entry(1, at, encode_command(one)) for at, one in enumerate(asked, start=2))]
-
-
-@given(
-    st.lists(commands, max_size=25),
-    st.lists(st.integers(1, 5) | st.sampled_from(["flush", "crash", "copy"]), max_size=20),
-)
-def test_each_command_does_what_it_says_whatever_is_flushed_or_cut(
-    asked: list[Command], moves: list[int | str]
-) -> None:
-    log, aloud = entries(asked), Aloud()
-    told = [None, *(aloud.apply(at, one) for at, one in enumerate(asked, start=2))]
-
-    async def scenario() -> None:
-        rows = MemoryRows(pauses=[1, 0, 2] * 50)
-        one = await KvStateMachine.open(rows, 0, SMALL)
-        for move in [*moves, len(log)]:
-            if isinstance(move, int):
-                done = one.last_applied
-                results = await one.apply(log[done : done + move])
-                for result, expected in zip(results, told[done : done + move], strict=True):
-                    assert_told(decode_result(result) if result else None, expected)
-            elif move == "flush":
-                await one.flush()
-            elif move == "crash":
-                one = await KvStateMachine.open(rows, rows.last_applied, SMALL)
-            else:
-                copy = await one.copy()
-                copied, rows = rows.copies[copy.digest], MemoryRows()
-                rows.rows, rows.last_applied = dict(copied.rows), copy.index
-                one = await KvStateMachine.open(rows, rows.last_applied, SMALL)
-        other = await KvStateMachine.open(MemoryRows(), 0)
-        for entry in log:
-            await other.apply([entry])
-        assert await one.digest() == await other.digest()
-        found = {key: state_of(row) for key, row in rows.rows.items() if key in KEYS}
-        assert {key: tuple(state) for key, state in found.items()} == {
-            key: tuple(vars(cell).values()) for key, cell in aloud.cells.items()
-        }
-        assert one.leases == other.leases == aloud.leases
-        assert one.watches is not None
-        assert other.watches is not None
-        assert list(one.watches.history.since(0)) == list(other.watches.history.since(0))
-
-    anyio.run(scenario)
-
-
-def assert_told(result: object, expected: object) -> None:
-    """That the machine's *result* says what the model does."""
-    match result:
-        case TransactionRefused(fault=fault):
-            assert fault == expected
-        case Transacted(succeeded=succeeded, steps=steps):
-            assert_done(succeeded, steps, expected)
-        case _:
-            assert expected is None
-
-
-def assert_done(succeeded: bool | None, steps: Sequence[branches.Done], expected: object) -> None:
-    assert isinstance(expected, tuple)
-    assert succeeded == expected[0]
-    for done, one in zip(steps, expected[1], strict=True):
-        match one:
-            case None:
-                assert done.count == 1
-            case (bool(), list()):
-                assert_done(done.succeeded, done.steps, one)
-            case list():
-                assert [(found.key, found.value) for found in done.keys] == one
-            case int():
-                assert one in (done.count, done.lease, number_in(done.keys))
-
-
-def number_in(keys: Sequence[KeyValue]) -> int | None:
-    return int(keys[0].value or b"") if keys else None
-
-
-# One rule each.
 
 
 async def opened(*log: Command) -> tuple[KvStateMachine, list[object]]:
@@ -215,42 +129,3 @@ def test_what_no_node_would_run_is_refused_before_it_is_asked() -> None:
     ):
         with pytest.raises(error):
             check_transaction(wrong)
-
-
-# Watches.
-
-
-@settings(max_examples=40)
-@given(
-    st.lists(commands | st.builds(Set, keys, values), min_size=9, max_size=30),
-    st.integers(0, 9),
-    st.lists(st.tuples(st.integers(1, 6), st.booleans()), min_size=3, max_size=9),
-)
-def test_a_watch_is_told_each_change_once_and_in_order(
-    asked: list[Command], after: int, steps: list[tuple[int, bool]]
-) -> None:
-    log = entries(asked)
-
-    async def scenario() -> None:
-        rows = MemoryRows()
-        one = await KvStateMachine.open(rows, 0)
-        await one.apply(log[:1])
-        assert one.watches is not None
-        watched = Range.of_prefix("a")
-        told: list[int] = []
-        with one.watches.watch(watched, after) as watch:
-            for count, by_snapshot in [*steps, (len(log), False)]:
-                end = min(one.last_applied + count, len(log))
-                if by_snapshot:
-                    rows.staged = await copied(log[:end])
-                    await one.restore(Snapshot(end, 1, VOTERS))
-                else:
-                    await one.apply(log[one.last_applied : end])
-                with anyio.move_on_after(0):
-                    while True:
-                        told += [change.index for change in await watch.next()]
-            assert watch.told == max(after, one.last_applied)
-        changed = one.watches.history.since(after + 1)
-        assert told == [at for at, rows in changed if any(watched.holds(key) for key, _ in rows)]
-
-    anyio.run(scenario)

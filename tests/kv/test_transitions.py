@@ -25,7 +25,8 @@ from huffleraft.machine.results import Refused, Registered, SequencePassed, Sess
 from huffleraft.machine.sessions import Sessions
 from huffleraft.ports import Row, SessionRow
 from tests.kv.logs import NO_COMMANDS, entry, logs
-from tests.kv.reference import ReferenceMachine
+from tests.kv.referee import Referee
+from tests.kv.reference_adapter import key_rows, session_rows, without_sentence
 
 NO_SESSIONS = Sessions({})
 
@@ -291,19 +292,14 @@ def test_63_sessions_can_keep_the_largest_answer() -> None:
 
 @given(logs())
 def test_any_log_leaves_what_a_dict_would_hold(entries: list[Entry]) -> None:
-    state, reference = State(), ReferenceMachine()
+    state, referee = State(), Referee()
     for one in entries:
         before = {session: state.sessions.get(session) for session in state.sessions}
         first = transitions.apply(MappingProxyType(state.rows), state.sessions, one)
         assert before == {session: state.sessions.get(session) for session in state.sessions}
         assert transitions.apply(MappingProxyType(state.rows), state.sessions, one) == first
-        assert state.apply_entry(one) == reference.apply(one)
+        assert without_sentence(state.apply_entry(one)) == referee.apply(one)
         present = {key: row for key, row in state.rows.items() if row is not None}
-        assert present == {
-            key: Row(cell.value, cell.version, cell.changed)
-            for key, cell in reference.cells.items()
-        }
-        assert {session: state.sessions.get(session) for session in state.sessions} == {
-            session: SessionRow(held.sequence, held.used, held.answer_bytes)
-            for session, held in reference.sessions.items()
-        }
+        assert present == key_rows(referee.state)
+        sessions = {session: state.sessions.get(session) for session in state.sessions}
+        assert sessions == session_rows(referee.state)

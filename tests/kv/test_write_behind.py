@@ -22,7 +22,10 @@ from huffleraft.machine.memtable import Bounds
 from huffleraft.ports import SessionRow
 from tests.kv.logs import KEYS, logs
 from tests.kv.memory_rows import MemoryRows
-from tests.kv.reference import ReferenceMachine, Session
+from tests.kv.referee import Referee
+from tests.kv.reference.commands import empty_state
+from tests.kv.reference.reads import answer
+from tests.kv.reference_adapter import as_answer, state_hash, without_sentence
 
 SMALL = Bounds(dirty_rows=2, dirty_bytes=64, cached_rows=2, cached_bytes=64)
 """So small that everything is evicted and fetched again all the time."""
@@ -37,29 +40,21 @@ class Told:
     digests: list[bytes] = field(default_factory=list)
 
     @classmethod
-    def of(cls, log: Sequence[Entry], reference: ReferenceMachine | None = None) -> "Told":
-        told, reference = cls(), reference or ReferenceMachine()
-        told.answers.append(answers_of(reference))
-        told.digests.append(reference.digest())
-        for entry in log:
-            told.results.append(reference.apply(entry))
-            told.answers.append(answers_of(reference))
-            told.digests.append(reference.digest())
-        return told
-
-
-def answers_of(reference: ReferenceMachine) -> dict[str, Answer]:
-    at = reference.last_applied
-    return {
-        key: Found(cell.value, cell.version, cell.changed, at)
-        if (cell := reference.cells.get(key))
-        else Missing(at)
-        for key in KEYS
-    }
+    def of(cls, log: Sequence[Entry]) -> "Told":
+        referee = Referee.of(log)
+        states = referee.states.values()
+        answers = [
+            {
+                key: as_answer(answer(state, {"do": "get", "key": key}, referee.limits))
+                for key in KEYS
+            }
+            for state in states
+        ]
+        return cls(list(referee.results.values()), answers, list(map(state_hash, states)))
 
 
 def decoded(results: Sequence[bytes]) -> list[Result | None]:
-    return [decode_result(result) if result else None for result in results]
+    return [without_sentence(decode_result(result)) if result else None for result in results]
 
 
 async def get(one: KvStateMachine, key: str) -> Answer:
@@ -207,10 +202,10 @@ def test_sessions_end_alike_before_and_after_a_restart(uses: list[int | None], r
     """Begins near the limit; None registers, a number uses that one of the oldest sessions."""
     kept = Changed(1, 1)
     count = SESSIONS_MAX - room
-    reference = ReferenceMachine(
-        sessions={one: Session(1, one, kept) for one in range(1, count + 1)}
-    )
-    reference.last_applied = count
+    session = {"owner": None, "sequence": 1, "answer": {"is": "Changed", "index": 1, "version": 1}}
+    session["size"] = len(encode_result(kept))
+    sessions = {one: session | {"used": one} for one in range(1, count + 1)}
+    referee = Referee(empty_state(count) | {"sessions": sessions})
     rows = MemoryRows()
     rows.session_rows = {
         one: SessionRow(1, one, encode_result(kept)) for one in range(1, count + 1)
@@ -232,7 +227,7 @@ def test_sessions_end_alike_before_and_after_a_restart(uses: list[int | None], r
         await one.flush()
         again = await KvStateMachine.open(rows, rows.last_applied)
         results += decoded(await again.apply(log[half:]))
-        assert results == [reference.apply(entry) for entry in log]
-        assert await again.digest() == (reference.digest(), log[-1].index)
+        assert results == [referee.apply(entry) for entry in log]
+        assert await again.digest() == (state_hash(referee.state), log[-1].index)
 
     anyio.run(scenario)
