@@ -29,7 +29,7 @@ from jepsen_lite.folders import new_temporary_folder
 from jepsen_lite.jsonl import Lines, read_lines
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FILE as FAULTS
-from jepsen_lite.plan import Plan
+from jepsen_lite.plan import Plan, command
 from jepsen_lite.randomness import dice
 from jepsen_lite.simulation.apart import SimulationFailed, Simulations
 from jepsen_lite.simulation.figures import Figures
@@ -76,16 +76,6 @@ def plan_of(
         plant=plant,
         simulated=True,
         values=values,
-    )
-
-
-def command(plan: Plan) -> str:
-    """What does the run of *plan* once more."""
-    more = f" --plant {plan.plant}" if plan.plant is not None else ""
-    more += " --values" if plan.values else ""
-    return (
-        f"jepsen-lite run --simulated --seed {plan.seed} --nodes {plan.nodes} "
-        f"--time-limit {plan.faults_seconds:g} --rate {plan.rate:g}{more}"
     )
 
 

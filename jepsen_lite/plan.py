@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -86,6 +87,17 @@ class Plan:
         return self.settle_timeouts * self.config.election_timeout
 
 
+def command(plan: Plan) -> str:
+    """Return the command that repeats the simulated run of *plan* with every kind of fault."""
+    more = f" --plant {plan.plant}" if plan.plant is not None else ""
+    more += f" --machine {shlex.quote(plan.replicated_class)}" if plan.replicated_class else ""
+    more += " --values" if plan.values else ""
+    return (
+        f"jepsen-lite run --simulated --seed {plan.seed} --nodes {plan.nodes} "
+        f"--time-limit {plan.faults_seconds:.15g} --rate {plan.rate:.15g}{more}"
+    )
+
+
 def write_plan(
     plan: Plan,
     folder: Path,
@@ -94,13 +106,17 @@ def write_plan(
     *,
     clients: int,
     demands: Demands | None,
+    repeat: str | None = None,
 ) -> None:
     """Leave everything that was decided, the seed first; and what *machine* it was decided for.
 
-    *config* is that of the plan, or what has become of it on this machine.
+    *config* is that of the plan, or what has become of it on this machine.  *repeat* is the command
+    that repeats the run, if there is one.
     """
     resolved = {
         "seed": plan.seed,
+        **({"simulated": True} if plan.simulated else {}),
+        **({"repeat": repeat} if repeat is not None else {}),
         "nodes": plan.nodes,
         "faults_seconds": plan.faults_seconds,
         "plant": plan.plant or "none",

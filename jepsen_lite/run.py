@@ -14,6 +14,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -50,11 +51,12 @@ async def perform(
     Raises NodeNotStarted or ClusterNotReady if the cluster never came to be, and ProxyFailed.
     """
     chosen = schedule or random_faults(plan)
-    write_plan(plan, folder, plan.config, clients=chosen.processes, demands=chosen.demands)
+    write = partial(write_plan, plan, folder, clients=chosen.processes, repeat=chosen.repeat)
+    write(plan.config, demands=chosen.demands)
     async with begin(plan.config, folder) as (cluster, machine):
         config = cluster.config
         demands = None if chosen.demands is None else chosen.demands.of_cluster(config)
-        write_plan(plan, folder, config, machine, clients=chosen.processes, demands=demands)
+        write(config, machine, demands=demands)
         if machine is not None and config != plan.config:
             progress.say(explain_adaptation(machine, config.slowness, config.rate))
         progress.leader = cluster.leader

@@ -21,7 +21,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import ALL_KINDS, Journal, NemesisOutcome, WantedMembers, run_nemesis
 from jepsen_lite.nemeses.kinds import BREAK_DISK
 from jepsen_lite.nemeses.nemesis import MOST
-from jepsen_lite.plan import Plan
+from jepsen_lite.plan import Plan, command
 from jepsen_lite.verdicts import Demands
 from jepsen_lite.workload import (
     ClientProcesses,
@@ -93,6 +93,8 @@ class Schedule:
     processes: int
     run: Callable[[RunContext], Awaitable[None]]
     demands: Demands | None = None
+    repeat: str | None = None
+    """The command that repeats a simulated run of it, event for event."""
 
 
 def random_faults(plan: Plan) -> Schedule:
@@ -100,7 +102,8 @@ def random_faults(plan: Plan) -> Schedule:
     demands = None
     if not plan.trace and plan.replicated_class is None:
         demands = Demands.of(plan.faults_seconds, plan.config.rate)
-    return Schedule(process_count(plan.nodes + 1), _inject_under_load, demands)
+    repeat = command(plan) if plan.simulated else None
+    return Schedule(process_count(plan.nodes + 1), _inject_under_load, demands, repeat)
 
 
 async def _inject_under_load(context: RunContext) -> None:

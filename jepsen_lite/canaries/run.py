@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -61,7 +62,9 @@ def canary_plan(name: str | None, seed: int, *, simulated: bool) -> Plan:
 def schedule_of(plan: Plan, _folder: Path) -> Schedule:
     """The schedule of the canary whose bug *plan* has planted."""
     assert plan.plant is not None, "a canary has a bug, or `none`"
-    return canary_schedule(SCHEDULES[plan.plant])
+    repeat = f"python -m jepsen_lite.canaries --simulated --only {plan.plant} --seed {plan.seed}"
+    schedule = canary_schedule(SCHEDULES[plan.plant])
+    return replace(schedule, repeat=repeat) if plan.simulated else schedule
 
 
 def canary_schedule(play: Callable[[CanaryRun], Awaitable[None]]) -> Schedule:

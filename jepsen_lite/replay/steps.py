@@ -78,7 +78,8 @@ def recorded_plan(folder: Path) -> Plan:
     told: dict[str, Any] = tomllib.loads((folder / PLAN).read_text())
     known = {one.name: told[one.name] for one in fields(Plan) if one.name in told}
     known |= {"plant": None if told["plant"] == "none" else told["plant"], "tls": False}
-    return Plan(**known, simulated=True, rate=told["operations_a_second"])
+    known |= {"simulated": True, "rate": told["operations_a_second"]}
+    return Plan(**known)
 
 
 def recorded_steps(folder: Path) -> Steps:

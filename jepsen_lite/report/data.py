@@ -46,6 +46,8 @@ class ReportData:
     operations: tuple[Operation, ...]
     faults: tuple[FaultRecord, ...]
     samples: tuple[StatusSample, ...]
+    saved_test: Path | None = None
+    """The test that repeats a shrunk run."""
 
     @classmethod
     def read(cls, run_folder: Path) -> ReportData:
@@ -59,6 +61,7 @@ class ReportData:
             operations=all_operations(run_folder),
             faults=read_faults(run_folder / "faults.jsonl"),
             samples=read_statuses(run_folder),
+            saved_test=next(run_folder.resolve().glob("test_*.py"), None),
         )
 
     @property

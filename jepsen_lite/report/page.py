@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from importlib.resources import files
@@ -92,12 +93,28 @@ def _summary(data: ReportData) -> Iterator[Element]:
     verdict = verdict_of(data.results)
     yield el("h1", f"Run {data.name}")
     yield el("p", _words(verdict), class_=f"verdict is-{verdict}")
+    yield from _how_it_ran(data)
     yield el("p", _what_was_done(data))
     yield from _what_machine(data)
     yield el("p", _what_was_broken(data))
     yield el("p", _who_came_and_went(data))
     yield _check_table(data)
     yield el("p", _NOT_LOOKED_AT, class_="faint")
+
+
+def _how_it_ran(data: ReportData) -> Iterator[Element]:
+    """Name the seed and, for a simulated run, the command that repeats it."""
+    seed, repeat = data.config.get("seed"), data.config.get("repeat")
+    if seed is None:
+        return
+    if not data.config.get("simulated"):
+        yield el("p", f"The seed was {seed}.")
+        return
+    yield el("p", f"Nodes, network and time were simulated. The seed was {seed}.")
+    if data.saved_test is not None:
+        repeat = f"python -m pytest {shlex.quote(str(data.saved_test))}"
+    if repeat is not None:
+        yield el("p", "To repeat the run, event for event: ", el("code", str(repeat)))
 
 
 def _what_was_done(data: ReportData) -> str:

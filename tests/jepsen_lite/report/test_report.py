@@ -9,7 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from jepsen_lite.canaries.run import canary_plan, schedule_of
+from jepsen_lite.plan import Plan, write_plan
 from jepsen_lite.report import write_report
+from jepsen_lite.schedule import random_faults
 from tests.browser import browse
 from tests.jepsen_lite.report.runs import make_run, stale_read
 
@@ -34,6 +37,35 @@ def test_the_first_screen_tells_the_run_in_words(true_page: str) -> None:
         in true_page
     )
     assert "Not looked at: power loss" in true_page
+
+
+def test_a_real_run_names_its_seed_and_claims_no_repetition(true_page: str) -> None:
+    assert "The seed was 7." in true_page
+    assert "simulated" not in true_page
+    assert "To repeat" not in true_page
+
+
+def test_a_simulated_run_names_its_seed_and_the_command_that_repeats_it(tmp_path: Path) -> None:
+    folder = make_run(tmp_path / "run", stale_read(seen="new"))
+
+    def report(plan: Plan, repeat: str | None) -> str:
+        write_plan(plan, folder, plan.config, clients=3, demands=None, repeat=repeat)
+        return write_report(folder).read_text()
+
+    plan = Plan(seed=41, nodes=3, simulated=True, replicated_class="bank:Bank")
+    page = report(plan, random_faults(plan).repeat)
+    assert "Nodes, network and time were simulated. The seed was 41." in page
+    assert (
+        "jepsen-lite run --simulated --seed 41 --nodes 3 --time-limit 60 --rate 60 "
+        "--machine bank:Bank<" in page
+    )
+
+    canary = canary_plan("lost-write", 42, simulated=True)
+    page = report(canary, schedule_of(canary, folder).repeat)
+    assert "python -m jepsen_lite.canaries --simulated --only lost-write --seed 42" in page
+
+    (folder / "test_once.py").touch()  # as `jepsen-lite shrink` leaves it
+    assert f"python -m pytest {folder.resolve() / 'test_once.py'}" in report(plan, None)
 
 
 def test_the_table_of_faults_says_what_each_did(true_page: str) -> None:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import html
+import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -61,6 +64,20 @@ def test_a_forked_run_is_the_one_its_seed_has_alone(tmp_path: Path) -> None:
 
     assert asyncio.run(both()) is None
     assert first_difference(tmp_path / "before", tmp_path / "alone") is not None
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(300)
+def test_the_command_in_the_report_repeats_the_run(tmp_path: Path) -> None:
+    first, second = tmp_path / "first", tmp_path / "second"
+    run("--simulated", "--values", "--nodes=3", "--time-limit=1", "--rate=5.1234567", runs=first)
+
+    report = (first / "latest" / "report.html").read_text()
+    (options,) = re.findall("<code>jepsen-lite run (.*?)</code>", report)
+    run(*shlex.split(html.unescape(options)), runs=second)
+
+    assert (second / "latest" / "history.jsonl").read_text()
+    assert first_difference(first / "latest", second / "latest") is None
 
 
 async def break_disks(context: RunContext) -> None:
