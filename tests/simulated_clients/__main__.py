@@ -33,6 +33,9 @@ def main():
     arguments = parser.parse_args()
     clock = system.install()
     system.reseed(0)  # some modules draw numbers when they are imported
+    from tests.simulated_clients import blocking_sockets
+
+    time.sleep = blocking_sockets.sleep
     from jepsen_lite.simulation.loop import StandardError
     from jepsen_lite.simulation.node import options_of
     from tests.simulated_clients.run import run

@@ -22,11 +22,13 @@ class ChangeLog:
         self.listeners = []
         """Called with each new change."""
         self._now = now
+        self._newest_history = None
         add = History.add
 
         def add_and_record(history, index, rows):
             add(history, index, rows)
             if index > self.last:
+                self._newest_history = history
                 self._record(index, rows)
 
         History.add = add_and_record
@@ -47,6 +49,10 @@ class ChangeLog:
             )
         for listener in self.listeners:
             listener(change)
+
+    def first_kept(self):
+        """Return the index before which the cluster may have forgotten changes."""
+        return 0 if self._newest_history is None else self._newest_history.first
 
     def acknowledge(self, index):
         self.acknowledged = max(self.acknowledged, index)

@@ -5,7 +5,7 @@ import math
 from contextlib import asynccontextmanager
 from enum import IntEnum
 
-from jepsen_lite.proxy.links import Fate, Link
+from jepsen_lite.proxy.links import CLIENTS, Fate, Link
 from jepsen_lite.simulation.disk import SimulatedDisk
 
 SETTLE = 3.0
@@ -35,8 +35,8 @@ class Faults:
     def none(self, since):
         return self.at_most(Severity.NONE, since)
 
-    async def inject(self, worst, seconds):
-        """Inject faults up to the severity *worst* for about *seconds*."""
+    async def inject(self, worst, seconds, *, then_wait):
+        """Inject faults up to the severity *worst* for about *seconds*, and then none."""
         world, rng = self._world, self._rng
         end = world.now + seconds
         while world.now < end:
@@ -48,6 +48,7 @@ class Faults:
             elif worst is not Severity.NONE and self.none(world.now):
                 async with self._active(worst):
                     await self._one_node_fails(worst)
+        await asyncio.sleep(then_wait)
 
     @asynccontextmanager
     async def _active(self, severity):
@@ -102,7 +103,7 @@ class Faults:
         await self._kill(node, seconds / 2)
 
     async def _restart_with_late_answers(self, node, seconds):
-        answers = [Link(node, host.name) for host in self._world.hosts]
+        answers = [Link(node, host) for host in self._host_names()]
         await self._world.network.cut(answers)
         await self._last("answers delayed across a restart", node, 0.3)
         await self._kill(node, seconds / 2)
@@ -117,8 +118,7 @@ class Faults:
     # Links.
 
     def _links(self, name, *, with_hosts=True):
-        others = [*self._world.cluster.nodes]
-        others += [host.name for host in self._world.hosts if with_hosts]
+        others = [*self._world.cluster.nodes, *(self._host_names() if with_hosts else ())]
         return [link for one in others for link in (Link(name, one), Link(one, name))]
 
     async def _cut(self, kind, name, links, seconds):
@@ -145,6 +145,10 @@ class Faults:
         await self._world.network.delay(dict.fromkeys(links, 0.0))
 
     # Hosts.
+
+    def _host_names(self):
+        """Also the name under which the network knows the thread of `SyncClient`."""
+        return [CLIENTS, *(host.name for host in self._world.hosts)]
 
     def _host(self, name):
         return next(host for host in self._world.hosts if host.name == name)

@@ -1,9 +1,7 @@
 """One run: the seed draws the cluster, the workloads and how bad the faults are."""
 
-import asyncio
 import traceback
 from collections import Counter
-from contextlib import AsyncExitStack
 from dataclasses import dataclass
 
 from huffleraft.raftstore import founders
@@ -12,6 +10,7 @@ from jepsen_lite.simulation import sockets, system
 from jepsen_lite.simulation.run import simulated_cluster, simulated_runner
 from jepsen_lite.small_limits import REACHED, SMALL, small_limits
 from tests.simulated_clients import crowd
+from tests.simulated_clients.blocking import use_sync_client
 from tests.simulated_clients.faults import SETTLE, Severity
 from tests.simulated_clients.lock_checks import EXPIRY
 from tests.simulated_clients.locks import Locks
@@ -69,7 +68,7 @@ def run(seed, clock, folder, workload=None):
     history = {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
     with small_limits(_LIMITS | history):
         try:
-            runner.run(_run(world, config, folder, workload, worst))
+            _simulate(world, config, folder, workload, worst)
         except Exception:  # noqa: BLE001  # it is reported
             world.fail("no-crash", traceback.format_exc())
     for log in sorted(folder.glob("nodes/*/log")):
@@ -80,13 +79,12 @@ def run(seed, clock, folder, workload=None):
     return Result(description, clock.seconds, +world.counts, world.failures, world.faults.journal)
 
 
-async def _run(world, config, folder, workload, worst):
-    # The cluster is never stopped: the process ends with the run.
-    world.stack = AsyncExitStack()
-    world.cluster = await world.stack.enter_async_context(simulated_cluster(config, folder))
+def _simulate(world, config, folder, workload, worst):
+    loop = world.network.loop
+    opening = simulated_cluster(config, folder)  # never closed: the process ends with the run
+    world.cluster = loop.run_until_complete(opening.__aenter__())
     world.spawn(world.keep_checking())
-    rng = world.rng()
-    requests = Requests(world)
+    rng, requests = world.rng(), Requests(world)
     match workload:
         case "requests":
             requests.start(rng)
@@ -96,9 +94,12 @@ async def _run(world, config, folder, workload, worst):
             Streams(world, requests).start()
         case "locks":
             if world.level >= 5 and worst is Severity.NONE:
-                await crowd.start(world)
+                loop.run_until_complete(crowd.start(world))
             Locks(world).start(rng)
-    await world.faults.inject(worst, _FAULT_SECONDS)
-    await asyncio.sleep(SETTLE + PROMPT + (EXPIRY if workload == "locks" else PROMPT))
+    calm = SETTLE + PROMPT + (EXPIRY if workload == "locks" else PROMPT)
+    faults = world.spawn(world.faults.inject(worst, _FAULT_SECONDS, then_wait=calm))
+    if workload == "requests":
+        use_sync_client(world, requests, faults.done)
+    loop.run_until_complete(faults)
     for end in world.cluster.unexpected_ends:
         world.fail("no-crash", f"{end.node} {end.why}")

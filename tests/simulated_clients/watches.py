@@ -70,6 +70,21 @@ class Cursor:
         finally:
             world.checks.remove(check)
 
+    @contextmanager
+    def checking_errors(self):
+        """Catch the errors that end a watch, and check that they had a cause."""
+        world = self._world
+        try:
+            yield
+        except HistoryGone as error:
+            world.counts["watch: history gone"] += 1
+            is_gone = self.earliest + 1 < world.log.first_kept()
+            world.require(is_gone, "watch-survives", f"{self.name} ended: {error}")
+        except OperationFailed as error:
+            world.counts["watch: no node answered"] += 1
+            is_excused = not world.faults.at_most(Severity.ONE_NODE, world.now - _GIVE_UP_SECONDS)
+            world.require(is_excused, "watch-survives", f"{self.name} ended: {error}")
+
 
 def draw_keys(rng):
     return {"key": rng.choice(KEYS)} if rng.random() < 0.6 else {"prefix": rng.choice(PREFIXES)}
@@ -108,7 +123,7 @@ class Watches:
         asked = {**draw_keys(rng), "after": draw_start(rng, world.log)}
         cursor = Cursor(world, "a watch", **asked)
         watch = client.watch(**asked)
-        try:
+        with cursor.checking_errors():
             if hasattr(watch, "__aenter__") and rng.random() < 0.5:
                 async with watch as changes:
                     cursor.has_started()
@@ -117,12 +132,6 @@ class Watches:
             else:
                 asyncio.get_running_loop().call_later(_START_SECONDS, self._start, cursor, began)
                 await self._follow(watch, cursor, rng)
-        except HistoryGone:
-            world.counts["watch: history gone"] += 1
-        except OperationFailed as error:
-            world.counts["watch: no node answered"] += 1
-            is_excused = not world.faults.at_most(Severity.ONE_NODE, world.now - _GIVE_UP_SECONDS)
-            world.require(is_excused, "watch-survives", f"{cursor.name} ended: {error}")
 
     def _start(self, cursor, began):
         if self._world.faults.none(began):
