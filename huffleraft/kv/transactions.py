@@ -211,6 +211,7 @@ def _check_operand(asked: Compare) -> None:
     if not isinstance(asked.to, int):
         if asked.of != "value":
             raise BadRequest(f"a condition on the {asked.of} compares to a number, not to bytes")
+        check_value(asked.to)
     elif asked.of == "value":
         raise BadRequest('a condition on the value compares bytes; for a number, use of="number"')
     elif asked.to < 0 and asked.of not in ("number", "lease"):

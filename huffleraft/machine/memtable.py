@@ -112,6 +112,10 @@ class Memtable:
             if wanted(key)
         }
 
+    def unflushed(self) -> dict[str, Row | None]:
+        """Return a copy of all rows that the disk may lack; None was deleted."""
+        return self._flushing.rows | self._dirty.rows
+
     def admit(self, rows: Mapping[str, Row | None]) -> None:
         """Hold *rows* as the disk has them; None is a missing one."""
         self._clean.admit(rows)

@@ -35,15 +35,17 @@ class RowReader:
 
         Where a page ends depends on what has been flushed.  All pages together do not.
         """
-        changed = self._memtable.changed(wanted.holds)
+        changed = self._memtable.unflushed()
         disk = await self._rows.scan(
             wanted.prefix, key_text(wanted.first), rows_max=_RANGE_ROWS, bytes_max=_RANGE_BYTES
         )
         covered, rest = wanted, None
         if not disk.ended and (end := key_bytes(disk.rows[-1][0]) + b"\0") < wanted.end:
             covered, rest = wanted._replace(end=end), wanted._replace(first=end)
-        merged = {**dict(disk.rows), **changed}
-        rows = [(key, row) for key, row in merged.items() if row is not None and covered.holds(key)]
+        rows = [(key, row) for key, row in disk.rows if key not in changed]
+        prefix = wanted.prefix  # cheaper than `holds`, for the many rows that are far off
+        rows += [(key, row) for key, row in changed.items() if row and key.startswith(prefix)]
+        rows = [one for one in rows if covered.holds(one[0])]
         return RangePage(sorted(rows, key=lambda one: key_bytes(one[0])), rest)
 
     async def within(self, wanted: Range) -> dict[str, Row]:

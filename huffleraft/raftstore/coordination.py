@@ -37,7 +37,7 @@ from huffleraft.kv.watching import Watch, Watches
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.ranges import Range
 from huffleraft.machine.results import Refused
-from huffleraft.raftstore.key_operations import KeyOperations, result_of
+from huffleraft.raftstore.key_operations import KeyOperations, refuse_other_kind, result_of
 
 
 class Coordination(KeyOperations):
@@ -67,7 +67,8 @@ class Coordination(KeyOperations):
         deadline = anyio.current_time() + self._retries.seconds(timeout)
         answer = await self._write(command, timeout)
         result = result_of(answer, session)
-        assert isinstance(result, Transacted), "it has run"
+        if not isinstance(result, Transacted):
+            refuse_other_kind(result)
         for lease in _still_ending(transaction, Done(steps=result.steps, succeeded=bool(result))):
             with anyio.CancelScope(deadline=deadline) as waiting:
                 await machine.wait_for_end(lease, result.index)

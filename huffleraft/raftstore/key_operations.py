@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 from functools import partial
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 import msgspec
 
@@ -235,8 +235,17 @@ async def _written(
 ) -> ApiOutcome[Written]:
     answer = await asked
     result = result_of(answer, stamp)
-    assert isinstance(result, kinds), "a command has a result of its own kind"
+    if not isinstance(result, kinds):
+        refuse_other_kind(result)
     return ApiOutcome(result, answer.index, answer.term)
+
+
+def refuse_other_kind(result: results.Result) -> NoReturn:
+    """Raise BadRequest for a *result* that a session kept from a command of another kind."""
+    assert getattr(result, "replayed", False), "a command has a result of its own kind"
+    raise errors.BadRequest(
+        "this session has used the sequence number for another kind of request; use the next one"
+    )
 
 
 async def _found(asked: Awaitable[Answer]) -> ApiOutcome[Found | Missing]:

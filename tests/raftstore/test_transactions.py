@@ -3,7 +3,7 @@
 import anyio
 import pytest
 
-from huffleraft import MemoryDisk, RaftStore
+from huffleraft import MemoryDisk, RaftStore, SessionStamp
 from huffleraft.client import Add, Compare, End, Get, Grant, Put, Transaction
 from huffleraft.errors import BadRequest, LevelTooLow, TransactionRefused
 from huffleraft.kv.limits import KEY_BYTES_MAX, LEASE_KEYS_AT_ONCE, VALUE_BYTES_MAX
@@ -39,6 +39,17 @@ async def test_the_largest_values_can_be_compared_and_set(store):
     await store.set(key, old)
     assert await store.cas(key, old, new)
     assert await store.transact(Put(key, old), when=[Compare(key, to=new)])
+
+
+async def test_a_sequence_number_of_another_kind_of_request_is_refused(store):
+    session = await store.register_session()
+    first, second = SessionStamp(session, 1), SessionStamp(session, 2)
+    await store.set("a", b"", session=first)
+    with pytest.raises(BadRequest, match="another kind of request"):
+        await store.local_api.transact(Transaction(), session=first)
+    await store.local_api.transact(Transaction(), session=second)
+    with pytest.raises(BadRequest, match="another kind of request"):
+        await store.delete("a", session=second)
 
 
 async def test_a_revoke_is_answered_when_all_keys_are_gone(store):
