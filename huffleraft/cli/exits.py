@@ -56,6 +56,17 @@ KV_EXIT_CODES: dict[int, str] = {
 """How the `kv` commands end: a script must tell a missing key from a cluster that is not there."""
 
 
+LOCK_EXIT_CODES: dict[int, str] = {
+    0: "the command succeeded; if it failed, its own exit code is passed on",
+    1: "the lock was not free in time, and the command did not run",
+    2: "usage: an option or the key is invalid, or the command cannot be started",
+    3: "the lock could not be acquired, and the command did not run",
+    4: "the lock was lost while the command ran, or the request for it had an unknown outcome",
+    130: "stopped by Ctrl-C (143: by SIGTERM, 129: by SIGHUP, 131: by SIGQUIT)",
+}
+"""The exit codes of `kv lock`."""
+
+
 MEMBER_EXIT_CODES: dict[int, str] = {
     0: "done",
     1: "the cluster refuses it, and says why",

@@ -191,7 +191,7 @@ def watch(
     kv_coordination.watch(endpoints, timeout, one, several, after, output)
 
 
-@app.command(cls=KeyCommand, epilog=_EPILOG)
+@app.command(cls=KeyCommand, epilog=exits.exit_codes_text(exits.LOCK_EXIT_CODES))
 def lock(
     key: KeyArgument,
     command: Annotated[
@@ -209,10 +209,13 @@ def lock(
     """Run a command while holding a lock that one at a time can have.
 
     HUFFLERAFT_LOCK_NUMBER is higher than that of every holder before.
-    """
-    from huffleraft.cli import kv_coordination  # noqa: PLC0415
 
-    kv_coordination.lock(endpoints, timeout, key, command, ttl, wait)
+    If the lock is lost, the command's processes get SIGTERM, and SIGKILL at most 5 seconds later.
+    SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to them, and followed by SIGKILL likewise.
+    """
+    from huffleraft.cli import kv_lock  # noqa: PLC0415
+
+    kv_lock.lock(endpoints, timeout, key, command, ttl, wait)
 
 
 @app.command("list", cls=KeyCommand, epilog=_EPILOG)

@@ -1,11 +1,9 @@
-"""What the `kv` commands do that several clients agree by: transactions, watches and locks."""
+"""What the `kv` commands do that several clients agree by: transactions and watches."""
 
 from __future__ import annotations
 
-import os
-import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
@@ -16,10 +14,9 @@ from huffleraft.cli.exits import end
 from huffleraft.cli.kv_requests import client_for, printable, shown, value_of
 from huffleraft.cli.output import Output, notice_if_slow
 from huffleraft.client import Change, Delete, Put, Transaction
-from huffleraft.errors import BadRequest, HistoryGone, LockLost, TransactionRefused
+from huffleraft.errors import BadRequest, HistoryGone, TransactionRefused
 
 _READ_MAX: Final = 4 << 20
-_LOOK_SECONDS: Final = 0.2
 
 
 def put_for(endpoints: str, timeout: float, key: str, value: str, ttl: int) -> None:
@@ -84,38 +81,11 @@ def _told(change: Change) -> Iterator[bytes]:
         yield f"{change.index:>12}  {printable(one.key)} {what}".encode()
 
 
-def lock(
-    endpoints: str, timeout: float, key: str, command: list[str], ttl: int, wait: float | None
-) -> None:
-    """Run *command* while the lock *key* is held, and end as it does."""
-    with client_for(endpoints, timeout) as client, _refusals():
-        try:
-            with client.lock(key, ttl=ttl, value=f"{os.getpid()}".encode(), timeout=wait) as held:
-                numbered = {**os.environ, "HUFFLERAFT_LOCK_NUMBER": str(held.number)}
-                code = _run_while(lambda: held.is_held, command, numbered)
-        except TimeoutError as error:
-            end(1, str(error))
-        except OSError as error:
-            raise typer.BadParameter(f"{command[0]} cannot be run: {error.strerror}") from None
-    raise typer.Exit(code if code >= 0 else 128 - code)
-
-
-def _run_while(holds: Callable[[], bool], command: list[str], environment: dict[str, str]) -> int:
-    """Run *command* to its end, or end it where *holds* does not any more; its exit code."""
-    with subprocess.Popen(command, env=environment) as running:
-        while True:
-            try:
-                return running.wait(_LOOK_SECONDS)
-            except subprocess.TimeoutExpired:
-                if not holds():
-                    running.terminate()
-
-
 @contextmanager
 def _refusals() -> Iterator[None]:
     try:
         yield
     except BadRequest as error:
         raise typer.BadParameter(error.why) from None
-    except (TransactionRefused, HistoryGone, LockLost) as error:
+    except (TransactionRefused, HistoryGone) as error:
         end(3, str(error))

@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager, suppress
-from typing import Any, Final
+from contextlib import asynccontextmanager
+from typing import Any, TypeAlias
 
 import anyio
 
 from huffleraft.client import locks
+from huffleraft.client.lock_transactions import guarded
+from huffleraft.client.lock_waiting import acquire
 from huffleraft.client.outcomes import Transacted
 from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
-from huffleraft.errors import HuffleraftError, LockLost
+from huffleraft.errors import LockLost
 from huffleraft.kv.transactions import Compare, Step
 
-Run = Callable[[Steps[Any]], Awaitable[Any]]
-
-_RELEASE_SECONDS: Final = 2.0
-"""How long a lock is being given back; else it is free after its lease."""
+Run: TypeAlias = Callable[[Steps[Any]], Awaitable[Any]]
 
 
 class Lock(locks.HeldLock):
@@ -26,21 +25,21 @@ class Lock(locks.HeldLock):
 
     def __init__(
         self,
-        held: locks.Held,
+        claim: locks.Claim,
         state: ClientState,
         run: Callable[[Steps[Transacted]], Awaitable[Transacted]],
     ) -> None:
-        super().__init__(held, state)
+        super().__init__(claim, state)
         self._run = run
 
     async def transact(
         self, *then: Step, when: Sequence[Compare] = (), otherwise: Sequence[Step] = ()
     ) -> Transacted:
-        """As `Client.transact`, and nothing is done where somebody else has had the lock since.
+        """Like `Client.transact`, but do nothing and raise LockLost if the lock is lost.
 
-        Then it raises LockLost.
+        A `Put` of the lock's own key changes its value and keeps the lock.
         """
-        return await self._run(locks.guarded(self._state, self._held, then, when, otherwise))
+        return await self._run(guarded(self._state, self._claim, then, when, otherwise))
 
 
 @asynccontextmanager
@@ -54,30 +53,32 @@ async def hold(
     timeout: float | None,  # noqa: ASYNC109  # the same argument as in `SyncClient.lock`
 ) -> AsyncIterator[Lock]:
     """Implement `Client.lock`."""
-    held = await run(locks.acquire(state, key, value, ttl, timeout))
+    claim = locks.Claim(key, value, ttl)
     raised: BaseException | None = None
+
+    async def keep() -> None:
+        await run(locks.keep(state, claim))
+        tasks.cancel_scope.cancel()
+
+    async def release() -> None:
+        nonlocal raised
+        with anyio.CancelScope(shield=True):
+            if not await run(locks.release(state, claim)):
+                raised = raised or LockLost(key, claim.number)
+
     async with anyio.create_task_group() as tasks:
-        tasks.start_soon(_keep, state, run, held, tasks.cancel_scope)
         try:
-            yield Lock(held, state, run)
+            await run(acquire(state, claim, timeout))
+            tasks.start_soon(keep)
+            yield Lock(claim, state, run)
         except anyio.get_cancelled_exc_class():
             raise
-        except BaseException as error:  # noqa: BLE001  # raised below, outside of the group
+        except BaseException as error:  # noqa: BLE001  # raised below, not in an exception group
             raised = error
         finally:
-            if held.is_held:
-                with (
-                    anyio.move_on_after(_RELEASE_SECONDS, shield=True),
-                    suppress(HuffleraftError),
-                ):
-                    await run(locks.release(state, held))
-            else:
-                raised = raised or LockLost(key, held.number)
-        tasks.cancel_scope.cancel()
+            if not claim.is_inherited:
+                # In a task of its own, because no shield protects from asyncio's `Task.cancel`.
+                tasks.start_soon(release)
+            tasks.cancel_scope.cancel()
     if raised is not None:
         raise raised
-
-
-async def _keep(state: ClientState, run: Run, held: locks.Held, holder: anyio.CancelScope) -> None:
-    await run(locks.keep(state, held))
-    holder.cancel()

@@ -24,6 +24,7 @@ from huffleraft.http.limits import (
     CAS_PATH,
     ETCD_OPEN,
     KV_PATH,
+    LOCK_WAIT_PATH,
     TRANSACTIONS_PATH,
     WATCH_PATH,
     is_for_etcd,
@@ -65,6 +66,7 @@ RULES: Final[Mapping[tuple[str, str], tuple[Role, Keys]]] = {
     ("/v1/transactions", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v1/leases/{lease}", "GET"): (Role.READ, Keys.NONE),
     ("/v1/leases/{lease}", "POST"): (Role.WRITE, Keys.NONE),
+    ("/v1/locks/wait", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v1/watch", "GET"): (Role.READ, Keys.BOUNDED),
     ("/v1/call/{method}", "POST"): (Role.WRITE, Keys.ALL),
     (_MEMBERS, "GET"): (Role.ADMIN, Keys.NONE),
@@ -136,7 +138,8 @@ def is_about_a_session(request: Request) -> bool:
 
 def is_about_many_keys(request: Request) -> bool:
     """Whether *request* names keys elsewhere than in its path."""
-    return request.path in (TRANSACTIONS_PATH, WATCH_PATH) or is_for_etcd(request.path)
+    paths = (TRANSACTIONS_PATH, WATCH_PATH, LOCK_WAIT_PATH)
+    return request.path in paths or is_for_etcd(request.path)
 
 
 def _route_of(path: bytes) -> str:
@@ -161,6 +164,8 @@ def _rule_of(head: Request) -> tuple[Role, Keys]:
 
 def only_reads(request: Request) -> bool:
     """Whether *request* changes nothing, so that it can be cancelled and repeated."""
+    if request.path == LOCK_WAIT_PATH:  # it renews a lease, which is safe to repeat
+        return True
     return request.method in ("GET", "HEAD") or _rule_of(request)[0] is Role.READ
 
 

@@ -284,6 +284,10 @@ class StoreApi(KeyApi, Protocol):
         """A watch of the changes of *keys* behind the index *after*, while the block runs."""
         ...
 
+    async def wait_for_lock(self, key: str, lease: int, after: LogIndex, seconds: float) -> bool:
+        """Wait at most *seconds*, and return whether *lease* should repeat its `Acquire`."""
+        ...
+
     def members(self) -> Roster:
         """Who belongs to the cluster, as this node knows it."""
         ...

@@ -50,6 +50,7 @@ BACKUP_PIECE_BYTES: Final = 256 << 10
 
 CAS_PATH: Final = b"/v1/cas/"
 KV_PATH: Final = b"/v1/kv/"
+LOCK_WAIT_PATH: Final = b"/v1/locks/wait"
 LOG_LEVEL_PATH: Final = b"/v1/log-level"
 TRANSACTIONS_PATH: Final = b"/v1/transactions"
 WATCH_PATH: Final = b"/v1/watch"

@@ -128,8 +128,30 @@ def _watch() -> Json:
     )
 
 
+def _wait_for_lock() -> Json:
+    ready: Json = {
+        "type": "object",
+        "properties": {"ready": {"type": "boolean"}},
+        "required": ["ready"],
+    }
+    key = query("key", {"type": "string", "minLength": 1}, "The lock's key.")
+    lease = query("lease", _LEASE["schema"], "The lease that an `acquire` step has queued.")
+    return operation(
+        "waitForLock",
+        "Renew a waiter's lease, and wait at most `timeout` seconds for its turn",
+        {
+            200: answer(
+                "If `ready`, repeat `acquire`; if not, wait again.", schema=ready, headers=PLACE
+            )
+        },
+        {**ELSEWHERE, **_OVER, **_TOO_EARLY},
+        parameters=(key | {"required": True}, lease | {"required": True}, LEADER, TIMEOUT),
+    )
+
+
 PATHS: Final[Json] = {
     "/v1/transactions": {"post": _transactions()},
     "/v1/leases/{lease}": {"parameters": [_LEASE], "get": _time_left(), "post": _renew()},
+    "/v1/locks/wait": {"post": _wait_for_lock()},
     "/v1/watch": {"get": _watch()},
 }

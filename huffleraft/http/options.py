@@ -69,6 +69,8 @@ class Options:
     key: str = ""
     watch_after: int | None = None
     """The index behind which changes are wanted; None for those to come."""
+    # Waiting for a lock.
+    lease: int = 0
 
 
 _NONE: Final = Options()
@@ -115,6 +117,7 @@ def options_of(query: bytes, known: Collection[str]) -> Options:
         watch_after=_whole(chosen["after_index"], "after_index")
         if "after_index" in chosen
         else None,
+        lease=_number(chosen["lease"].encode(), "lease", None) if "lease" in chosen else 0,
         limit=_limit(chosen["limit"]) if "limit" in chosen else PAGE_KEYS,
         values=_one_of(chosen, "values", no="false", yes="true"),
     )

@@ -213,6 +213,9 @@ class SingleNodeStore:
     async def watch_from(self, after: int | None = None, *, timeout: float | None = None) -> int:  # noqa: ASYNC109
         return self.applied if after is None else after
 
+    async def wait_for_lock(self, key: str, lease: int, after: int, seconds: float) -> bool:
+        return True  # as for any lease that is not in a queue
+
     def watching(self, keys: Range, after: int) -> AbstractContextManager[Watch]:
         assert self._machine.watches is not None
         return self._machine.watches.watch(keys, after)

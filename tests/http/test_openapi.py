@@ -27,7 +27,7 @@ def real_operations() -> set[tuple[str, str]]:
     store = SingleNodeStore()
     routes = make_app(store, PositionHeaders(store.node_id), RequestCounts()).routes
     found = {("/v1/kv/{key}", method) for method in ALLOWED.split(", ")}
-    found.add(("/v1/watch", "GET"))
+    found |= {("/v1/watch", "GET"), ("/v1/locks/wait", "POST")}
     for route in routes:
         assert isinstance(route, Route)
         path = route.path.replace("{key:key}", "{key}")
@@ -38,6 +38,7 @@ def real_operations() -> set[tuple[str, str]]:
 def filled(path: str) -> str:
     """*path* with names in it that a node knows."""
     path = path.replace("/v1/watch", "/v1/watch?after_index=0&timeout=1")
+    path = path.replace("/v1/locks/wait", "/v1/locks/wait?key=a&lease=7")
     return path.replace("{key}", "a").replace("{id}", "n1").replace("{lease}", "7")
 
 

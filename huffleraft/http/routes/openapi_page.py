@@ -204,6 +204,9 @@ def _curl(path: str, method: str, operation: Json) -> str:
         is_json = kind == "application/json"
         words.append(f"-d '{_body(body['schema'])}'" if is_json else "--data-binary hello")
     asked = re.sub("{(.*?)}", lambda found: _example(found[1]), path)
+    options = [one for one in operation.get("parameters", ()) if one.get("in") == "query"]
+    if required := [one["name"] for one in options if one.get("required")]:
+        asked += "'?" + "&".join(f"{name}={_example(name)}" for name in required) + "'"
     return f'{_text(" ".join(words))} <span class="here">http://127.0.0.1:7201</span>{_text(asked)}'
 
 

@@ -18,7 +18,7 @@ from huffleraft.http.api import StoreApi
 from huffleraft.http.change_streams import ChangeStreams
 from huffleraft.http.etcd.refusals import worded
 from huffleraft.http.etcd.routes import EtcdRoutes
-from huffleraft.http.limits import KV_PATH, LOG_LEVEL_PATH, WATCH_PATH, is_for_etcd
+from huffleraft.http.limits import KV_PATH, LOCK_WAIT_PATH, LOG_LEVEL_PATH, WATCH_PATH, is_for_etcd
 from huffleraft.http.messages import BodyAwaited, Request, Response, at_once, problem_response
 from huffleraft.http.position import PositionHeaders
 from huffleraft.http.problems import RETRY_MS, Problem, internal_error, problem_of
@@ -27,6 +27,7 @@ from huffleraft.http.routes.asgi import run
 from huffleraft.http.routes.conditions import on_condition
 from huffleraft.http.routes.coordination import WatchRoute
 from huffleraft.http.routes.keys import KeyRoutes
+from huffleraft.http.routes.locks import LockWaitRoute
 from huffleraft.http.routes.metrics import OPERATIONS, RequestCounts
 
 _log = logging.getLogger("huffleraft.http")
@@ -42,6 +43,7 @@ class Router:
         self._keys = KeyRoutes(api, self._position)
         streams = ChangeStreams(api)
         self._watch = WatchRoute(api, self._position, streams)
+        self._lock_wait = LockWaitRoute(api, self._position, streams)
         self._etcd = EtcdRoutes(api, streams, access)
         self._counts = RequestCounts()
         self._app = make_app(api, self._position, self._counts)
@@ -63,6 +65,8 @@ class Router:
             answering = self._etcd.answer(request)
         elif request.path == WATCH_PATH:
             answering = self._watch.answer(request)
+        elif request.path == LOCK_WAIT_PATH:
+            answering = self._lock_wait.answer(request)
         else:
             answering = run(self._app, request)
         return self._completed(request, answering, operation, begin)

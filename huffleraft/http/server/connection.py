@@ -28,6 +28,7 @@ from huffleraft.http.etcd.refusals import worded
 from huffleraft.http.limits import (
     BODY_READ_BYTES,
     ETCD_WATCH_PATH,
+    LOCK_WAIT_PATH,
     READ_BYTES,
     SMALL_READS_MAX,
     WATCH_PATH,
@@ -295,7 +296,7 @@ class Connection:
             requests[0] = msgspec.structs.replace(requests[0], waited=self._waited)
             self._waited = 0.0
             self._body.complete()
-        self.is_watching = requests[0].path in (WATCH_PATH, ETCD_WATCH_PATH)
+        self.is_watching = requests[0].path in (WATCH_PATH, ETCD_WATCH_PATH, LOCK_WAIT_PATH)
         if self.is_watching and self._closing:  # it would outlast the reason for closing
             self._http.closing = True
             return

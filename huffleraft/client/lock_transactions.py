@@ -1,0 +1,83 @@
+"""Transactions that take effect only while a lock is held."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from huffleraft.client.coordination_requests import transact
+from huffleraft.client.locks import Claim
+from huffleraft.client.outcomes import Transacted
+from huffleraft.client.retries import Steps
+from huffleraft.client.state import ClientState
+from huffleraft.errors import LockLost
+from huffleraft.kv.limits import STEPS_MAX
+from huffleraft.kv.transactions import Compare, Delete, Done, End, Put, Step, Transaction, parts_of
+from huffleraft.machine.ranges import Range
+
+
+def guarded(
+    state: ClientState,
+    claim: Claim,
+    then: Sequence[Step],
+    when: Sequence[Compare],
+    otherwise: Sequence[Step],
+) -> Steps[Transacted]:
+    """Run a transaction if the lock is still held.  Raises LockLost.
+
+    A forked child cannot know whether its parent has renewed the lock, so only the cluster decides.
+    """
+    if not (claim.is_held or (claim.is_inherited and not claim.is_over)):
+        raise LockLost(claim.key, claim.number)
+    inner = Transaction(tuple(when), tuple(then), tuple(otherwise))
+    size = len(list(parts_of(inner))) + 1
+    inner = _keeping_lease(inner, claim)
+    # The first condition alone excludes other holders, so the largest transactions still fit.
+    conditions = claim.conditions if size + 2 <= STEPS_MAX else claim.conditions[:1]
+    done = yield from transact(state, [inner], conditions, [])
+    if not done.succeeded:
+        claim.is_over = True
+        raise LockLost(claim.key, claim.number)
+    inside = done.steps[0]
+    if _removes_lock(inner, inside, claim):
+        claim.is_over = True
+    return Transacted(
+        succeeded=inside.succeeded is True,
+        steps=inside.steps,
+        index=done.index,
+        replayed=done.replayed,
+        attempts=done.attempts,
+    )
+
+
+def _keeping_lease(transaction: Transaction, claim: Claim) -> Transaction:
+    """Return *transaction* with the lock's lease on each plain `Put` of the lock's key."""
+
+    def convert(step: Step) -> Step:
+        match step:
+            case Put(key=claim.key, lease=0, ttl=None):
+                return replace(step, lease=claim.lease)
+            case Transaction():
+                return _keeping_lease(step, claim)
+            case _:
+                return step
+
+    then, otherwise = map(convert, transaction.then), map(convert, transaction.otherwise)
+    return Transaction(transaction.when, tuple(then), tuple(otherwise))
+
+
+def _removes_lock(step: Step, done: Done, claim: Claim) -> bool:
+    """Return whether *step*, whose result is *done*, deleted the lock's key or ended its lease."""
+    match step:
+        case Delete(keys=None):
+            return step.key == claim.key
+        case Delete(keys=Range() as keys):
+            return keys.holds(claim.key)
+        case End(lease=claim.lease, term=None, granted=None):
+            return True
+        case Transaction():
+            branch = step.then if done.succeeded else step.otherwise
+            return any(_removes_lock(*one, claim) for one in zip(branch, done.steps, strict=True))
+        case _:
+            return False

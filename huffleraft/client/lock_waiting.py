@@ -1,0 +1,176 @@
+"""Acquiring a lock: in its queue, or by racing for its key if the cluster is below level 5.
+
+The client picks the id of its lease.  So it can end the lease even if it is interrupted before the
+response arrives.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+from urllib.parse import quote
+
+import msgspec
+
+from huffleraft.client import long_polls
+from huffleraft.client.coordination_requests import changes, transact
+from huffleraft.client.locks import RENEW_AFTER, RETRY_SECONDS, Claim, Deadline, end_lease, refresh
+from huffleraft.client.messages import Request
+from huffleraft.client.outcomes import OperationFailed, Transacted
+from huffleraft.client.retries import Steps, Wait
+from huffleraft.client.state import ClientState
+from huffleraft.errors import (
+    BadRequest,
+    HistoryGone,
+    HuffleraftError,
+    LevelTooLow,
+    TransactionRefused,
+)
+from huffleraft.kv.limits import check_value
+from huffleraft.kv.transactions import Acquire, Compare, Done, Get, Grant, Put, Step
+
+lease_ids: random.Random = random.SystemRandom()
+"""The source of lease ids, which a simulation replaces.
+
+The client's own generator will not do: two clients may have been given the same seed.
+"""
+
+_POLL_SHARE: Final = 0.4
+"""The share of its TTL that a waiter spends in one poll, so that one poll may go unanswered."""
+
+_NO_QUEUE: Final = (LevelTooLow.code, BadRequest.code)
+"""How `Acquire` is refused below level 5, and by a node of the previous release."""
+
+
+class _Turn(msgspec.Struct, frozen=True):
+    ready: bool
+
+
+_TURN: Final = msgspec.json.Decoder(_Turn)
+
+
+def acquire(state: ClientState, claim: Claim, timeout: float | None) -> Steps[None]:
+    """Wait until *claim* holds its lock.  Raises TimeoutError after *timeout* seconds.
+
+    However this ends, the caller must run `locks.release`.
+    """
+    check_value(claim.value)
+    deadline = Deadline(math.inf if timeout is None else timeout)
+    attempt = _queue
+    while True:
+        try:
+            yield from attempt(state, claim, deadline)
+        except OperationFailed as failure:
+            if attempt is _race or failure.code not in _NO_QUEUE:
+                raise
+            attempt = _race
+        else:
+            if claim.number and (yield from _is_usable(state, claim, deadline)):
+                return
+            if not deadline.left > 0:
+                raise TimeoutError(f"the lock {claim.key!r} was not free within {timeout:g} s")
+        yield from end_lease(state, claim)
+
+
+def _is_usable(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:
+    """Return whether the lock that was just acquired is still held; renew it if time is short."""
+    if claim.expiry.left < claim.ttl * RENEW_AFTER and deadline.left > 0:
+        expiry = yield from refresh(state, claim, Deadline(math.inf))
+        if expiry is None:
+            return False
+        claim.expiry = expiry
+    return claim.expiry.left > 0
+
+
+def _queue(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:
+    """Join the queue.  Return with the lock, at the deadline, or when the lease has ended."""
+    lease = _new_lease_id()
+    step = Acquire(claim.key, claim.value, lease)
+    done = yield from _grant(state, claim, lease, [step], [])
+    result = done.steps[-1]
+    while not result.succeeded:
+        if not (yield from _wait_for_turn(state, claim, deadline)):
+            return
+        try:
+            result = (yield from transact(state, [step], [], [], idempotent=True)).steps[0]
+        except TransactionRefused as refusal:
+            if refusal.fault in ("lease-unknown", "lease-taken"):
+                return
+            raise
+    _record_key(claim, result)
+
+
+def _wait_for_turn(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:
+    """Return True when the lock is free for *claim*; False at the deadline, or without a lease.
+
+    Each poll also renews the lease.  Raises OperationFailed if the cluster stops responding.
+    """
+    query = f"key={quote(claim.key, safe='')}&lease={claim.lease}&leader=forward"
+    request = Request("POST", "/v1/locks/wait", query)
+    name = f"wait for the lock {claim.key!r}"
+    patience: Deadline | None = None
+    while (left := deadline.left) > 0:
+        expiry = Deadline(claim.ttl)
+        try:
+            operation, response = yield from long_polls.poll(
+                state, name, request, ("lease-over",), min(left, claim.ttl * _POLL_SHARE)
+            )
+        except OperationFailed as failure:
+            patience = patience or Deadline(state.patience.total)
+            if patience.left <= 0 or not all(one.may_pass for one in failure.attempts):
+                raise
+            yield Wait(max(0.0, min(RETRY_SECONDS, deadline.left)))
+            continue
+        if response.attempt.code is not None:
+            return False
+        claim.expiry, patience = expiry, None
+        if operation.document(response, _TURN).ready:
+            return True
+    return False
+
+
+def _race(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:
+    """Create the key if it is missing.  Otherwise return when it may be, or at the deadline."""
+    lease = _new_lease_id()
+    steps = (Put(claim.key, claim.value, lease), Get(claim.key, values=False))
+    done = yield from _grant(state, claim, lease, steps, [Compare(claim.key, of="created", to=0)])
+    if done.succeeded:
+        _record_key(claim, done.steps[-1])
+        return
+    after = done.index
+    with suppress(HistoryGone, OperationFailed):  # the next attempt finds out
+        while (left := deadline.left) > 0:
+            found, after = yield from changes(state, claim.key, "", after, left)
+            if any(one.value is None for change in found for one in change.keys):
+                return
+
+
+def _grant(
+    state: ClientState, claim: Claim, lease: int, steps: Sequence[Step], when: Sequence[Compare]
+) -> Steps[Transacted]:
+    """If *when* holds, grant *lease* to *claim* and run *steps*."""
+    claim.is_granted, claim.number, claim.expiry = False, 0, Deadline(claim.ttl)
+    claim.lease = lease
+    try:
+        done = yield from transact(state, [Grant(claim.ttl, lease), *steps], when, [])
+    except HuffleraftError as error:
+        if error.definite:
+            claim.lease = 0
+        raise
+    if not done.succeeded:
+        claim.lease = 0
+    claim.is_granted = done.succeeded
+    return done
+
+
+def _record_key(claim: Claim, result: Done) -> None:
+    (key,) = result.keys
+    claim.number = claim.checked = key.created
+
+
+def _new_lease_id() -> int:
+    """Return an id that JavaScript can read, far above those that a cluster picks at first."""
+    return lease_ids.randrange(1 << 52, 1 << 53)
