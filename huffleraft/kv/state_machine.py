@@ -61,7 +61,7 @@ from huffleraft.machine.engine import Engine
 from huffleraft.machine.former_members import level_in
 from huffleraft.machine.ranges import Range
 from huffleraft.machine.results import Refused
-from huffleraft.machine.transitions import Applied
+from huffleraft.machine.transitions import Applied, may_run
 from huffleraft.ports import Row
 
 
@@ -96,7 +96,12 @@ class KvStateMachine(Engine[transitions.Operation]):
     ) -> dict[str, Row | None]:
         """Fetch the rows of *commands*.  A transaction over ranges is also run, page by page."""
         rows = await super()._rows_for(commands)
-        if isinstance(placed := commands[0], transitions.Placed) and self._reads_ranges(placed):
+        placed = commands[0]
+        if (
+            isinstance(placed, transitions.Placed)
+            and self._reads_ranges(placed)
+            and may_run(self._sessions, placed.asked.session)  # a retry must not read it all again
+        ):
             running = transitions.transact(rows, self.lease_table, placed, self._level)
             try:
                 wanted = next(running)

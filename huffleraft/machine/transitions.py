@@ -50,6 +50,14 @@ def register(sessions: SessionsView, index: LogIndex, owner: str | None = None) 
     return Applied(encode(Registered(index)), (), _written(sessions, index, row))
 
 
+def may_run(sessions: SessionsView, stamp: SessionStamp | None) -> bool:
+    """Whether a command with *stamp* may run: False if `run_once` will certainly skip it."""
+    if stamp is None:
+        return True
+    held = sessions.get(stamp.session)
+    return held is not None and stamp.sequence > held.sequence
+
+
 def run_once(
     sessions: SessionsView,
     index: LogIndex,
