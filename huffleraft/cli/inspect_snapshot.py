@@ -79,8 +79,8 @@ def _facts(found: SnapshotFile, stream: BufferedReader) -> dict[str, object]:
     copy = found.copy
     facts: dict[str, object] = {"index": copy.index, "term": found.term}
     about = {"bytes": copy.size, "sha256": copy.digest.hex()}
-    if found.present < copy.size:
-        return {**facts, **about, "received": found.present, "sound": None}
+    if found.received is not None:
+        return {**facts, **about, "received": found.received, "sound": None}
     members, counts = members_in(None), {True: 0, False: 0}
     for page in found.pages(stream):
         counts[isinstance(page, RowsPage)] += len(page.records)

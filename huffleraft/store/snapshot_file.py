@@ -34,8 +34,8 @@ class SnapshotFile:
     """Of the last entry included, or a later one; None likewise."""
     start: int
     """The offset of the copy's first byte."""
-    present: int
-    """Bytes of the copy that are there; fewer than its size while it is being received."""
+    received: int | None
+    """The bytes so far of a copy that a node is still receiving.  Any other file must be whole."""
 
     def pages(self, file: BufferedReader) -> Iterator[copies.Page]:
         """The pages, each verified, and after the last one the whole; raises SnapshotDamaged."""
@@ -67,4 +67,5 @@ def read_header(file: BufferedReader) -> SnapshotFile:
         copy = copies.describe(file)
     start = file.tell()
     present = file.seek(0, SEEK_END) - start
-    return SnapshotFile(copy, cluster_id, term, start, present)
+    is_arriving = magic == incoming.MAGIC and present < copy.size
+    return SnapshotFile(copy, cluster_id, term, start, present if is_arriving else None)

@@ -1,15 +1,22 @@
 """`huffleraft inspect snapshot` tells what a backup or a stored copy holds, and if it is sound."""
 
 import json
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import anyio
 import pytest
+import typer
 
 from huffleraft.cli import main
+from huffleraft.cli.inspect_snapshot import show_snapshot
+from huffleraft.cli.output import Output
 from huffleraft.core import Configuration, Snapshot
+from huffleraft.errors import BackupUnusable, ConfigurationInvalid
 from huffleraft.ports import Flush, Row
+from huffleraft.raftstore.restoring import restore_backup
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import open_sqlite
 from tests.cli.test_command_line import sentence_of
@@ -88,6 +95,26 @@ def test_a_file_that_ends_early_is_not_believed(
     file = tmp_path / "file"
     file.write_bytes(GOLDEN.read_bytes()[:size])
     sentence_of(capsys, 11 if size > 18 else 16, "inspect", "snapshot", file)
+
+
+def is_refused(check: Callable[..., object], *arguments: object) -> bool:
+    try:
+        check(*arguments)
+    except (typer.Exit, BackupUnusable, ConfigurationInvalid):
+        return True
+    return False
+
+
+def test_inspect_and_restore_both_refuse_every_altered_backup(tmp_path: Path) -> None:
+    good, file = GOLDEN.read_bytes(), tmp_path / "backup"
+    altered = [good[:size] for size in range(len(good))]
+    altered += [good + more for more in (b"\0", b"\n", good)]
+    altered += [good[:n] + bytes([good[n] ^ 1]) + good[n + 1 :] for n in range(len(good))]
+    inspect = partial(show_snapshot, values=False)
+    for data in (*altered, good):
+        file.write_bytes(data)
+        assert is_refused(inspect, file, Output.TABLE) == (data != good), data
+        assert is_refused(restore_backup, file, tmp_path / "node") == (data != good), data
 
 
 def test_what_holds_no_snapshot_is_refused(
