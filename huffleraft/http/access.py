@@ -25,8 +25,6 @@ from huffleraft.http.limits import (
     ETCD_OPEN,
     KV_PATH,
     LOCK_WAIT_PATH,
-    TRANSACTIONS_PATH,
-    WATCH_PATH,
     is_for_etcd,
 )
 from huffleraft.http.messages import Request
@@ -64,8 +62,8 @@ RULES: Final[Mapping[tuple[str, str], tuple[Role, Keys]]] = {
     ("/v1/cas/{key}", "POST"): (Role.WRITE, Keys.ONE),
     (_SESSIONS, "POST"): (Role.WRITE, Keys.NONE),
     ("/v1/transactions", "POST"): (Role.WRITE, Keys.BOUNDED),
-    ("/v1/leases/{lease}", "GET"): (Role.READ, Keys.NONE),
-    ("/v1/leases/{lease}", "POST"): (Role.WRITE, Keys.NONE),
+    ("/v1/leases/{lease}", "GET"): (Role.READ, Keys.BOUNDED),
+    ("/v1/leases/{lease}", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v1/locks/wait", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v1/watch", "GET"): (Role.READ, Keys.BOUNDED),
     ("/v1/call/{method}", "POST"): (Role.WRITE, Keys.ALL),
@@ -94,7 +92,7 @@ _ETCD_RULES: Final[Mapping[tuple[str, str], tuple[Role, Keys]]] = {
     ("/v3/kv/txn", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v3/watch", "POST"): (Role.READ, Keys.BOUNDED),
     ("/v3/lease/grant", "POST"): (Role.WRITE, Keys.NONE),
-    ("/v3/lease/keepalive", "POST"): (Role.WRITE, Keys.NONE),
+    ("/v3/lease/keepalive", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v3/lease/revoke", "POST"): (Role.WRITE, Keys.BOUNDED),
     ("/v3/lease/timetolive", "POST"): (Role.READ, Keys.BOUNDED),
     ("/v3/kv/lease/revoke", "POST"): (Role.WRITE, Keys.BOUNDED),
@@ -138,8 +136,9 @@ def is_about_a_session(request: Request) -> bool:
 
 def is_about_many_keys(request: Request) -> bool:
     """Whether *request* names keys elsewhere than in its path."""
-    paths = (TRANSACTIONS_PATH, WATCH_PATH, LOCK_WAIT_PATH)
-    return request.path in paths or is_for_etcd(request.path)
+    if request.path.startswith(KV_PATH):
+        return False
+    return is_for_etcd(request.path) or _rule_of(request)[1] is Keys.BOUNDED
 
 
 def _route_of(path: bytes) -> str:

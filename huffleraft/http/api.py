@@ -218,6 +218,16 @@ class KeyApi(Protocol):
         """The term of *lease*, and the keys that end with it."""
         ...
 
+    async def lease_outside(
+        self,
+        leases: tuple[int, ...],
+        prefix: str,
+        *,
+        timeout: float | None = None,  # noqa: ASYNC109
+    ) -> int:
+        """Return the first of *leases* with a key or a lock outside *prefix*, or 0."""
+        ...
+
     async def leases(
         self,
         *,

@@ -105,7 +105,14 @@ class LeaseKeys(Record, frozen=True, tag=6):
     lease: Lease
 
 
-Query: TypeAlias = Get | StateHash | Scan | Renew | TimeLeft | Select | LeaseKeys
+class LeaseOutside(Record, frozen=True, tag=7):
+    """Which of *leases* has a key or a lock that does not start with *prefix*."""
+
+    leases: tuple[int, ...]
+    prefix: str
+
+
+Query: TypeAlias = Get | StateHash | Scan | Renew | TimeLeft | Select | LeaseKeys | LeaseOutside
 
 
 class Found(Record, frozen=True, tag=0):
@@ -198,7 +205,15 @@ class LeaseHeld(Record, frozen=True, tag=8):
     keys: tuple[Key, ...]
 
 
-Answer: TypeAlias = Found | Missing | Hashed | Page | Renewed | Selected | LeaseHeld | Refused
+class LeaseFound(Record, frozen=True, tag=9):
+    """The first lease that matches, or 0."""
+
+    lease: int
+
+
+Answer: TypeAlias = (
+    Found | Missing | Hashed | Page | Renewed | Selected | LeaseHeld | LeaseFound | Refused
+)
 
 _QUERIES: Format[Query] = Format("query", Query)
 _ANSWERS: Format[Answer] = Format("answer", Answer)
@@ -220,7 +235,7 @@ def encode_query(query: Query) -> bytes:
         case Select(first, end):
             if max(len(first), len(end)) > BOUND_BYTES_MAX:
                 raise InvalidKey(f"a range ends with more than {BOUND_BYTES_MAX} bytes")
-        case StateHash() | Renew() | TimeLeft() | LeaseKeys():
+        case StateHash() | Renew() | TimeLeft() | LeaseKeys() | LeaseOutside():
             pass
     return encode(query)
 
@@ -234,7 +249,7 @@ def decode_query(data: bytes) -> Query:
         case Scan(prefix, after):
             for part in filter(None, (prefix, after)):
                 _require_key(part)
-        case StateHash() | Renew() | TimeLeft() | Select() | LeaseKeys():
+        case StateHash() | Renew() | TimeLeft() | Select() | LeaseKeys() | LeaseOutside():
             pass
     return query
 

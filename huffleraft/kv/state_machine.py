@@ -31,8 +31,10 @@ from huffleraft.kv.queries import (
     Found,
     Get,
     Hashed,
+    LeaseFound,
     LeaseHeld,
     LeaseKeys,
+    LeaseOutside,
     Missing,
     Page,
     Renew,
@@ -248,8 +250,23 @@ class KvStateMachine(Engine[transitions.Operation]):
                     return encode_answer(Refused(TOO_LARGE))
                 keys = tuple(one.key.removeprefix(names) for one in found)
                 return encode_answer(LeaseHeld(self.leases.get(lease, 0), keys))
+            case LeaseOutside(leases=leases, prefix=prefix):
+                return encode_answer(LeaseFound(await self._lease_outside(leases, prefix)))
             case Renew() | TimeLeft():
                 raise AssertionError("memory knows the time of leases")
+
+    async def _lease_outside(self, leases: Sequence[int], prefix: str) -> int:
+        """Return the first of *leases* with a key or a lock outside *prefix*, or 0."""
+        for lease in leases:
+            ticket = self.lease_table.tickets.get(lease)
+            if ticket is not None and not ticket.key.startswith(prefix):
+                return lease
+            names = keys_of_lease(lease)
+            every, inside = Range.of_prefix(names), Range.of_prefix(names + prefix)
+            for outside in (every._replace(end=inside.first), every._replace(first=inside.end)):
+                if await self._within(outside, limit=0, values=False) != []:  # None is too many
+                    return lease
+        return 0
 
     def _answer(self, row: Row | None) -> bytes:
         if row is None:

@@ -14,8 +14,10 @@ from huffleraft.errors import BadRequest, HistoryGone, LevelTooLow, OutcomeUnkno
 from huffleraft.http.position import ApiOutcome
 from huffleraft.kv.commands import Transact
 from huffleraft.kv.queries import (
+    LeaseFound,
     LeaseHeld,
     LeaseKeys,
+    LeaseOutside,
     Renew,
     Renewed,
     Select,
@@ -126,6 +128,19 @@ class Coordination(KeyOperations):
             raise BadRequest(decoded.why)
         assert isinstance(decoded, LeaseHeld), "it is a lease that was asked for"
         return ApiOutcome(decoded, answer.index, answer.term)
+
+    async def lease_outside(
+        self,
+        leases: tuple[int, ...],
+        prefix: str,
+        *,
+        timeout: float | None = None,  # noqa: ASYNC109  # on the node's own clock
+    ) -> int:
+        """Return the first of *leases* with a key or a lock outside *prefix*, or 0."""
+        answer = await self._read(LeaseOutside(leases, prefix), timeout, "linearizable")
+        decoded = decode_answer(answer.payload)
+        assert isinstance(decoded, LeaseFound), "it is a lease that was asked for"
+        return decoded.lease
 
     async def leases(
         self,

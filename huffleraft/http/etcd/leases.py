@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.change_streams import require_within
 from huffleraft.http.etcd.messages import LeaseRequest, Message, message, parsed
 from huffleraft.http.etcd.node import SECONDS, EtcdNode
@@ -41,6 +42,7 @@ class EtcdLeases:
     async def keep_alive(self, request: Request) -> Message:
         """Give one its full term again; without a `TTL` it is over."""
         lease = _named(request).ID
+        await require_leases_within(self._node.api.patient, lease, request.prefix, SECONDS)
         renewed = await self._node.api.patient.renew_lease(lease, timeout=SECONDS)
         header = self._node.header(renewed.index)
         return {"result": message(header=header, ID=lease, TTL=int(renewed.result or 0))}
@@ -48,6 +50,7 @@ class EtcdLeases:
     async def time_to_live(self, request: Request) -> Message:
         """How long one still runs, and its keys."""
         asked = _named(request)
+        await require_leases_within(self._node.api.patient, asked.ID, request.prefix, SECONDS)
         left = await self._node.api.patient.lease_time_left(asked.ID, timeout=SECONDS)
         header = self._node.header(left.index)
         if left.result is None:

@@ -6,6 +6,7 @@ from hashlib import sha256
 from typing import Final
 
 from huffleraft.core.types import LogIndex, NodeId
+from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.api import StoreApi
 from huffleraft.http.change_streams import require_within
 from huffleraft.http.etcd.messages import Message, message
@@ -49,6 +50,7 @@ class EtcdNode:
         """
         for keys in keys_asked(transaction):
             require_within(keys, request.prefix)
+        await require_leases_within(self.api.patient, transaction, request.prefix, SECONDS)
         outcome = await self.api.patient.transact(
             transaction, timeout=SECONDS, prefix=request.prefix
         )

@@ -21,6 +21,7 @@ from starlette.responses import Response as AsgiResponse
 
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import BadRequest, HuffleraftError
+from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.api import StoreApi
 from huffleraft.http.change_streams import ChangeStreams, require_within
 from huffleraft.http.messages import Headers, Request, Response, problem_response
@@ -64,6 +65,7 @@ class CoordinationRoutes:
         timeout = options.timeout
         if timeout is not None:
             timeout -= scope["state"]["waited"]
+        await require_leases_within(self._api, asked, scope["state"]["prefix"], timeout)
         outcome = await key_api(self._api, options).transact(
             asked,
             timeout=timeout,
@@ -86,6 +88,7 @@ class CoordinationRoutes:
         if not 1 <= lease <= INTEGER_MAX:
             raise BadRequest(f"the lease is {named[:40]!r}; a number from 1 on is expected")
         api = key_api(self._api, options)
+        await require_leases_within(api, lease, request.scope["state"]["prefix"], options.timeout)
         ask = api.renew_lease if request.method == "POST" else api.lease_time_left
         outcome = await ask(lease, timeout=options.timeout)
         headers = self._position.of(outcome)

@@ -10,6 +10,7 @@ from typing import Final
 import anyio
 
 from huffleraft.errors import BadRequest
+from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.api import StoreApi
 from huffleraft.http.change_streams import ChangeStreams, require_within
 from huffleraft.http.messages import Request, Response, problem_response
@@ -46,6 +47,7 @@ class LockWaitRoute:
         seconds = options.timeout or _SECONDS_MIN
         deadline = anyio.current_time() + seconds
         with self._streams.counted(seconds):
+            await require_leases_within(self._api, options.lease, request.prefix, None)
             renewed = await key_api(self._api, options).renew_lease(options.lease)
             if renewed.result is None:
                 return problem_response(lease_over(options.lease))

@@ -106,7 +106,7 @@ class Router:
         *answer* is `Router.answer`, behind whatever access checks the connection has.
         """
         try:
-            return await answer(head)
+            response = await answer(head)
         except BodyAwaited:  # which only writes do, and only a leader takes these, but for one
             if head.path == LOG_LEVEL_PATH or is_for_etcd(head.path):
                 return None
@@ -114,6 +114,7 @@ class Router:
             asked = {b"leader=forward": True, b"leader=redirect": False}.get(next(said, b""))
             refusal = self._refusal(forward=self._api.forwards(asked))
             return None if refusal is None else self.problem(problem_of(refusal, head.target))
+        return response if response.pieces is None else None  # a stream starts after the body
 
     def _refusal(self, *, forward: bool) -> HuffleraftError | None:
         """Why no write can be taken here now, as far as this node knows."""

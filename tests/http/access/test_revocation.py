@@ -9,6 +9,7 @@ import anyio
 import pytest
 
 from huffleraft.http.access_file import hash_of
+from huffleraft.kv.transactions import Acquire, Grant, Transaction
 from huffleraft.tls.client import client_context
 from huffleraft.tls.files import TlsFiles
 from tests.http.access.wire import Call, exchange, open_node
@@ -104,6 +105,21 @@ async def test_a_caller_with_a_certificate_gets_nothing_after_it_is_removed(file
         body = await watch.read()
         assert NEW not in body
         assert b"no caller has the certificate" in body
+
+
+@pytest.mark.parametrize("text", ["", rules(role="read"), rules(prefix="staff/")])
+async def test_a_wait_for_a_lock_is_refused(file, text):
+    async with open_node(file) as node:
+        for lease in (1, 2):
+            await node.transact(Transaction(then=(Grant(600, lease), Acquire(KEY, b"", lease))))
+        call = Call("POST", f"/v1/locks/wait?key={KEY}&lease=2&timeout=25")
+        async with exchange(node, call, TOKEN) as wait:
+            while not node._opened.machine._waits.are_any:
+                await anyio.lowlevel.checkpoint()
+
+            change(node, file, text)
+
+            assert await wait.read_head() in (401, 403)
 
 
 @pytest.mark.parametrize("text", ["", rules(role="read"), rules(prefix="staff/")])

@@ -1,0 +1,35 @@
+"""Keeps a caller that is limited to a prefix away from leases that reach outside it.
+
+Renewing such a lease would keep other callers' keys alive, and attaching a key to it would stop its
+owner from using it.  `End` needs no check here: the state machine refuses it.
+"""
+
+from __future__ import annotations
+
+from huffleraft.errors import Forbidden
+from huffleraft.http.api import KeyApi
+from huffleraft.kv.transactions import Acquire, Put, Transaction, check_transaction, parts_of
+
+
+async def require_leases_within(
+    api: KeyApi,
+    leases: int | Transaction,
+    prefix: str,
+    seconds: float | None,
+) -> None:
+    """Raise Forbidden if a lease has a key or a lock that does not start with *prefix*.
+
+    *leases* is one id, or a transaction that attaches keys to leases.  With a prefix this costs a
+    read of at most *seconds*, and raises as a read does.
+    """
+    if not prefix:
+        return
+    ids = (leases,) if isinstance(leases, int) else _attached_to(leases)
+    if ids and (lease := await api.lease_outside(ids, prefix, timeout=seconds)):
+        raise Forbidden(f"lease {lease} has a key or a lock that does not start with {prefix!r}")
+
+
+def _attached_to(asked: Transaction) -> tuple[int, ...]:
+    check_transaction(asked)  # which bounds the number of leases
+    steps = (step for step in parts_of(asked) if isinstance(step, Put | Acquire))
+    return tuple(sorted({step.lease for step in steps if step.lease}))

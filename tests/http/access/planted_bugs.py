@@ -1,0 +1,84 @@
+"""Bugs in access control that the property test has to catch."""
+
+from msgspec.structs import replace
+
+from huffleraft.http import access, access_leases
+from huffleraft.http.access import Keys
+from huffleraft.http.access_file import Role
+from huffleraft.http.change_streams import require_within
+from huffleraft.http.routes.router import Router
+from huffleraft.kv import transactions
+from huffleraft.kv.lease_steps import LeaseSteps
+
+
+def a_page_is_not_checked(patch):
+    patch.setitem(access.RULES, ("/v1/kv", "GET"), (Role.READ, Keys.NONE))
+
+
+def a_delete_is_not_checked(patch):
+    patch.setitem(access.RULES, ("/v1/kv/{key}", "DELETE"), (Role.WRITE, Keys.NONE))
+
+
+def a_backup_is_not_checked(patch):
+    patch.setitem(access.RULES, ("/v1/backup", "GET"), (Role.ADMIN, Keys.NONE))
+
+
+def a_watch_is_not_checked(patch):
+    patch.setitem(access.RULES, ("/v1/watch", "GET"), (Role.READ, Keys.NONE))
+
+
+def a_renewal_is_not_checked(patch):
+    patch.setitem(access.RULES, ("/v1/leases/{lease}", "POST"), (Role.WRITE, Keys.NONE))
+
+
+def a_head_is_answered_without_its_caller(patch):
+    answer_head = Router.answer_head
+    patch.setattr(Router, "answer_head", lambda self, head, _: answer_head(self, head, self.answer))
+
+
+def a_session_answers_any_caller(patch):
+    patch.setattr("huffleraft.http.access.Access.named", _named_as_staff(access.Access.named))
+
+
+def _named_as_staff(named):
+    return lambda *arguments: replace(named(*arguments), caller="staff")
+
+
+def the_other_branch_is_not_checked(patch):
+    def keys_asked(asked):
+        return transactions.keys_asked(replace(asked, otherwise=()))
+
+    patch.setattr("huffleraft.http.routes.coordination.keys_asked", keys_asked)
+
+
+def only_the_start_of_a_range_is_checked(patch):
+    def require_start_within(keys, prefix):
+        require_within(keys if isinstance(keys, str) else keys.first.decode(), prefix)
+
+    patch.setattr("huffleraft.http.etcd.keys.require_within", require_start_within)
+
+
+def a_foreign_lease_may_be_attached(patch):
+    patch.setattr(access_leases, "_attached_to", lambda _: ())
+
+
+def only_the_first_keys_of_an_ending_lease_are_checked(patch):
+    check = LeaseSteps._require_within_prefix
+    patch.setattr(
+        LeaseSteps, "_require_within_prefix", lambda self, lease, keys: check(self, lease, keys[:2])
+    )
+
+
+PLANTED_BUGS = (
+    a_page_is_not_checked,
+    a_delete_is_not_checked,
+    a_backup_is_not_checked,
+    a_watch_is_not_checked,
+    a_renewal_is_not_checked,
+    a_head_is_answered_without_its_caller,
+    a_session_answers_any_caller,
+    the_other_branch_is_not_checked,
+    only_the_start_of_a_range_is_checked,
+    a_foreign_lease_may_be_attached,
+    only_the_first_keys_of_an_ending_lease_are_checked,
+)
