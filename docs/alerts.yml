@@ -15,6 +15,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader: nothing can be written"
+      - alert: HuffleraftStateDiverged
+        expr: max by (job) (huffleraft_diverged_members) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "members of {{ $labels.job }} hold different states; run huffleraft cluster status"
       - alert: HuffleraftNodeCutOff
         expr: huffleraft_leader_known == 0
         for: 5m

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from huffleraft.machine.commands import SessionStamp
     from huffleraft.machine.methods import At, command, query
     from huffleraft.machine.tables import Table
-    from huffleraft.raftstore import RaftMachine, RaftStore
+    from huffleraft.raftstore import MemoryCluster, RaftMachine, RaftStore
     from huffleraft.runtime.memory_network import MemoryHub
     from huffleraft.settings import NodeSettings
     from huffleraft.store.memory import MemoryDisk
@@ -29,6 +29,7 @@ __all__ = [
     "At",
     "Client",
     "HuffleraftError",
+    "MemoryCluster",
     "MemoryDisk",
     "MemoryHub",
     "NodeSettings",
@@ -48,6 +49,7 @@ _HOMES = {
     "At": "huffleraft.machine.methods",
     "Client": "huffleraft.client",
     "HuffleraftError": "huffleraft.errors",
+    "MemoryCluster": "huffleraft.raftstore",
     "MemoryDisk": "huffleraft.store.memory",
     "MemoryHub": "huffleraft.runtime.memory_network",
     "NodeSettings": "huffleraft.settings",

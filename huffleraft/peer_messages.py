@@ -1,15 +1,18 @@
 """What nodes say to each other: the protocol's messages, and the runtime's own.
 
 The core knows only its own messages.  Around them travel client operations that are handed to the
-leader, and the data of snapshots, which the core never sees.
+leader, the data of snapshots, and hashes of states, none of which the core sees.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
+import msgspec
+
+from huffleraft.codec.fields import Id, Number
 from huffleraft.core.messages import InstallSnapshotRequest, Message
 from huffleraft.core.types import LogIndex
 
@@ -121,5 +124,45 @@ class SnapshotWanted:
 
 TransferMessage: TypeAlias = SnapshotAsk | SnapshotOffer | SnapshotChunk | SnapshotWanted
 
-PeerMessage: TypeAlias = Message | Forward | Forwarded | TransferMessage
+
+# The state check: `huffleraft.runtime.state_check`.  These are encoded as they are.
+
+STATE_CHECK_SINCE: Final = 5
+"""The version of the peer protocol that introduced them.  An older peer cannot read them."""
+
+
+class HashRequest(msgspec.Struct, array_like=True, tag="hash", frozen=True):
+    """Hash the keys from *first* up to *end* (None: all the rest) once *index* is applied."""
+
+    index: Number
+    first: bytes
+    end: bytes | None
+
+
+class HashResponse(msgspec.Struct, array_like=True, tag="hashed", frozen=True):
+    """The hashes for *request*, by part of the state; None if the node missed its index."""
+
+    request: HashRequest
+    boot: Number
+    hashes: dict[str, bytes] | None
+
+
+class Difference(msgspec.Struct, array_like=True, frozen=True):
+    """Two members whose hashes differ, in order, and the first part in which they do."""
+
+    members: tuple[Id, Id]
+    part: str
+
+
+class HashesCompared(msgspec.Struct, array_like=True, tag="compared", frozen=True):
+    """The result of *request*: the members that sent hashes, and which of them differ."""
+
+    request: HashRequest
+    members: tuple[Id, ...]
+    differences: tuple[Difference, ...]
+
+
+StateCheckMessage: TypeAlias = HashRequest | HashResponse | HashesCompared
+
+PeerMessage: TypeAlias = Message | Forward | Forwarded | TransferMessage | StateCheckMessage
 """What travels between nodes: the protocol's messages, and the runtime's own."""

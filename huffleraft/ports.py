@@ -358,6 +358,15 @@ class LeaseAwareNetwork(Protocol):
         ...
 
 
+@runtime_checkable
+class VersionAwareNetwork(Protocol):
+    """A network that knows which messages a peer can read.  Only then are states compared."""
+
+    def peer_version(self, peer: NodeId) -> int | None:
+        """The version of the peer protocol on the link to *peer*; None while there is no link."""
+        ...
+
+
 # Time and chance.
 
 

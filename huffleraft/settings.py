@@ -82,6 +82,12 @@ class NodeSettings:
     snapshot_bytes: int = 64 << 20
     """Bytes of commands applied since the last snapshot that call for another."""
 
+    # The state check.
+
+    verify_interval: float | None = 20.0
+    """The pause between two comparisons of the members' states while this node leads; None for
+    no comparisons.  A large state is compared in slices, a twentieth of this apart."""
+
     # Links to peers.
 
     dial_timeout: float = 2.0

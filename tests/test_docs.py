@@ -129,6 +129,15 @@ def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
 
 
 @pytest.mark.deep
+def test_the_examples_of_the_page_on_testing_pass(reader: Reader) -> None:
+    *tests, script = (text for _, text in blocks(ROOT / "docs" / "testing.md"))
+    (reader.directory / "test_page.py").write_text("\n".join(tests), "utf-8")
+
+    reader.types("sh", f"{sys.executable} -m pytest test_page.py  # -> 3 passed")
+    reader.types("python", script)
+
+
+@pytest.mark.deep
 @needs_curl
 def test_the_commands_of_the_pages_on_coordination_and_etcd(reader: Reader) -> None:
     reader.types("sh", "huffleraft dev")
@@ -164,6 +173,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embedding.md",
         "etcd.md",
         "operating.md",
+        "testing.md",
         "using.md",
     }
 

@@ -58,7 +58,7 @@ def _ids(help_: str) -> Any:
     )
 
 
-@app.command(epilog=exits.exit_codes_text(exits.selected(0, 2, 16, 30)))
+@app.command(epilog=exits.exit_codes_text(exits.selected(0, 2, 16, 30, 31)))
 def status(
     endpoints: Endpoints = "127.0.0.1:7201",  # type: ignore[assignment]  # typer parses the default as well
     timeout: Annotated[
@@ -72,7 +72,8 @@ def status(
     says who votes: learners do not, and who is leaving does until the change of voters is over.
 
     The exit code is 0 only if there is a leader and a quorum answers, which is a majority of the
-    voters, and while they change, of the old ones too.
+    voters, and while they change, of the old ones too. It is 31 if the cluster has found that a
+    member's state differs from that of the others.
     """
     from huffleraft.cli import cluster_status  # noqa: PLC0415
 

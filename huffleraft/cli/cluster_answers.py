@@ -64,6 +64,12 @@ def _count(names: Sequence[str], heard: AbstractSet[str]) -> str:
     return f"{sum(name in heard for name in names)} of {len(names)}"
 
 
+class StateCheck(msgspec.Struct, frozen=True):
+    """What a node knows from the automatic comparison of states; an older release has none."""
+
+    diverged: tuple[str, ...] = ()
+
+
 class Status(msgspec.Struct):
     """The parts of `GET /v1/status` that the table is made of."""
 
@@ -77,6 +83,7 @@ class Status(msgspec.Struct):
     last_applied: int
     ready: bool
     configuration: Configuration
+    state_check: StateCheck = StateCheck()
     hash: str | None = None
     hash_index: int | None = None
 

@@ -19,6 +19,9 @@ from huffleraft.errors import ConfigurationInvalid
 NOT_SERVING: Final = 30
 """The exit code where there is no leader, or no quorum answers."""
 
+DIVERGED: Final = 31
+"""The exit code for a cluster that serves, but whose members hold different states."""
+
 _HEADINGS: Final = (
     "ID",
     "ADDRESS",
@@ -35,12 +38,14 @@ _HEADINGS: Final = (
 
 
 def show(endpoints: Sequence[str], seconds: float, output: Output) -> int:
-    """Ask, tell, and say by the exit code whether the cluster serves."""
+    """Ask, tell, and say by the exit code whether the cluster serves and its members agree."""
     cluster = Cluster(anyio.run(ask_all, endpoints, seconds, backend_options=PROMPT))
-    failure = None if cluster.serves else cluster.verdict
+    failure = None if cluster.serves and not cluster.diverged else cluster.verdict
     print_members(cluster.document(), _HEADINGS, output, failure=failure)
     cluster.require_members()
-    return 0 if cluster.serves else NOT_SERVING
+    if not cluster.serves:
+        return NOT_SERVING
+    return DIVERGED if cluster.diverged else 0
 
 
 class Cluster:
@@ -79,8 +84,26 @@ class Cluster:
         return leader is not None and leader.configuration.is_quorum(self._heard.keys())
 
     @property
+    def diverged(self) -> list[str]:
+        """The members whose state differs from the others', according to any member."""
+        if self._best is None:
+            return []
+        reported = {member for one in self._heard.values() for member in one.state_check.diverged}
+        return sorted(filter(self._best.configuration.standing, reported))
+
+    @property
     def verdict(self) -> str:
-        """One sentence: whether the cluster serves, and if not, what it lacks."""
+        """Whether the cluster serves and its members agree, and if not, what is wrong."""
+        if not self.diverged:
+            return self._service
+        return (
+            f"the replicas have diverged: the state of {', '.join(self.diverged)} differs from "
+            'that of other members (see "When a node\'s state differs" in docs/operating.md); '
+            f"{self._service}"
+        )
+
+    @property
+    def _service(self) -> str:
         leader = self._leader
         if not self._heard:
             return "no member answers; see that the endpoints are right and the nodes run"
@@ -102,6 +125,11 @@ class Cluster:
             for one in answers  # a member that answers anywhere is not silent
         }
         return [self._row(by_id[name]) for name in sorted(by_id)]
+
+    def _mark_diverged(self, row: dict[str, object]) -> dict[str, object]:
+        if row["why"] is None and row["id"] in self.diverged:
+            return {**row, "why": "its state differs from that of other members"}
+        return row
 
     def _standing(self, answer: Answer) -> str | None:
         """What who answers is; whoever is of another cluster is a member where one has to be."""
@@ -148,5 +176,6 @@ class Cluster:
             "leader": leader.id if leader is not None else None,
             "serves": self.serves,
             "verdict": self.verdict,
-            "members": self.rows(),
+            "diverged": self.diverged,
+            "members": [self._mark_diverged(row) for row in self.rows()],
         }

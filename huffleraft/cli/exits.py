@@ -40,6 +40,7 @@ EXIT_CODES: dict[int, str] = {
     22: "the cluster does not let the node in",
     23: "the cluster replicates another state machine than the node was started with",
     30: "the cluster has no leader, or no quorum of it answers",
+    31: "the members of the cluster hold different states",
     130: "stopped at once by a second Ctrl-C (143: by a second SIGTERM)",
 }
 

@@ -149,6 +149,13 @@ def serve(
     forward: Forward = False,
     snapshot_entries: SnapshotEntries = 30_000,
     trailing_entries: TrailingEntries = 1_000,
+    verify_interval: Annotated[
+        float,
+        typer.Option(
+            metavar="S",
+            help="Seconds between automatic comparisons of the members' states; 0 turns them off.",
+        ),
+    ] = 20.0,
     tls_cert: Annotated[
         Path | None,
         typer.Option(metavar="FILE", help="This node's certificate: all connections are TLS."),
@@ -211,6 +218,7 @@ def serve(
         forward=forward,
         snapshot_entries=snapshot_entries,
         trailing_entries=trailing_entries,
+        verify_interval=verify_interval,
         tls=serve_node.tls_files(tls_ca, tls_cert, tls_key, plain_too=plain_too),
         access=access,
         trace=trace,

@@ -71,6 +71,7 @@ class ServeOptions:
     forward: bool
     snapshot_entries: int
     trailing_entries: int
+    verify_interval: float
     tls: TlsFiles | None
     access: Path | None
     trace: Path | None
@@ -90,6 +91,7 @@ class ServeOptions:
                 request_timeout=self.request_timeout,
                 forward=self.forward,
                 snapshot_entries=self.snapshot_entries,
+                verify_interval=self.verify_interval or None,
                 limits=Limits(trailing_entries=self.trailing_entries),
             )
         except ValueError as error:

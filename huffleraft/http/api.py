@@ -69,6 +69,10 @@ class Facts:
     """When the node's certificate ends, in seconds since 1970; None without TLS."""
     failed_handshakes: int = 0
     """How many TLS handshakes at its port have failed since it started."""
+    diverged: tuple[NodeId, ...] = ()
+    """The members whose state was found to differ from that of the others."""
+    state_checks: int = 0
+    """How often this node's whole state was compared with another member's since it started."""
     disk_bytes: Mapping[str, int]
     """Sizes by the names of files; empty where nothing is on a disk."""
 

@@ -375,6 +375,13 @@ SCHEMAS: Final[Json] = {
             "level": {**_POSITIVE, "description": "Which formats the cluster's members use."},
             "newest_level": {**_POSITIVE, "description": "The newest that this node understands."},
             "snapshot": {"type": ["object", "null"]},
+            "state_check": {
+                **_object(
+                    {"diverged": _NAMES, "compared": _NAMES, "index": {"type": ["integer", "null"]}}
+                ),
+                "description": "The members whose state differs from that of the others; and the "
+                "members and the log index of the last complete comparison.",
+            },
             "ready": _FLAG,
         }
     ),

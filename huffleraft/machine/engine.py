@@ -37,12 +37,14 @@ from typing import Any, Generic, Protocol, Self, TypeVar
 
 import anyio
 
+from huffleraft.codec.keys import OWN
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.errors import IndexMissed, MachineMismatch, StateNotSaved
 from huffleraft.machine.flush_index import FlushIndex
 from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
+from huffleraft.machine.frozen_state import FrozenState, find_slice_end
 from huffleraft.machine.memtable import Bounds, Memtable
 from huffleraft.machine.row_reader import RowReader
 from huffleraft.machine.sessions import Sessions
@@ -321,6 +323,34 @@ class Engine(ABC, Generic[Operation]):
         async with self._flushing:
             await self._flush(index)
             return await self._rows.digest(), self._flushed_index
+
+    # Comparing with other nodes: `frozen_state`.
+
+    def row_parts(self) -> dict[str, str]:
+        """The names of the parts of the state that are rows, by key prefix."""
+        return {OWN: "leases, locks and history", "": "keys"}
+
+    def state_parts(self) -> dict[str, bytes]:
+        """The parts of the state that are not rows, by name.  Raises StateNotSaved."""
+        return {}
+
+    async def find_slice_end(self, first: bytes) -> bytes | None:
+        """Return the stored key that follows the slice from *first*; None after the last."""
+        return await find_slice_end(self._rows, first)
+
+    def freeze(self, *, memory: bool) -> FrozenState:
+        """The rows as they are now; with *memory* also all else.  Raises StateNotSaved."""
+        if self._last_applied != self._flushed_index:
+            self._save()
+        generation = self._memtable.generation
+        return FrozenState(
+            stored=self._rows,
+            unflushed=self._memtable.unflushed_and_saved(),
+            is_valid=lambda: generation == self._memtable.generation and not self._restoring,
+            row_parts=self.row_parts(),
+            sessions=self._sessions.items() if memory else (),
+            memory_parts=self.state_parts() if memory else {},
+        )
 
     # Snapshots.
 

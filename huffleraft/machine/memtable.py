@@ -68,16 +68,16 @@ class Memtable:
 
     ``changes`` counts how often what is durable changed, by flushes that ended well and by
     `clear`: a row read from the disk while it rises may be older than what the layers held
-    meanwhile.
+    meanwhile.  ``generation`` counts the flushes that began, and the calls of `clear`.
     """
 
-    __slots__ = ("_bounds", "_clean", "_dirty", "_flushing", "changes")
+    __slots__ = ("_bounds", "_clean", "_dirty", "_flushing", "changes", "generation")
 
     def __init__(self, bounds: Bounds) -> None:
         self._bounds = bounds
         self._dirty, self._flushing = _Layer(), _Layer()
         self._clean = Cache(bounds.cached_rows, bounds.cached_bytes)
-        self.changes = 0
+        self.changes = self.generation = 0
 
     # Reading and writing.
 
@@ -116,6 +116,10 @@ class Memtable:
         """Return a copy of all rows that the disk may lack; None was deleted."""
         return self._flushing.rows | self._dirty.rows
 
+    def unflushed_and_saved(self) -> dict[str, Row | None]:
+        """The same, with the rows that `save` was given."""
+        return self.unflushed() | self._flushing.saved | self._dirty.saved
+
     def admit(self, rows: Mapping[str, Row | None]) -> None:
         """Hold *rows* as the disk has them; None is a missing one."""
         self._clean.admit(rows)
@@ -151,6 +155,7 @@ class Memtable:
     def begin_flush(self, last_applied: LogIndex) -> Flush:
         """Everything dirty, as of *last_applied*; it stays readable until the flush ends."""
         self._flushing, self._dirty = self._dirty, _Layer()
+        self.generation += 1
         flushing = self._flushing
         return Flush(last_applied, flushing.rows | flushing.saved, flushing.sessions)
 
@@ -171,6 +176,7 @@ class Memtable:
         self._dirty, self._flushing = _Layer(), _Layer()
         self._clean = Cache(self._bounds.cached_rows, self._bounds.cached_bytes)
         self.changes += 1
+        self.generation += 1
 
 
 def _present(rows: Iterable[SessionRow | None]) -> Iterable[SessionRow]:

@@ -102,6 +102,10 @@ class Sessions:
             self._by_use[session] = row
             self.answer_bytes += len(row.result)
 
+    def items(self) -> list[tuple[LogIndex, SessionRow]]:
+        """A copy of all sessions with their ids, the least recently used first."""
+        return list(self._by_use.items())
+
     def __len__(self) -> int:
         return len(self._by_use)
 

@@ -25,6 +25,7 @@ from huffleraft.kv.transactions import (
     Put,
     Transaction,
 )
+from huffleraft.raftstore.memory_cluster import MemoryCluster, SyncMemoryCluster
 from huffleraft.raftstore.own_machine import RaftMachine, SyncRaftMachine
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.raftstore.sync import SyncRaftStore
@@ -47,6 +48,7 @@ __all__ = [
     "Listed",
     "Member",
     "MembersChanged",
+    "MemoryCluster",
     "Missing",
     "Newcomer",
     "Page",
@@ -57,6 +59,7 @@ __all__ = [
     "Removed",
     "Roster",
     "Staleness",
+    "SyncMemoryCluster",
     "SyncRaftMachine",
     "SyncRaftStore",
     "Transacted",

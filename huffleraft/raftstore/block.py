@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import ExitStack, asynccontextmanager
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, ExitStack
 from types import TracebackType
-from typing import Generic, TypeVar
+from typing import Any, Final, Generic, TypeVar
 
+import anyio
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 
 from huffleraft.asyncio_loop import PROMPT
@@ -15,37 +16,39 @@ from huffleraft.raftstore.opened import OpenedNode
 from huffleraft.raftstore.running import running
 
 Operations = TypeVar("Operations", bound=NodeOperations)
+InTask = TypeVar("InTask")
 InThread = TypeVar("InThread")
 
-
-@asynccontextmanager
-async def _running(
-    opening: Callable[[], Awaitable[OpenedNode]], make: Callable[[OpenedNode], Operations]
-) -> AsyncIterator[Operations]:
-    opened = await opening()
-    operations = make(opened)
-    async with running(opened, operations.joining):
-        yield operations
+_BLOCKS: Final[dict[int, list[NodeBlock[Any]]]] = {}
+"""The blocks that each task is in, by task id, the innermost last."""
 
 
-class Opening(Generic[Operations, InThread]):
-    """What an `open` gives, for one block: *make* in a task, and *in_thread* of that in a thread.
+class NodeBlock(Generic[Operations]):
+    """Runs a node for an `async with` block.  A task may close its nodes in any order.
 
-    The thread has an event loop in another one.
+    Cancel scopes must be left innermost first.  So a node that is closed out of order stops at
+    once, and its empty scope is left together with that of the next inner node.
     """
 
     def __init__(
-        self,
-        opening: Callable[[], Awaitable[OpenedNode]],
-        make: Callable[[OpenedNode], Operations],
-        in_thread: Callable[[Operations, BlockingPortal], InThread],
+        self, opening: Callable[[], Awaitable[OpenedNode]], make: Callable[[OpenedNode], Operations]
     ) -> None:
-        self._opened = _running(opening, make)
-        self._in_thread = in_thread
-        self._undo = ExitStack()
+        self._opening = opening
+        self._make = make
+        self._scopes = AsyncExitStack()
 
     async def __aenter__(self) -> Operations:
-        return await self._opened.__aenter__()
+        opened = await self._opening()
+        operations = self._make(opened)
+        self._close = await self._scopes.enter_async_context(running(opened, operations.joining))
+        self._task = anyio.get_current_task().id
+        _BLOCKS.setdefault(self._task, []).append(self)
+        return operations
+
+    def adopt(self, outer: AsyncExitStack) -> None:
+        """Leave the scopes of an *outer* block after this block's own."""
+        outer.push_async_exit(self._scopes)
+        self._scopes = outer
 
     async def __aexit__(
         self,
@@ -53,14 +56,50 @@ class Opening(Generic[Operations, InThread]):
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> bool | None:
-        return await self._opened.__aexit__(kind, error, trace)
+        blocks = _BLOCKS[self._task]
+        place = blocks.index(self)
+        del blocks[place]
+        if place < len(blocks):
+            blocks[place].adopt(self._scopes)
+            await self._close()
+            return False
+        if not blocks:
+            del _BLOCKS[self._task]
+        return await self._scopes.__aexit__(kind, error, trace)
+
+
+class Opening(Generic[InTask, InThread]):
+    """What an `open` returns: *block* for `async with`, and *in_thread* of its value for `with`.
+
+    Under `with` the event loop runs in a thread of its own.
+    """
+
+    def __init__(
+        self,
+        block: AbstractAsyncContextManager[InTask],
+        in_thread: Callable[[InTask, BlockingPortal], InThread],
+    ) -> None:
+        self._block = block
+        self._in_thread = in_thread
+        self._undo = ExitStack()
+
+    async def __aenter__(self) -> InTask:
+        return await self._block.__aenter__()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> bool | None:
+        return await self._block.__aexit__(kind, error, trace)
 
     def __enter__(self) -> InThread:
         with ExitStack() as undo:
             portal = undo.enter_context(start_blocking_portal("asyncio", PROMPT, name="huffleraft"))
-            operations = undo.enter_context(portal.wrap_async_context_manager(self._opened))
+            value = undo.enter_context(portal.wrap_async_context_manager(self._block))
             self._undo = undo.pop_all()
-        return self._in_thread(operations, portal)
+        return self._in_thread(value, portal)
 
     def __exit__(
         self,

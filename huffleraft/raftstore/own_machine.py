@@ -10,7 +10,7 @@ from typing import Concatenate, Generic, ParamSpec, TypeVar, Unpack, cast
 from anyio.from_thread import BlockingPortal
 
 from huffleraft.machine.commands import SessionStamp
-from huffleraft.raftstore.block import Opening
+from huffleraft.raftstore.block import NodeBlock, Opening
 from huffleraft.raftstore.method_operations import MethodOperations
 from huffleraft.raftstore.node_operations import NodeOperations
 from huffleraft.raftstore.opened import OpenedNode
@@ -49,9 +49,8 @@ class RaftMachine(NodeOperations, Generic[Machine]):
         Besides, raises ConfigurationInvalid for a class that cannot be replicated, and
         MachineMismatch where the cluster replicates another one.
         """
-        return Opening(
-            partial(open_node, data_dir, machine=kind, **options), cls, SyncRaftMachine[Machine]
-        )
+        opening = partial(open_node, data_dir, machine=kind, **options)
+        return Opening(NodeBlock(opening, cls), SyncRaftMachine[Machine])
 
     async def call(
         self,

@@ -6,7 +6,7 @@ raises leaves it unwrapped, and what ends the node cancels the block and is rais
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 import anyio
@@ -29,10 +29,13 @@ _GRACE_AFTER_FAILURE = 0.2
 
 
 @asynccontextmanager
-async def running(opened: OpenedNode, joining: Joining | None) -> AsyncIterator[None]:
+async def running(
+    opened: OpenedNode, joining: Joining | None
+) -> AsyncIterator[Callable[[], Awaitable[None]]]:
     """Run *opened* while the block runs; then stop it in good order, and close it.
 
-    *joining* is what it asks of the others meanwhile.
+    *joining* is what it asks of the others meanwhile.  The block gets a function that closes the
+    node before the block ends.
 
     Raises what the block raises, else what ended the node: StorageFailed, Halted, MemberRemoved or
     MemberRefused.
@@ -46,36 +49,65 @@ async def running(opened: OpenedNode, joining: Joining | None) -> AsyncIterator[
             credentials=opened.credentials,
             access=opened.access,
         )
+    tasks_ended, is_closed = anyio.Event(), False
+
+    async def close_early() -> None:
+        nonlocal is_closed
+        is_closed = True
+        with anyio.CancelScope(shield=True):
+            await _stop(opened, listener)
+            tasks.cancel_scope.cancel()
+            await tasks_ended.wait()
+            await opened.close()
+        if opened.node.failure is not None:
+            raise opened.node.failure
+
     try:
-        async with anyio.create_task_group() as tasks:
+        async with anyio.create_task_group() as block:
+            tasks: TaskGroup = await block.start(_hold_tasks, tasks_ended)
             try:
-                await _start(opened, listener, tasks)
+                await _start(opened, listener, tasks, block.cancel_scope)
                 if joining is not None:
                     tasks.start_soon(_join, opened.node, joining, name="joining")
-                yield
+                yield close_early
             except anyio.get_cancelled_exc_class():
                 raise
             except BaseException as error:  # noqa: BLE001  # raised below, outside of the group
                 raised = error
             finally:
-                with anyio.CancelScope(shield=True):
-                    await _stop(opened, listener)
-                tasks.cancel_scope.cancel()
+                if not is_closed:
+                    with anyio.CancelScope(shield=True):
+                        await _stop(opened, listener)
+                block.cancel_scope.cancel()
     finally:
-        with anyio.CancelScope(shield=True):
-            await opened.close()
-    raised = raised or opened.node.failure
+        if not is_closed:
+            with anyio.CancelScope(shield=True):
+                await opened.close()
+    if not is_closed:
+        raised = raised or opened.node.failure
     if raised is not None:
         raise raised
 
 
-async def _start(opened: OpenedNode, listener: Listener | None, tasks: TaskGroup) -> None:
+async def _hold_tasks(ended: anyio.Event, *, task_status: TaskStatus[TaskGroup]) -> None:
+    """Hold the group of the node's tasks, which can be cancelled without cancelling the block."""
+    try:
+        async with anyio.create_task_group() as tasks:
+            task_status.started(tasks)
+            await anyio.sleep_forever()
+    finally:
+        ended.set()
+
+
+async def _start(
+    opened: OpenedNode, listener: Listener | None, tasks: TaskGroup, block: anyio.CancelScope
+) -> None:
     node = opened.node
     if opened.hub is not None:
         opened.hub.attach(node.server.id, node)
     if opened.network is not None:
         await tasks.start(opened.network.run, node)
-    await tasks.start(_run_node, opened, listener, tasks)
+    await tasks.start(_run_node, opened, listener, block)
     if listener is not None and opened.listening is not None:
         await tasks.start(listener.serve, await SocketListener.from_socket(opened.listening))
     if opened.credentials is not None and listener is not None and opened.network is not None:
@@ -98,7 +130,7 @@ async def _join(node: Node, joining: Joining) -> None:
 async def _run_node(
     opened: OpenedNode,
     listener: Listener | None,
-    tasks: TaskGroup,
+    block: anyio.CancelScope,
     *,
     task_status: TaskStatus[None] = anyio.TASK_STATUS_IGNORED,
 ) -> None:
@@ -109,7 +141,7 @@ async def _run_node(
         # clients may take the answers that the node gave them last.
         if listener is not None:
             await listener.stop(_GRACE_AFTER_FAILURE * opened.settings.stop_timeout)
-        tasks.cancel_scope.cancel()
+        block.cancel()
 
 
 async def _stop(opened: OpenedNode, listener: Listener | None) -> None:

@@ -20,6 +20,7 @@ from huffleraft.levels import NEWEST
 from huffleraft.notation import role_name
 from huffleraft.raftstore.opened import OpenedNode
 from huffleraft.runtime.node import Node
+from huffleraft.runtime.state_check.findings import Findings
 from huffleraft.store.directory import file_sizes
 from huffleraft.store.memory import MemoryStore
 
@@ -68,6 +69,7 @@ async def status_of(
         "newest_level": NEWEST,
         "snapshot": _snapshot(server),
         "installs": opened.node.installs,
+        "state_check": _state_check(opened.node.findings),
         "ready": _has_caught_up(opened.node).ready,
         "disk": await disk_bytes(opened),
     }
@@ -103,6 +105,14 @@ def _progress(role: Role) -> Status:
             "installing": isinstance(one.mode, Installing),
         }
         for peer, one in (role.progress if isinstance(role, Leader) else ())
+    }
+
+
+def _state_check(findings: Findings) -> Status:
+    return {
+        "diverged": list(findings.diverged),
+        "compared": list(findings.compared),
+        "index": findings.index,
     }
 
 
@@ -154,6 +164,8 @@ def facts_of(opened: OpenedNode) -> Facts:
         messages=messages,
         certificate_expires=opened.credentials.contexts.expires if opened.credentials else None,
         failed_handshakes=opened.credentials.failed_handshakes if opened.credentials else 0,
+        diverged=node.findings.diverged,
+        state_checks=node.findings.passes,
         disk_bytes=_file_sizes(opened),
     )
 

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from huffleraft.core import NodeId
-from huffleraft.raftstore.block import Opening
+from huffleraft.raftstore.block import NodeBlock, Opening
 from huffleraft.raftstore.opening import open_node
 from huffleraft.raftstore.operations import StoreOperations
 from huffleraft.raftstore.sync import SyncRaftStore
@@ -86,4 +86,4 @@ class RaftStore(StoreOperations):
             hub=hub,
             observe=observe,
         )
-        return Opening(opening, cls, SyncRaftStore)
+        return Opening(NodeBlock(opening, cls), SyncRaftStore)

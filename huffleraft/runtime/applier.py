@@ -66,6 +66,7 @@ class Applier:
         self._waits = False
         self._at_once = _AT_ONCE
         self._idle: anyio.Event | None = None
+        self._stop: tuple[LogIndex, Callable[[], None]] | None = None
         # Of the last entries applied: where they begin, and the result of each.
         self._first: LogIndex = 0
         self._results: Sequence[bytes] = ()
@@ -79,6 +80,25 @@ class Applier:
     def put(self, effect: Queued) -> None:
         """Add *effect* at the end; `release` lets it be worked on."""
         self._queue.append(effect)
+
+    def call_at(self, index: LogIndex, callback: Callable[[], None]) -> None:
+        """Call *callback* once *index* is applied, if possible before the next entry is.
+
+        This replaces an earlier callback that is still waiting.
+        """
+        self._stop = index, callback
+        self._call_if_reached()
+
+    def _call_if_reached(self) -> None:
+        if self._stop is not None and self._stop[0] <= self._machine.last_applied:
+            (_, callback), self._stop = self._stop, None
+            callback()
+
+    def _batch_size(self) -> int:
+        """The most entries that may be applied in one go."""
+        if self._stop is None:
+            return self._at_once
+        return min(self._at_once, self._stop[0] - self._machine.last_applied)
 
     def release(self) -> None:
         """Let what was put be worked off: now, as far as nothing has to be waited for."""
@@ -142,7 +162,7 @@ class Applier:
                 case ReadReady() | Reply():
                     self._answer(effect, b"")
                 case Apply(entries):
-                    if self._prompt is None or len(entries) > self._at_once:
+                    if self._prompt is None or len(entries) > self._batch_size():
                         return
                     began = perf_counter()
                     results = self._prompt.apply_at_once(entries)
@@ -150,6 +170,7 @@ class Applier:
                         return
                     self._adapt((perf_counter() - began) / len(entries))
                     self._applied(entries, results)
+                    self._call_if_reached()
                 case Restore():
                     return
                 case _:
@@ -176,11 +197,12 @@ class Applier:
         while len(gathered) < len(entries):
             if gathered:
                 await anyio.lowlevel.checkpoint()
-            part = entries[len(gathered) :][: self._at_once]
+            part = entries[len(gathered) :][: self._batch_size()]
             began = perf_counter()
             results = await self._machine.apply(part)
             self._adapt((perf_counter() - began) / len(part))
             gathered.extend(results)
+            self._call_if_reached()
         return gathered
 
     def _adapt(self, each: float) -> None:
@@ -209,6 +231,7 @@ class Applier:
                 else:
                     break
         self.installs += 1
+        self._call_if_reached()
         _log.info("installed the snapshot that ends with entry %d of term %d", *_facts(snapshot))
         self._tell()
 

@@ -17,6 +17,9 @@ from huffleraft.errors import Halted, HuffleraftError, MemberRemoved
 from huffleraft.peer_messages import (
     Forward,
     Forwarded,
+    HashesCompared,
+    HashRequest,
+    HashResponse,
     Kind,
     PeerMessage,
     SnapshotAsk,
@@ -40,6 +43,7 @@ from huffleraft.runtime.requests.reads import Reads
 from huffleraft.runtime.snapshots.schedule import FlushSchedule, SnapshotSchedule, gathered_before
 from huffleraft.runtime.snapshots.transfers import Transfers
 from huffleraft.runtime.spare_acks import SpareAcks
+from huffleraft.runtime.state_check.rounds import StateCheck
 from huffleraft.runtime.timers import Alarm
 
 _log = logging.getLogger("huffleraft.node")
@@ -77,6 +81,7 @@ class MainLoop:
             without_flushes=self.writer.without_flushes,
         )
         self.transfers = Transfers(context, snapshots, self.writer.without_flushes)
+        self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
         self.driver = Driver(
             context,
             dice=dice,
@@ -191,6 +196,8 @@ class MainLoop:
                     self.forwarding.answered(source, message)
                 case SnapshotAsk() | SnapshotOffer() | SnapshotChunk() | SnapshotWanted():
                     self.transfers.receive(source, message)
+                case HashRequest() | HashResponse() | HashesCompared():
+                    self.state_check.receive(source, message)
                 case _:
                     now = self.driver.handle(Received(message))
                     self.reads.heard(message, now)

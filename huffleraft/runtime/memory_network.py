@@ -6,18 +6,29 @@ else a network does to messages (delay, repeat, reorder) a simulator does.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import asyncio
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from anyio.lowlevel import current_token
 
 from huffleraft.core.types import NodeId
+from huffleraft.levels import NEWEST
 from huffleraft.peer_messages import PeerMessage
 from huffleraft.ports import Inbox
 
 
 class MemoryHub:
-    """Where the nodes of one process meet; cuts and heals the ways between them."""
+    """Connects the nodes of one process, which may run in different threads.
+
+    `cut`, `isolate` and `heal` simulate network faults, and may be called from any thread.
+    """
 
     def __init__(self) -> None:
         self._inboxes: dict[NodeId, Inbox] = {}
+        self._loops: dict[NodeId, _Loop] = {}
         self._peers: dict[NodeId, frozenset[NodeId]] = {}
         self._cut: set[tuple[NodeId, NodeId]] = set()
 
@@ -26,29 +37,34 @@ class MemoryHub:
         return MemoryNetwork(self, node)
 
     def attach(self, node: NodeId, inbox: Inbox) -> None:
-        """Let *node* be reached from now on."""
+        """Make *node* reachable.  Its *inbox* will be called in the calling thread."""
+        self._loops[node] = _Loop()
         self._inboxes[node] = inbox
 
     def detach(self, node: NodeId) -> None:
         """Let *node* be gone: the others lose their links to it."""
         if self._inboxes.pop(node, None) is not None:
-            for inbox in list(self._inboxes.values()):
-                inbox.link_lost(node)
+            for other, inbox in self._inboxes.copy().items():
+                self._loops[other].call(inbox.link_lost, node)
 
     def cut(self, source: NodeId, to: NodeId) -> None:
-        """Lose all that *source* sends to *to*; nobody is told."""
+        """Silently drop all messages from *source* to *to*, until `heal`."""
         self._cut.add((source, to))
 
     def isolate(self, node: NodeId) -> None:
-        """Cut *node* off from all others, both ways."""
-        for other in self._inboxes:
-            if other != node:
-                self.cut(node, other)
-                self.cut(other, node)
+        """Cut *node* off from all others in both directions, also from those that are down."""
+        peers = self._peers.copy()
+        for other in set(self._loops.copy()).union(peers, *peers.values()) - {node}:
+            self.cut(node, other)
+            self.cut(other, node)
 
     def heal(self) -> None:
         """Undo every cut."""
         self._cut.clear()
+
+    def is_cut(self, one: NodeId, other: NodeId) -> bool:
+        """Whether messages between the two are dropped, in either direction."""
+        return (one, other) in self._cut or (other, one) in self._cut
 
     def keep(self, node: NodeId, peers: Iterable[NodeId]) -> None:
         """Let *node* have links to exactly *peers*."""
@@ -68,8 +84,28 @@ class MemoryHub:
         if inbox is None or source not in self._inboxes:
             return False
         if (source, to) not in self._cut:
-            inbox.receive(source, message)
+            self._loops[to].call(inbox.receive, source, message)
         return True
+
+
+class _Loop:
+    """The event loop of the thread that made this object."""
+
+    def __init__(self) -> None:
+        self._thread = threading.get_ident()
+        self._call_soon: Callable[..., object] | None = None
+        with suppress(RuntimeError):  # there is none, so there is nothing to wake either
+            token: Any = current_token().native_token
+            is_asyncio = isinstance(token, asyncio.AbstractEventLoop)
+            self._call_soon = token.call_soon_threadsafe if is_asyncio else token.run_sync_soon
+
+    def call(self, function: Callable[..., None], *arguments: object) -> None:
+        """Call *function* in that thread: at once if it is the current one, otherwise soon."""
+        if self._call_soon is None or threading.get_ident() == self._thread:
+            function(*arguments)
+        else:
+            with suppress(RuntimeError):  # the loop has just been closed: a lost message
+                self._call_soon(function, *arguments)
 
 
 class MemoryNetwork:
@@ -87,6 +123,10 @@ class MemoryNetwork:
     def reaches(self, peer: NodeId) -> bool:
         """Whether *peer* is there; a cut is not seen, as on a network."""
         return self._hub.attached(peer)
+
+    def peer_version(self, peer: NodeId) -> int | None:
+        """The version of the peer protocol that *peer* speaks; None if it is not running."""
+        return NEWEST if self.reaches(peer) else None
 
     def connect(self, addresses: Mapping[NodeId, str]) -> None:
         """Keep links to exactly these peers from now on; their addresses mean nothing here."""

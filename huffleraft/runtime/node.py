@@ -39,6 +39,7 @@ from huffleraft.runtime.main_loop import MainLoop
 from huffleraft.runtime.requests.api import RequestApi
 from huffleraft.runtime.requests.leadership import Leadership, encode_target
 from huffleraft.runtime.requests.pending import LocalRequest
+from huffleraft.runtime.state_check.findings import Findings
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 
@@ -137,6 +138,11 @@ class Node:
         return self._loop.applier.installs
 
     @property
+    def findings(self) -> Findings:
+        """What the comparisons of the members' states have found since this start."""
+        return self._loop.state_check.findings
+
+    @property
     def closed(self) -> HuffleraftError | None:
         """Why the node takes in nothing any more; None while it does."""
         return self._loop.requests.closed
@@ -229,6 +235,7 @@ class Node:
                 self._tasks.start_soon(loop.alarm.run, name="alarm")
                 loop.transfers.start(self._tasks)
                 loop.reads.start(self._tasks)
+                loop.state_check.start(self._tasks)
                 loop.begin(self._beginning)
                 task_status.started()
                 await self._take_turns()

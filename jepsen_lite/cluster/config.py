@@ -122,6 +122,7 @@ class ClusterConfig:
             f"--request-timeout={self.request_timeout}",
             f"--snapshot-entries={self.snapshot_entries}",
             f"--trailing-entries={self.trailing_entries}",
+            *((f"--verify-interval={self.election_timeout}",) if self.program is None else ()),
             *(("--lease-reads",) if self.lease_reads else ()),
             *((f"--trace={data_dir.parent / TRACE}",) if self.trace else ()),
             *(

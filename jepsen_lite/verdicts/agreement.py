@@ -9,9 +9,12 @@ from jepsen_lite.verdicts.run_data import RunData
 
 NAME = "agreement"
 
+_ALARM = "the replicas have diverged"
+"""What a node logs when the cluster's own comparison of states finds a difference."""
+
 
 def check_agreement(run: RunData) -> Check:
-    """Compare every hash that any poll saw with the others at its index."""
+    """Compare every hash that any poll saw with the others at its index, and look for alarms."""
     states: defaultdict[int, dict[str, str]] = defaultdict(dict)
     for sample in run.samples:
         status = sample.status
@@ -22,6 +25,7 @@ def check_agreement(run: RunData) -> Check:
         for index, by in sorted(states.items())
         if len(set(by.values())) > 1
     ]
+    wrong += (f"according to {node}'s log" for node, log in run.logs().items() if _ALARM in log)
     members = set(run.ending.nodes)
     if wrong:
         return Check(NAME, Verdict.FALSE, f"states differ {listed(wrong)}", {"wrong": wrong})

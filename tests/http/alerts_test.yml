@@ -17,7 +17,15 @@ tests:
       - {series: 'huffleraft_http_requests_total{job="huffleraft", instance="n1", operation="get", status="200"}', values: "0+60x30"}
       - {series: 'huffleraft_http_requests_total{job="huffleraft-b", instance="n9", operation="set", status="503"}', values: "0+60x30"}
       - {series: 'huffleraft_http_requests_total{job="huffleraft-b", instance="n9", operation="get", status="200"}', values: "0+60x30"}
+      - {series: 'huffleraft_diverged_members{job="huffleraft", instance="n1"}', values: "0x5 1x5 0x20"}
+      - {series: 'huffleraft_diverged_members{job="huffleraft", instance="n3"}', values: "0x30"}
     alert_rule_test:
+      - alertname: HuffleraftStateDiverged
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: huffleraft}
+            exp_annotations: {summary: "members of huffleraft hold different states; run huffleraft cluster status"}
+      - {alertname: HuffleraftStateDiverged, eval_time: 13m, exp_alerts: []}
       - alertname: HuffleraftNodeDown
         eval_time: 10m
         exp_alerts:

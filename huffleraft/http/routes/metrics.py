@@ -92,6 +92,7 @@ class _NodeCollector(Collector):
     def collect(self) -> Iterator[Metric]:
         """Every family, once."""
         yield from self._protocol()
+        yield from self._state_check()
         yield from self._storage()
         yield from self._requests()
 
@@ -174,6 +175,19 @@ class _NodeCollector(Collector):
         for fate, count in facts.messages.items():
             messages.add_metric((fate,), count)
         yield messages
+
+    def _state_check(self) -> Iterator[Metric]:
+        facts = self._facts
+        yield GaugeMetricFamily(
+            "huffleraft_diverged_members",
+            "Members whose state was found to differ from that of the others.",
+            len(facts.diverged),
+        )
+        yield CounterMetricFamily(
+            "huffleraft_state_checks",
+            "Complete comparisons of this node's state with that of other members.",
+            facts.state_checks,
+        )
 
     def _storage(self) -> Iterator[Metric]:
         disk = GaugeMetricFamily(

@@ -12,6 +12,9 @@ from huffleraft.errors import FrameInvalid
 from huffleraft.peer_messages import (
     Forward,
     Forwarded,
+    HashesCompared,
+    HashRequest,
+    HashResponse,
     PeerMessage,
     SnapshotAsk,
     SnapshotChunk,
@@ -92,6 +95,8 @@ def _source(message: PeerMessage) -> NodeId | None:
     """Whom *message* names as its source; None if it names nobody."""
     match message:
         case Forward() | Forwarded() | SnapshotAsk() | SnapshotChunk() | SnapshotWanted():
+            return None
+        case HashRequest() | HashResponse() | HashesCompared():
             return None
         case SnapshotOffer(install=install):
             return install.source

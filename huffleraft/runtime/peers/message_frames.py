@@ -20,6 +20,9 @@ from huffleraft.errors import FrameInvalid
 from huffleraft.peer_messages import (
     Forward,
     Forwarded,
+    HashesCompared,
+    HashRequest,
+    HashResponse,
     Kind,
     PeerMessage,
     SnapshotAsk,
@@ -27,6 +30,7 @@ from huffleraft.peer_messages import (
     SnapshotOffer,
     SnapshotWanted,
     Standing,
+    StateCheckMessage,
 )
 from huffleraft.runtime.peers.frames import FRAME_BYTES_MAX, framed
 
@@ -117,7 +121,7 @@ class _Wanted(msgspec.Struct, array_like=True, tag="wanted", frozen=True):
     standing: Standing
 
 
-_Own: TypeAlias = _Forward | _Forwarded | _Ask | _Offer | _Chunk | _Wanted
+_Own: TypeAlias = _Forward | _Forwarded | _Ask | _Offer | _Chunk | _Wanted | StateCheckMessage
 """What the core does not know."""
 
 _TAGS: Final = (
@@ -127,6 +131,9 @@ _TAGS: Final = (
     b"\xa5offer",
     b"\xa5chunk",
     b"\xa6wanted",
+    b"\xa4hash",
+    b"\xa6hashed",
+    b"\xa8compared",
 )
 """How each of them begins, behind the byte that says how long its array is."""
 
@@ -162,6 +169,8 @@ def encode_peer_message(message: PeerMessage) -> bytes:
             return _encode(_Chunk(number, offset, data, kept))
         case SnapshotWanted(number, offset, standing):
             return _encode(_Wanted(number, offset, standing))
+        case HashRequest() | HashResponse() | HashesCompared():
+            return _encode(message)
         case _:
             return codec.encode(message)
 
@@ -204,6 +213,8 @@ def decode_peer_message(body: bytes) -> PeerMessage:
             return SnapshotWanted(number, offset, standing)
         case _Offer(number, install, size, digest):
             return SnapshotOffer(number, _install_request(install), size, digest)
+        case HashRequest() | HashResponse() | HashesCompared():
+            return decoded
 
 
 def _install_request(body: bytes) -> InstallSnapshotRequest:

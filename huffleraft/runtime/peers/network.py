@@ -114,6 +114,11 @@ class PeerNetwork:
         link = self._links.get(peer)
         return link is not None and link.up
 
+    def peer_version(self, peer: NodeId) -> int | None:
+        """The version of the peer protocol on the link to *peer*; None while the link is down."""
+        link = self._links.get(peer)
+        return link.version if link is not None and link.up else None
+
     def may_keep_leases(self, peer: NodeId) -> bool:
         """False if *peer* has said, when it called last, that it keeps none."""
         return peer not in self._without_leases

@@ -88,6 +88,7 @@ class OutgoingLink:
         self._complaint = ""
         # Of the connection that stands, if one does.
         self.up = False
+        self.version = 0  # of the peer protocol
         self._waiting: deque[bytes] = deque()
         self._waiting_behind: deque[bytes] = deque()
         self._bytes_waiting = [0, 0]  # of either
@@ -189,6 +190,7 @@ class OutgoingLink:
             await anyio.aclose_forcefully(stream)
             raise
         self._known_boots.meet(self.peer, welcome.boot)
+        self.version = welcome.version
         return stream
 
     def _judge(self, body: bytes) -> Welcome:

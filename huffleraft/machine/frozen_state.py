@@ -1,0 +1,143 @@
+"""Hashes of a state as it was at one log index, one slice of keys at a time.
+
+Freezing copies only what the disk lacks, so it needs no flush, and entries are applied while the
+slice is read.  The disk is read in small pages: a write of the log waits for one page at most.
+
+A state consists of named parts, each with its own hash.  Nodes compare the parts that both have.
+So when the way in which a part is stored or hashed changes, the part needs a new name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import Final
+
+from anyio.lowlevel import checkpoint
+from msgspec.msgpack import encode
+
+from huffleraft.codec.keys import CLIENTS_END, OWN, key_bytes, key_text
+from huffleraft.core.types import LogIndex
+from huffleraft.machine.former_members import MEMBERS_KEY
+from huffleraft.ports import Row, Rows, SessionRow
+
+SLICE_ROWS: Final = 4_096
+SLICE_BYTES: Final = 4 << 20
+"""A slice ends after this many stored rows, or bytes of values."""
+
+PAGE_ROWS: Final = 128
+PAGE_BYTES: Final = 256 << 10
+"""The most that is read or hashed before other tasks run."""
+
+_MEMBERS: Final = "members"
+_SESSIONS: Final = "sessions"
+
+
+async def find_slice_end(rows: Rows, first: bytes) -> bytes | None:
+    """Return the key that follows the slice from *first*, or None if that is the last slice."""
+    count = size = 0
+    async with aclosing(_read_pages(rows, first, None)) as pages:
+        async for page in pages:
+            for key, row in page:
+                if count >= SLICE_ROWS or size >= SLICE_BYTES:
+                    return key
+                count += 1
+                size += len(row.value)
+    return None
+
+
+async def _read_pages(
+    rows: Rows, first: bytes, end: bytes | None
+) -> AsyncGenerator[list[tuple[bytes, Row]]]:
+    """Yield the stored rows from *first* up to *end* in order, internal ones included."""
+    for prefix in ("", OWN) if first < CLIENTS_END else (OWN,):
+        ended = False
+        while not ended:
+            found = await rows.scan(
+                prefix, key_text(first), rows_max=PAGE_ROWS, bytes_max=PAGE_BYTES
+            )
+            page = [(key_bytes(key), row) for key, row in found.rows]
+            if page:
+                if end is not None and page[-1][0] >= end:
+                    yield [(key, row) for key, row in page if key < end]
+                    return
+                yield page
+                first = page[-1][0] + b"\0"
+            ended = found.ended
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FrozenState:
+    """A state machine's state at one index.  It can be read until a flush or a restore begins."""
+
+    stored: Rows
+    unflushed: Mapping[str, Row | None]
+    is_valid: Callable[[], bool]
+    """Whether the disk still has no changes from after that index."""
+    row_parts: Mapping[str, str]
+    """Names of parts, by key prefix.  The first match counts; a row without one is left out."""
+    sessions: Sequence[tuple[LogIndex, SessionRow]]
+    memory_parts: Mapping[str, bytes]
+
+    async def hash_rows(self, first: bytes, end: bytes | None) -> dict[str, bytes] | None:
+        """Hash the rows from *first* up to *end*, by part.  Return None if the disk has moved on.
+
+        A part's hash is the sum of its rows' hashes, so it does not matter which were flushed.
+        """
+        sums = dict.fromkeys((_MEMBERS, *self.row_parts.values()), 0)
+
+        def add(key: str, stored_key: bytes, row: Row) -> None:
+            if (part := self._find_part(key)) is not None:
+                sums[part] += int.from_bytes(sha256(encode((stored_key, *row))).digest())
+
+        async for page in _read_pages(self.stored, first, end):
+            for stored_key, row in page:
+                if (key := key_text(stored_key)) not in self.unflushed:
+                    add(key, stored_key, row)
+        if not self.is_valid():
+            return None
+        pacer = _Pacer()
+        for key, changed in self.unflushed.items():
+            stored_key, size = key_bytes(key), 0
+            if changed is not None and first <= stored_key and (end is None or stored_key < end):
+                add(key, stored_key, changed)
+                size = len(changed.value)
+            await pacer.count(size)
+        return {part: (total % 2**256).to_bytes(32) for part, total in sums.items()}
+
+    def _find_part(self, key: str) -> str | None:
+        if key == MEMBERS_KEY:
+            return _MEMBERS
+        for prefix, part in self.row_parts.items():
+            if key.startswith(prefix):
+                return part
+        return None
+
+    async def hash_memory(self) -> dict[str, bytes]:
+        """Hash the sessions and each of `memory_parts`."""
+        pacer, sessions = _Pacer(), sha256()
+        for session, row in self.sessions:
+            sessions.update(encode((session, row.sequence, row.used_index, row.result)))
+            await pacer.count(len(row.result))
+        hashes = {_SESSIONS: sessions.digest()}
+        for part, data in self.memory_parts.items():
+            hashes[part] = sha256(data).digest()
+            await pacer.count(len(data))
+        return hashes
+
+
+class _Pacer:
+    """Lets other tasks run after each page of work."""
+
+    def __init__(self) -> None:
+        self._rows = self._bytes = 0
+
+    async def count(self, size: int) -> None:
+        """Count one row of *size* bytes."""
+        self._rows += 1
+        self._bytes += size
+        if self._rows >= PAGE_ROWS or self._bytes >= PAGE_BYTES:
+            self._rows = self._bytes = 0
+            await checkpoint()

@@ -1,0 +1,227 @@
+"""`MemoryCluster`: a whole cluster in one process, without files or sockets, for tests."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from functools import partial
+from typing import Any, Final, Generic, TypeVar
+
+import anyio
+from anyio.from_thread import BlockingPortal
+
+from huffleraft.core import Leader, NodeId
+from huffleraft.raftstore.block import Opening
+from huffleraft.raftstore.memory_node import MemoryNode
+from huffleraft.raftstore.node_operations import NodeOperations
+from huffleraft.raftstore.opening import OpenOptions
+from huffleraft.raftstore.own_machine import RaftMachine, SyncRaftMachine
+from huffleraft.raftstore.store import RaftStore
+from huffleraft.raftstore.sync import SyncRaftStore
+from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.settings import NodeSettings
+from huffleraft.store.memory import MemoryDisk
+
+Node = TypeVar("Node", bound=NodeOperations)
+SyncNode = TypeVar("SyncNode")
+Machine = TypeVar("Machine")
+
+_SETTINGS: Final = NodeSettings(heartbeat=0.05, election_min=0.3, election_max=0.6)
+"""Half the usual timeouts: elections are quicker, and a busy machine still causes none."""
+
+_LEADER_TIMEOUT: Final = 30.0
+_POLL_SECONDS: Final = 0.005
+
+
+class MemoryCluster(Generic[Node]):
+    """The nodes `n1`, `n2` and so on, each on a `MemoryDisk`; made by `of_stores` or `of_machines`.
+
+    `cluster["n1"]` is a node.  It raises KeyError for a node that is not running.
+    """
+
+    def __init__(self, size: int, kind: type | None, settings: NodeSettings | None) -> None:
+        if size < 1:
+            raise ValueError(f"a cluster needs at least one node, not {size}")
+        self.disks = {f"n{number}": MemoryDisk() for number in range(1, size + 1)}
+        """The disk of each node, by id.  A disk outlasts stops and crashes."""
+        self._kinds = dict.fromkeys(self.disks, kind)
+        self._settings = settings or _SETTINGS
+        self._hub = MemoryHub()
+        self._runs: dict[NodeId, MemoryNode[Node]] = {}
+
+    @staticmethod
+    def of_stores(
+        size: int = 3, *, settings: NodeSettings | None = None
+    ) -> Opening[MemoryCluster[RaftStore], SyncMemoryCluster[SyncRaftStore]]:
+        """Run *size* nodes of the key-value store.  The block begins once they have a leader."""
+        cluster = MemoryCluster[RaftStore](size, None, settings)
+        return Opening(cluster._running(), partial(SyncMemoryCluster, SyncRaftStore))
+
+    @staticmethod
+    def of_machines(
+        kind: type[Machine], size: int = 3, *, settings: NodeSettings | None = None
+    ) -> Opening[MemoryCluster[RaftMachine[Machine]], SyncMemoryCluster[SyncRaftMachine[Machine]]]:
+        """The same for nodes that replicate an object of *kind*."""
+        cluster = MemoryCluster[RaftMachine[Machine]](size, kind, settings)
+        return Opening(cluster._running(), partial(SyncMemoryCluster, SyncRaftMachine[Machine]))
+
+    @asynccontextmanager
+    async def _running(self) -> AsyncIterator[MemoryCluster[Node]]:
+        async with AsyncExitStack() as ending:
+            for node_id in self.disks:
+                ending.push_async_callback(self.crash, node_id)  # no handover to wait for
+                await self.start(node_id)
+            await self.leader()
+            yield self
+
+    # Nodes.
+
+    def __getitem__(self, node_id: NodeId) -> Node:
+        run = self._runs.get(self._check_id(node_id))
+        if run is None or run.node is None:
+            raise KeyError(f"{node_id} is not running")
+        return run.node
+
+    @property
+    def nodes(self) -> list[Node]:
+        """The nodes that are running, in the order of their numbers."""
+        runs = map(self._runs.get, self.disks)
+        return [node for run in runs if run is not None and (node := run.node) is not None]
+
+    async def leader(self, *, timeout: float = _LEADER_TIMEOUT) -> Node:  # noqa: ASYNC109
+        """Wait for a leader that reaches a majority and is known to all nodes that it reaches.
+
+        Raises TimeoutError if there is none within *timeout* seconds.
+        """
+        deadline = anyio.current_time() + timeout
+        while (leader := next(filter(self._is_established, self.nodes), None)) is None:
+            if anyio.current_time() >= deadline:
+                running = ", ".join(node.node_id for node in self.nodes) or "none"
+                raise TimeoutError(f"no leader within {timeout:g} s; running nodes: {running}")
+            await anyio.sleep(_POLL_SECONDS)
+        return leader
+
+    def _is_established(self, node: Node) -> bool:
+        server = node.server
+        if not isinstance(server.role, Leader) or server.commit_index < server.role.term_start:
+            return False
+        reached = [one.server for one in self.nodes if not self._hub.is_cut(server.id, one.node_id)]
+        return server.configuration.is_quorum({one.id for one in reached}) and all(
+            (one.leader, one.current_term) == (server.id, server.current_term) for one in reached
+        )
+
+    # Faults.
+
+    async def start(self, node_id: NodeId, *, kind: type | None = None) -> Node:
+        """Start a node again on its disk, and return it.  *kind* is a new version of its class.
+
+        Raises ValueError if it is running, and what `RaftStore.open` or `RaftMachine.open` raises.
+        """
+        run = self._runs.get(self._check_id(node_id))
+        if run is not None and run.node is not None:
+            raise ValueError(f"{node_id} is already running")
+        await self.stop(node_id)
+        kind = kind or self._kinds[node_id]
+        run = self._runs[node_id] = MemoryNode(self._open(node_id, kind), self.disks[node_id])
+        await run.started()
+        if run.node is None:
+            await self.stop(node_id)  # raises why
+        self._kinds[node_id] = kind
+        return self[node_id]
+
+    def _open(self, node_id: NodeId, kind: type | None) -> AbstractAsyncContextManager[Any]:
+        options: OpenOptions = {
+            "node_id": node_id,
+            "listen": None,
+            "bootstrap": {one: f"{one}.invalid:1" for one in self.disks},
+            "settings": self._settings,
+            "hub": self._hub,
+        }
+        if kind is None:
+            return RaftStore.open(self.disks[node_id], **options)
+        return RaftMachine.open(kind, self.disks[node_id], **options)
+
+    async def stop(self, node_id: NodeId) -> None:
+        """Stop a node in good order: a leader hands over, and the state is flushed.
+
+        If the node has ended by itself, as on a failed disk, this raises that error.
+        """
+        if (run := self._runs.pop(self._check_id(node_id), None)) is not None:
+            await run.stop()
+
+    async def crash(self, node_id: NodeId) -> None:
+        """End a node at once, so that only its disk is left.  Raises as `stop` does."""
+        if (run := self._runs.pop(self._check_id(node_id), None)) is not None:
+            self._hub.detach(node_id)
+            await run.crash()
+
+    def cut(self, source: NodeId, to: NodeId) -> None:
+        """Silently drop all messages from *source* to *to*, until `heal`."""
+        self._hub.cut(self._check_id(source), self._check_id(to))
+
+    def isolate(self, node_id: NodeId) -> None:
+        """Cut a node off from all others in both directions, until `heal`."""
+        self._hub.isolate(self._check_id(node_id))
+
+    def heal(self) -> None:
+        """Undo every cut."""
+        self._hub.heal()
+
+    def _check_id(self, node_id: NodeId) -> NodeId:
+        if node_id not in self.disks:
+            raise KeyError(f"no node has the id {node_id!r}; the ids are {', '.join(self.disks)}")
+        return node_id
+
+
+class SyncMemoryCluster(Generic[SyncNode]):
+    """A `MemoryCluster` without `await`.  All its nodes share one event loop in another thread."""
+
+    def __init__(
+        self,
+        wrap: Callable[[Any, BlockingPortal], SyncNode],
+        cluster: MemoryCluster[Any],
+        portal: BlockingPortal,
+    ) -> None:
+        self._wrap = wrap
+        self._cluster = cluster
+        self._portal = portal
+        self.disks = cluster.disks
+        """The disk of each node, by id."""
+
+    def __getitem__(self, node_id: NodeId) -> SyncNode:
+        return self._wrap(self._cluster[node_id], self._portal)
+
+    @property
+    def nodes(self) -> list[SyncNode]:
+        """The nodes that are running, in the order of their numbers."""
+        return [self._wrap(node, self._portal) for node in self._cluster.nodes]
+
+    def leader(self, *, timeout: float = _LEADER_TIMEOUT) -> SyncNode:
+        """As `MemoryCluster.leader`."""
+        node = self._portal.call(partial(self._cluster.leader, timeout=timeout))
+        return self._wrap(node, self._portal)
+
+    def start(self, node_id: NodeId, *, kind: type | None = None) -> SyncNode:
+        """As `MemoryCluster.start`."""
+        node = self._portal.call(partial(self._cluster.start, node_id, kind=kind))
+        return self._wrap(node, self._portal)
+
+    def stop(self, node_id: NodeId) -> None:
+        """As `MemoryCluster.stop`."""
+        self._portal.call(self._cluster.stop, node_id)
+
+    def crash(self, node_id: NodeId) -> None:
+        """As `MemoryCluster.crash`."""
+        self._portal.call(self._cluster.crash, node_id)
+
+    def cut(self, source: NodeId, to: NodeId) -> None:
+        """As `MemoryCluster.cut`."""
+        self._portal.call(self._cluster.cut, source, to)
+
+    def isolate(self, node_id: NodeId) -> None:
+        """As `MemoryCluster.isolate`."""
+        self._portal.call(self._cluster.isolate, node_id)
+
+    def heal(self) -> None:
+        """As `MemoryCluster.heal`."""
+        self._portal.call(self._cluster.heal)

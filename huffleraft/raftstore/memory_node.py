@@ -1,0 +1,84 @@
+"""One run of a node of a `MemoryCluster`, from its start to its stop or crash."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextlib import AbstractAsyncContextManager
+from contextvars import copy_context
+from typing import Any, Final, Generic, TypeVar
+
+import anyio
+from anyio.lowlevel import current_token
+
+from huffleraft.errors import MemberRemoved, StorageFailed
+from huffleraft.store.memory import MemoryDisk
+
+Node = TypeVar("Node")
+
+_CRASHED: Final = "the node has crashed"
+
+
+class MemoryNode(Generic[Node]):
+    """Runs the node that *opening* opens on *disk*.
+
+    Its task is in no task group, because a test runner may set up a fixture in one task and tear it
+    down in another, as pytest-asyncio does.  So the owner must call `stop` or `crash`.
+    """
+
+    def __init__(self, opening: AbstractAsyncContextManager[Node], disk: MemoryDisk) -> None:
+        self.node: Node | None = None
+        """The node while it runs."""
+        self._disk = disk
+        self._error: Exception | None = None
+        self._scope = anyio.CancelScope()
+        self._started, self._stopping, self._ended = anyio.Event(), anyio.Event(), anyio.Event()
+        self._task = _spawn(self._run, opening)
+
+    async def _run(self, opening: AbstractAsyncContextManager[Node]) -> None:
+        try:
+            with self._scope:
+                async with opening as self.node:
+                    self._started.set()
+                    await self._stopping.wait()
+        except Exception as error:  # noqa: BLE001  # raised by `stop` or `crash`
+            was_removed = isinstance(error, MemberRemoved) and self._started.is_set()
+            has_crashed = isinstance(error, StorageFailed) and error.reason == _CRASHED
+            if not (was_removed or has_crashed):
+                self._error = error
+        finally:
+            self.node = None
+            self._started.set()
+            self._ended.set()
+
+    async def started(self) -> None:
+        """Wait until the node runs, or has failed to start."""
+        await self._started.wait()
+
+    async def stop(self) -> None:
+        """Stop the node in good order.  Raises the error with which it ended by itself, if any."""
+        self._stopping.set()
+        await self._join()
+
+    async def crash(self) -> None:
+        """End the node without another write to its disk.  Raises as `stop` does."""
+        failure, self._disk.failure = self._disk.failure, _CRASHED
+        self._scope.cancel()
+        try:
+            await self._join()
+        finally:
+            self._disk.failure = failure
+
+    async def _join(self) -> None:
+        with anyio.CancelScope(shield=True):
+            await self._ended.wait()
+        if self._error is not None:
+            raise self._error
+
+
+def _spawn(function: Callable[[Any], Coroutine[Any, Any, None]], argument: object) -> object:
+    if isinstance(current_token().native_token, asyncio.AbstractEventLoop):
+        return asyncio.create_task(function(argument))
+    from trio.lowlevel import spawn_system_task  # noqa: PLC0415  # trio is optional
+
+    return spawn_system_task(function, argument, context=copy_context())

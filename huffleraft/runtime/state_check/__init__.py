@@ -1,0 +1,1 @@
+"""The state check: members compare hashes of their states from time to time."""

@@ -1,0 +1,104 @@
+"""Answers requests for hashes: freezes the state at the requested index, and hashes a slice."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from contextlib import AbstractContextManager, ExitStack
+from functools import partial
+from itertools import islice
+from typing import Final, Protocol, TypeAlias, runtime_checkable
+
+from anyio.abc import TaskGroup
+
+from huffleraft.core.types import LogIndex
+from huffleraft.errors import HuffleraftError, StateNotSaved
+from huffleraft.machine.frozen_state import FrozenState
+from huffleraft.peer_messages import HashRequest
+from huffleraft.runtime.applier import Applier
+
+_log = logging.getLogger("huffleraft.node")
+
+_PARTS_MAX: Final = 4_096
+"""Parts in one response, so that it fits a frame."""
+
+Respond: TypeAlias = Callable[[dict[str, bytes] | None], None]
+
+
+@runtime_checkable
+class ComparableStateMachine(Protocol):
+    """A state machine that can take part in the state check."""
+
+    @property
+    def last_applied(self) -> LogIndex:
+        """The index of the last entry applied."""
+        ...
+
+    async def find_slice_end(self, first: bytes) -> bytes | None:
+        """Return the stored key that follows the slice from *first*; None after the last."""
+        ...
+
+    def freeze(self, *, memory: bool) -> FrozenState:
+        """The rows as they are now; with *memory* also all else.  Raises StateNotSaved."""
+        ...
+
+
+class Hasher:
+    """Hashes one slice at a time, in *tasks*.  Flushes wait meanwhile; the log does not."""
+
+    def __init__(
+        self,
+        machine: ComparableStateMachine,
+        applier: Applier,
+        without_flushes: Callable[[], AbstractContextManager[None]],
+        tasks: TaskGroup,
+    ) -> None:
+        self._machine = machine
+        self._applier = applier
+        self._without_flushes = without_flushes
+        self._tasks = tasks
+        self._is_busy = False
+        # Sessions and objects are hashed with the first slice, and only if they have changed.
+        self._memory_index: LogIndex | None = None
+        self._memory_hashes: dict[str, bytes] = {}
+
+    def take(self, request: HashRequest, respond: Respond) -> None:
+        """Call *respond* with the hashes or None, unless another request comes before the index."""
+        self._applier.call_at(request.index, partial(self._freeze, request, respond))
+
+    def _freeze(self, request: HashRequest, respond: Respond) -> None:
+        if self._is_busy or self._machine.last_applied != request.index:
+            respond(None)
+            return
+        memory = request.first == b"" and request.index != self._memory_index
+        try:
+            state = self._machine.freeze(memory=memory)
+        except StateNotSaved as error:  # the next flush logs it as an error
+            _log.debug("the state cannot be compared: %s", error)
+            respond(None)
+            return
+        self._is_busy = True
+        held = ExitStack()
+        held.enter_context(self._without_flushes())
+        self._tasks.start_soon(self._hash, request, state, memory, held, respond, name="hashing")
+
+    async def _hash(
+        self,
+        request: HashRequest,
+        state: FrozenState,
+        memory: bool,
+        held: ExitStack,
+        respond: Respond,
+    ) -> None:
+        try:
+            with held:
+                hashes = await state.hash_rows(request.first, request.end)
+        except HuffleraftError as error:  # a store that has failed ends the node itself
+            _log.warning("the state cannot be compared: %s", error)
+            hashes = None
+        if memory:
+            self._memory_index, self._memory_hashes = request.index, await state.hash_memory()
+        if hashes is not None and request.first == b"":
+            hashes.update(islice(self._memory_hashes.items(), _PARTS_MAX))
+        self._is_busy = False
+        respond(hashes)

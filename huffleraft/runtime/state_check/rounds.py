@@ -1,0 +1,173 @@
+"""Rounds of the state check.  One round compares one slice of keys; a pass compares them all.
+
+The leader names a slice and the last index of its log.  No member has applied more than that when
+the request reaches it, so each can stop there.  The leader compares the hashes and sends the result
+to all members.  Nothing is written to the log, so this works at every cluster level.
+
+Peers of an older release are sent none of these messages.  While one of them leads, the first of
+the other members by id takes its part.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import Final, assert_never
+
+import anyio
+from anyio.abc import TaskGroup
+
+from huffleraft.core.types import NodeId
+from huffleraft.errors import HuffleraftError
+from huffleraft.peer_messages import (
+    STATE_CHECK_SINCE,
+    HashesCompared,
+    HashRequest,
+    HashResponse,
+    StateCheckMessage,
+)
+from huffleraft.ports import VersionAwareNetwork
+from huffleraft.runtime.applier import Applier
+from huffleraft.runtime.context import Context
+from huffleraft.runtime.state_check.findings import Findings, compare
+from huffleraft.runtime.state_check.hasher import ComparableStateMachine, Hasher
+
+_log = logging.getLogger("huffleraft.node")
+
+_SLICES_PER_INTERVAL: Final = 20
+"""The pace of a pass, unless nothing has changed since the last one."""
+
+
+class _Round:
+    """A request, and the responses of the *members* to which it was sent."""
+
+    def __init__(self, request: HashRequest, members: list[NodeId]) -> None:
+        self.request = request
+        self.responses: dict[NodeId, HashResponse] = {}
+        self.complete = anyio.Event()
+        self._members = members
+
+    def take(self, source: NodeId, response: HashResponse) -> None:
+        """Keep *response* if it belongs to this round."""
+        if response.request == self.request and source in self._members:
+            self.responses[source] = response
+            if len(self.responses) == len(self._members):
+                self.complete.set()
+
+
+class StateCheck:
+    """One node's part in the state check."""
+
+    def __init__(
+        self,
+        context: Context,
+        applier: Applier,
+        without_flushes: Callable[[], AbstractContextManager[None]],
+    ) -> None:
+        self._context = context
+        self._applier = applier
+        self._without_flushes = without_flushes
+        self._me = context.server.id
+        network = context.network
+        self._network = network if isinstance(network, VersionAwareNetwork) else None
+        self._hasher: Hasher | None = None
+        self._round: _Round | None = None
+        self._last_seen: object = None
+        self._passes_due = 0
+        """Passes that must end before all keys were compared since the last change."""
+        self.findings = Findings(self._me, lambda node: node in context.machine.former_members)
+
+    def start(self, tasks: TaskGroup) -> None:
+        """Answer requests in *tasks* from now on, and run rounds when it is this node's turn."""
+        machine, interval = self._context.machine, self._context.settings.verify_interval
+        if isinstance(machine, ComparableStateMachine):
+            self._hasher = Hasher(machine, self._applier, self._without_flushes, tasks)
+            if interval is not None:
+                tasks.start_soon(self._run, machine, interval, name="state check")
+
+    def receive(self, source: NodeId, message: StateCheckMessage) -> None:
+        """Take a message from a peer, or from this node itself."""
+
+        def respond(request: HashRequest, hashes: dict[str, bytes] | None) -> None:
+            self._send(source, HashResponse(request, self._context.server.boot, hashes))
+
+        match message:
+            case HashRequest():
+                if self._hasher is not None:
+                    self._hasher.take(message, partial(respond, message))
+            case HashResponse():
+                if self._round is not None:
+                    self._round.take(source, message)
+            case HashesCompared():
+                self.findings.record(message)
+            case _:
+                assert_never(message)
+
+    def _send(self, to: NodeId, message: StateCheckMessage) -> None:
+        if to == self._me:
+            self.receive(to, message)
+        elif self._takes_part(to):
+            self._context.network.send(to, message)
+
+    def _version(self, peer: NodeId) -> int | None:
+        return None if self._network is None else self._network.peer_version(peer)
+
+    def _takes_part(self, node: NodeId) -> bool:
+        return node == self._me or (self._version(node) or 0) >= STATE_CHECK_SINCE
+
+    def _members_to_compare(self) -> list[NodeId]:
+        """The members that can take part, if it is this node's turn to compare them."""
+        server = self._context.server
+        members = sorted(filter(self._takes_part, server.configuration.members))
+        leader = server.leader
+        if len(members) < 2 or leader is None:
+            return []
+        if leader in members:
+            return members if leader == self._me else []
+        return members if members[0] == self._me and self._version(leader) is not None else []
+
+    async def _run(self, machine: ComparableStateMachine, interval: float) -> None:
+        pause = interval
+        while True:
+            await anyio.sleep(pause)
+            self.findings.log_if_resolved()
+            goes_on = await self._run_round(machine) and self._passes_due and self.findings.next_key
+            pause = interval / _SLICES_PER_INTERVAL if goes_on else interval
+
+    async def _run_round(self, machine: ComparableStateMachine) -> bool:
+        """Compare the next slice, and return whether that was done."""
+        if not self._members_to_compare():
+            return False
+        first = self.findings.next_key
+        try:
+            end = await machine.find_slice_end(first)
+        except HuffleraftError as error:  # a store that has failed ends the node itself
+            _log.warning("the state cannot be compared: %s", error)
+            return False
+        request = HashRequest(self._context.server.log.last_index, first, end)
+        members = self._members_to_compare()
+        if not members:
+            return False
+        current = self._round = _Round(request, members)
+        for member in members:
+            self._send(member, request)
+        with anyio.move_on_after(self._context.settings.request_timeout):
+            await current.complete.wait()
+        responses = current.responses.items()
+        hashes = {member: one.hashes for member, one in responses if one.hashes is not None}
+        self._note_changes(request, {member: current.responses[member].boot for member in hashes})
+        result = compare(request, hashes)
+        for member in members:
+            self._send(member, result)
+        return True
+
+    def _note_changes(self, request: HashRequest, boots: dict[NodeId, int]) -> None:
+        """A new entry, or a member that has come or restarted, calls for a pass at full pace."""
+        seen = request.index, boots
+        if seen != self._last_seen:
+            self._last_seen = seen
+            self._passes_due = 1 if request.first == b"" else 2
+        if request.end is None and self._passes_due:
+            self._passes_due -= 1

@@ -1,0 +1,202 @@
+"""Running clusters notice by themselves that a member's state differs, and only then."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Any
+
+import anyio
+import pytest
+
+from huffleraft import MemoryCluster, MemoryDisk, NodeSettings, Table, command
+from huffleraft.core import Limits
+from huffleraft.machine import frozen_state
+from huffleraft.peer_messages import HashesCompared, HashRequest, HashResponse, PeerMessage
+from huffleraft.runtime.memory_network import MemoryNetwork
+from huffleraft.store.memory import MemoryStore
+from tests.raftstore.growing_cluster import growing_cluster
+from tests.raftstore.stores import PATIENCE, SWIFT, write_keys
+
+pytestmark = pytest.mark.anyio
+
+OFTEN = NodeSettings(heartbeat=0.05, election_min=0.4, election_max=0.6, verify_interval=0.05)
+ALL = ["n1", "n2", "n3"]
+
+
+@pytest.fixture(autouse=True)
+def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(frozen_state, "SLICE_ROWS", 16)
+
+
+async def until(nodes: Iterable[Any], holds: Callable[[dict[str, Any]], bool]) -> None:
+    """Wait until *holds* for the `state_check` in the status of each node."""
+    with anyio.fail_after(PATIENCE):
+        for node in nodes:
+            while not holds((await node.status())["state_check"]):  # noqa: ASYNC110
+                await anyio.sleep(0.01)
+
+
+async def until_reported(nodes: Iterable[Any], *diverged: str) -> None:
+    await until(nodes, lambda check: check["diverged"] == list(diverged))
+
+
+async def until_compared(nodes: Iterable[Any], members: list[str], index: int) -> None:
+    await until(nodes, lambda check: check["compared"] == members and check["index"] >= index)
+
+
+def damage(disk: MemoryDisk, key: str) -> None:
+    disk.rows[key] = disk.rows[key]._replace(value=b"wrong")
+
+
+def alarms(caplog: pytest.LogCaptureFixture) -> list[str]:
+    return [one.getMessage() for one in caplog.records if one.levelno >= logging.ERROR]
+
+
+async def test_a_difference_is_reported_everywhere_and_outlasts_leaders(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
+        odd = await cluster.leader()
+        await write_keys(odd, 50)
+        await odd.status(hash=True)  # which flushes
+        damage(cluster.disks[odd.node_id], "k000040")
+
+        await until_reported(cluster.nodes, odd.node_id)
+        assert odd.local_api.facts().diverged == (odd.node_id,)
+        assert len(alarms(caplog)) == 3
+        assert f"the state of {odd.node_id} differs" in alarms(caplog)[0]
+
+        await cluster.crash(odd.node_id)
+        index = (await (await cluster.leader()).set("later", b"")).index
+        await until_compared(cluster.nodes, [node.node_id for node in cluster.nodes], index)
+        await until_reported(cluster.nodes, odd.node_id)
+
+
+async def test_the_report_ends_when_the_member_is_replaced() -> None:
+    async with growing_cluster(replace(SWIFT, verify_interval=0.05), size=3) as cluster:
+        await cluster.running["n3"].set("a", b"1")
+        await cluster.running["n3"].get("a")
+        await cluster.stop("n3")
+        damage(cluster.disks["n3"], "a")
+        await cluster.start("n3")
+        await until_reported(list(cluster.running.values()), "n3")
+
+        await cluster.stop("n3")
+        await cluster.running["n1"].remove("n3")
+        await until_reported(cluster.running.values())
+        await (await cluster.start("n4", join=cluster.addresses["n1"])).joined()
+        await until_compared(cluster.running.values(), ["n1", "n2", "n4"], 0)
+        await until_reported(cluster.running.values())
+
+
+class InMemory:
+    place: int = 0
+
+    @command
+    def run(self) -> None:
+        self.place = id(self)
+
+
+class InTable:
+    places: Table[int]
+
+    @command
+    def run(self) -> None:
+        self.places["place"] = id(self)
+
+
+@pytest.mark.parametrize("kind", [InMemory, InTable])
+async def test_a_class_that_is_not_deterministic_is_noticed(kind: Any) -> None:
+    async with MemoryCluster.of_machines(kind, settings=OFTEN) as cluster:
+        await until_compared(cluster.nodes, ALL, 0)
+        await until_reported(cluster.nodes)
+        await cluster["n1"].call(kind.run)
+        await until_reported(cluster.nodes, *ALL)
+
+
+async def test_writes_crashes_and_snapshots_raise_no_alarm(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    settings = replace(
+        OFTEN, flush_interval=0.03, snapshot_entries=20, limits=Limits(trailing_entries=2)
+    )
+    async with MemoryCluster.of_stores(settings=settings) as cluster:
+        leader = await cluster.leader()
+        lagging = next(node.node_id for node in cluster.nodes if node is not leader)
+        is_done = False
+
+        async def write(client: int) -> None:
+            while not is_done:
+                await leader.set(f"k{client}", b"1", timeout=PATIENCE)
+
+        async with anyio.create_task_group() as writers:
+            for client in range(20):
+                writers.start_soon(write, client)
+            await cluster.crash(lagging)
+            others = [node.node_id for node in cluster.nodes]
+            await until_compared([leader], others, leader.server.commit_index + 100)
+            restarted = await cluster.start(lagging)
+            await until_compared([leader], ALL, leader.server.commit_index)
+            is_done = True
+        assert (await restarted.status())["installs"]
+    assert not alarms(caplog)
+
+
+@pytest.mark.parametrize("old_leads", [True, False])
+async def test_a_node_of_an_older_release_is_sent_nothing_and_the_others_are_compared(
+    old_leads: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
+        leader = await cluster.leader()
+        old = next(node.node_id for node in cluster.nodes if (node is leader) == old_leads)
+        send, received = MemoryNetwork.send, []
+
+        def version(network: MemoryNetwork, peer: str) -> int:
+            return 4 if old in (network._node, peer) else 5
+
+        def recording(network: MemoryNetwork, to: str, message: PeerMessage) -> bool:
+            if to == old and isinstance(message, HashRequest | HashResponse | HashesCompared):
+                received.append(message)
+            return send(network, to, message)
+
+        monkeypatch.setattr(MemoryNetwork, "peer_version", version)
+        monkeypatch.setattr(MemoryNetwork, "send", recording)
+        new = [node for node in cluster.nodes if node.node_id != old]
+        await until_compared(
+            new, [node.node_id for node in new], (await leader.set("a", b"")).index
+        )
+        assert not received
+
+
+async def test_an_idle_cluster_reads_one_slice_per_interval_and_writes_nothing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
+        leader = await cluster.leader()
+        await write_keys(leader, 60)
+        for node in cluster.nodes:
+            await node.get("a")
+            await node.status(hash=True)
+        requests: list[float] = []
+        send = MemoryNetwork.send
+
+        def recording(network: MemoryNetwork, to: str, message: PeerMessage) -> bool:
+            if isinstance(message, HashRequest):
+                requests.append(anyio.current_time())
+            return send(network, to, message)
+
+        async def pass_on(passes: int) -> None:
+            wanted = leader.local_api.facts().state_checks + passes
+            await until([leader], lambda _: leader.local_api.facts().state_checks >= wanted)
+
+        await pass_on(2)
+        monkeypatch.setattr(MemoryNetwork, "send", recording)
+        monkeypatch.delattr(MemoryStore, "flush")
+        await pass_on(2)
+        monkeypatch.undo()
+
+        rounds = requests[::2]
+        assert len(rounds) > 4
+        assert rounds[-1] - rounds[0] > 0.045 * (len(rounds) - 1)

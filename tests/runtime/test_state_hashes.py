@@ -1,0 +1,154 @@
+"""The hashes of the state check, and what is concluded from them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+
+import pytest
+
+from huffleraft.codec.keys import OWN
+from huffleraft.core import Configuration, Entry
+from huffleraft.kv.commands import Delete, Set, encode_command
+from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.machine import frozen_state
+from huffleraft.machine.commands import Register
+from huffleraft.peer_messages import HashRequest, HashResponse
+from huffleraft.ports import Row, SessionRow
+from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
+from huffleraft.runtime.state_check.findings import Findings, compare
+from huffleraft.store.memory import MemoryDisk, MemoryStore
+
+KEYS = ["a", "a\0", "b", "é", "\uffff", "\U00010000", *(f"k{number}" for number in range(12))]
+
+
+@pytest.fixture(autouse=True)
+def small_slices(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in {"SLICE_ROWS": 5, "SLICE_BYTES": 60, "PAGE_ROWS": 2}.items():
+        monkeypatch.setattr(frozen_state, name, value)
+
+
+def make_log(rng: Random) -> Iterator[Entry]:
+    yield Entry(1, 1, Configuration.of({"n1": "n1.invalid:1"}, level=4))
+    for index in range(2, 40):
+        key = rng.choice(KEYS)
+        put = Set(key, rng.randbytes(rng.randrange(30)))
+        yield Entry(index, 1, encode_command(rng.choice([put, put, put, Delete(key), Register()])))
+
+
+async def replay(log: list[Entry], rng: Random, disk: MemoryDisk) -> KvStateMachine:
+    """A machine that has applied *log*, with flushes and restarts at random moments."""
+    machine = await KvStateMachine.open(MemoryStore(disk), 0)
+    for entry in log:
+        await machine.apply([entry])
+        if rng.random() < 0.1:
+            await machine.flush()
+            if rng.random() < 0.5:
+                machine = await KvStateMachine.open(MemoryStore(disk), entry.index)
+    return machine
+
+
+async def agree(leader: KvStateMachine, follower: KvStateMachine) -> bool:
+    """Whether one pass finds the two equal."""
+    findings = Findings("n1", lambda _: False)
+    while findings.index is None:
+        first = findings.next_key
+        end = await leader.find_slice_end(first)
+        hashes = {}
+        for node, machine in {"n1": leader, "n2": follower}.items():
+            state = machine.freeze(memory=first == b"")
+            rows = await state.hash_rows(first, end)
+            assert rows is not None
+            hashes[node] = rows | await state.hash_memory()
+        findings.record(compare(HashRequest(leader.last_applied, first, end), hashes))
+    return not findings.diverged
+
+
+def damaged_copies(disk: MemoryDisk, rng: Random) -> Iterator[MemoryDisk]:
+    key = rng.choice([key for key in disk.rows if key in KEYS])
+    row = disk.rows[key]
+    for rows in (
+        disk.rows | {key: row._replace(value=row.value + b"!")},
+        disk.rows | {key: row._replace(version=row.version + 1)},
+        disk.rows | {key: row._replace(changed_index=1)},
+        disk.rows | {rng.choice(KEYS) + "+": row},
+        disk.rows | {OWN + "~": Row(b"", 1, 1)},
+        disk.rows | {"": disk.rows[""]._replace(version=9)},
+        {other: row for other, row in disk.rows.items() if other != key},
+        {other: row for other, row in disk.rows.items() if other not in KEYS},
+    ):
+        yield MemoryDisk(rows=rows, sessions=disk.sessions)
+    yield MemoryDisk(rows=disk.rows, sessions=disk.sessions | {99: SessionRow(0, 99, b"")})
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("seed", range(6))
+async def test_hashes_differ_exactly_when_states_do(seed: int) -> None:
+    rng, disk = Random(seed), MemoryDisk()
+    log = list(make_log(rng))
+    one, other = await replay(log, rng, disk), await replay(log, rng, MemoryDisk())
+    assert await agree(one, other)
+
+    await one.flush()
+    assert await agree(one, other)
+    for copy in damaged_copies(disk, rng):
+        damaged = await KvStateMachine.open(MemoryStore(copy), len(log))
+        assert not await agree(*rng.sample([damaged, other], 2))
+
+
+@pytest.mark.anyio
+async def test_a_frozen_state_outlasts_later_entries_but_not_a_flush() -> None:
+    log = list(make_log(Random(0)))
+    machine = await replay(log[:20], Random(0), MemoryDisk())
+    state = machine.freeze(memory=True)
+    before = await state.hash_rows(b"", None), await state.hash_memory()
+
+    await machine.apply(log[20:])
+    assert (await state.hash_rows(b"", None), await state.hash_memory()) == before
+    await machine.flush()
+    assert await state.hash_rows(b"", None) is None
+
+
+def record(findings: Findings, states: str, first: bytes = b"", end: bytes | None = None) -> None:
+    """Record a slice in which each member's state is a letter, or a dash if it sent no hashes."""
+    hashes = {f"n{n}": {"keys": one.encode()} for n, one in enumerate(states, 1) if one != "-"}
+    findings.record(compare(HashRequest(7, first, end), hashes))
+
+
+@pytest.mark.parametrize(
+    "states, diverged",
+    [("aaa", ""), ("baa", "1"), ("abc", "123"), ("a-b", "13"), ("aabab", "35"), ("aaabc", "45")],
+)
+def test_the_members_outside_the_majority_are_named(states: str, diverged: str) -> None:
+    findings = Findings("n1", lambda _: False)
+    record(findings, states)
+    assert findings.diverged == tuple(f"n{number}" for number in diverged)
+
+
+def test_a_difference_stays_until_a_whole_pass_disproves_it() -> None:
+    findings = Findings("n1", lambda _: False)
+    record(findings, "aab", b"", b"m")
+    record(findings, "aaa", b"m", None)  # the rest of the same pass
+    record(findings, "aa-")  # it is down
+    record(findings, "aaa", b"", b"c")
+    record(findings, "aaa", b"m", None)  # a slice was lost
+    record(findings, "aaa", b"", b"m")
+    record(findings, "aa-", b"m", None)  # it missed a slice
+    assert findings.diverged == ("n3",)
+
+    record(findings, "aaa", b"", b"m")
+    record(findings, "aaa", b"m", None)
+    assert not findings.diverged
+
+
+def test_only_parts_that_both_members_have_are_compared() -> None:
+    hashes = {"n1": {"a": b"1", "b": b"1"}, "n2": {"a": b"1", "c": b"2"}, "n3": {"c": b"3"}}
+    (difference,) = compare(HashRequest(7, b"", None), hashes).differences
+    assert (difference.members, difference.part) == (("n2", "n3"), "c")
+
+
+def test_the_messages_survive_encoding() -> None:
+    request = HashRequest(7, b"\xff\x00", None)
+    result = compare(request, {"n1": {"keys": b"1"}, "n2": {"keys": b"2"}})
+    for message in request, HashResponse(request, 1, {"é": b"1"}), result:
+        assert decode_peer_message(encode_peer_message(message)) == message
