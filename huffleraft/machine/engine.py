@@ -326,6 +326,9 @@ class Engine(ABC, Generic[Operation]):
 
     # Comparing with other nodes: `frozen_state`.
 
+    _compares_answers = True
+    """Whether the answers that sessions keep are the same on all nodes, byte for byte."""
+
     def row_parts(self) -> dict[str, str]:
         """The names of the parts of the state that are rows, by key prefix."""
         return {OWN: "leases, locks and history", "": "keys"}
@@ -349,6 +352,7 @@ class Engine(ABC, Generic[Operation]):
             is_valid=lambda: generation == self._memtable.generation and not self._restoring,
             row_parts=self.row_parts(),
             sessions=self._sessions.items() if memory else (),
+            compares_answers=self._compares_answers,
             memory_parts=self.state_parts() if memory else {},
         )
 

@@ -79,6 +79,7 @@ class FrozenState:
     row_parts: Mapping[str, str]
     """Names of parts, by key prefix.  The first match counts; a row without one is left out."""
     sessions: Sequence[tuple[LogIndex, SessionRow]]
+    compares_answers: bool
     memory_parts: Mapping[str, bytes]
 
     async def hash_rows(self, first: bytes, end: bytes | None) -> dict[str, bytes] | None:
@@ -119,8 +120,9 @@ class FrozenState:
         """Hash the sessions and each of `memory_parts`."""
         pacer, sessions = _Pacer(), sha256()
         for session, row in self.sessions:
-            sessions.update(encode((session, row.sequence, row.used_index, row.result)))
-            await pacer.count(len(row.result))
+            answer = row.result if self.compares_answers else b""
+            sessions.update(encode((session, row.sequence, row.used_index, answer)))
+            await pacer.count(len(answer))
         hashes = {_SESSIONS: sessions.digest()}
         for part, data in self.memory_parts.items():
             hashes[part] = sha256(data).digest()

@@ -44,7 +44,7 @@ class MemoryCluster(Generic[Node]):
             raise ValueError(f"a cluster needs at least one node, not {size}")
         self.disks = {f"n{number}": MemoryDisk() for number in range(1, size + 1)}
         """The disk of each node, by id.  A disk outlasts stops and crashes."""
-        self._kinds = dict.fromkeys(self.disks, kind)
+        self._kinds: dict[NodeId, type | None] = dict.fromkeys(self.disks, kind)
         self._settings = settings or _SETTINGS
         self._hub = MemoryHub()
         self._runs: dict[NodeId, MemoryNode[Node]] = {}

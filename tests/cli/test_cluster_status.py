@@ -11,8 +11,10 @@ import msgspec
 import pytest
 
 from huffleraft import __version__
-from huffleraft.cli.cluster_answers import Answer, Configuration, Status
+from huffleraft.cli import cluster_status
+from huffleraft.cli.cluster_answers import Answer, Configuration, StateCheck, Status
 from huffleraft.cli.cluster_status import Cluster
+from huffleraft.cli.output import Output
 from tests.cli.nodes import FAST, alone, ask, founded, three_with_one_leader
 from tests.cli.processes import Running, run_for_text
 
@@ -117,6 +119,24 @@ def test_a_leader_without_a_quorum_does_not_serve() -> None:
     assert not alone_.serves
     assert "1 of 3 voters answer, which is no quorum" in alone_.verdict
     assert Cluster([said("n1", "leader", 3), said("n2", "follower", 3), silent("n3")]).serves
+
+
+def test_a_member_whose_state_differs_makes_the_status_fail(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    answers = [said("n1", "leader", 3), said("n2", "follower", 3), said("n3", "follower", 3)]
+    assert answers[1].status is not None
+    answers[1].status.state_check = StateCheck(diverged=("n3", "removed"))
+
+    async def ask_all(*_: object) -> list[Answer]:
+        return answers
+
+    monkeypatch.setattr(cluster_status, "ask_all", ask_all)
+
+    assert cluster_status.show([], 1, Output.TABLE) == 31
+    printed = capsys.readouterr()
+    assert ["state differs" in row for row in printed.out.splitlines()[1:]] == [False, False, True]
+    assert "the state of n3 differs" in printed.err
 
 
 JOINT = Configuration(

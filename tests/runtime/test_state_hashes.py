@@ -33,7 +33,7 @@ def make_log(rng: Random) -> Iterator[Entry]:
     for index in range(2, 40):
         key = rng.choice(KEYS)
         put = Set(key, rng.randbytes(rng.randrange(30)))
-        yield Entry(index, 1, encode_command(rng.choice([put, put, put, Delete(key), Register()])))
+        yield Entry(1, index, encode_command(rng.choice([put, put, put, Delete(key), Register()])))
 
 
 async def replay(log: list[Entry], rng: Random, disk: MemoryDisk) -> KvStateMachine:
