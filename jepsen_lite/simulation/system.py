@@ -104,4 +104,5 @@ def install() -> Clock:
             super().__init__(_CHANCE.getrandbits(64) if x is None else x)
 
     random.Random = Seeded  # type: ignore[misc]  # in this process there is no other
+    random.SystemRandom = Seeded  # type: ignore[misc, assignment]  # likewise
     return clock

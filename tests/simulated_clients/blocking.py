@@ -24,17 +24,18 @@ class _Awaitable:
         return call
 
 
-def use_sync_client(world, requests, is_over):
+def use_sync_client(world, requests):
+    """Make some requests with a new client, and follow a watch for a few seconds."""
     sync_transport._connected, sync_transport.select = BlockingSocket, SELECT
     rng = world.rng()
-    while not is_over():
-        with SyncClient(world.endpoints) as client:
-            for _ in range(rng.choice([0, 5, 20])):
-                with suppress(StopIteration):  # it never suspends
-                    requests.request(_Awaitable(client), rng).send(None)
-                world.counts["SyncClient: request"] += 1
-                time.sleep(rng.uniform(0, 0.05))
-            _watch(world, client, rng)
+    with SyncClient(world.endpoints) as client:
+        for _ in range(rng.choice([0, 5, 20])):
+            with suppress(StopIteration):  # it never suspends
+                requests.request(_Awaitable(client), rng).send(None)
+            world.counts["SyncClient: request"] += 1
+            time.sleep(rng.uniform(0, 0.05))
+        _watch(world, client, rng)
+    time.sleep(0.1)
 
 
 def _watch(world, client, rng):

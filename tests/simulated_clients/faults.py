@@ -35,9 +35,9 @@ class Faults:
     def none(self, since):
         return self.at_most(Severity.NONE, since)
 
-    async def inject(self, worst, seconds, *, then_wait):
-        """Inject faults up to the severity *worst* for about *seconds*, and then none."""
-        world, rng = self._world, self._rng
+    async def inject(self, seconds, *, then_wait):
+        """Inject faults for about *seconds*, and then none."""
+        world, rng, worst = self._world, self._rng, self._world.worst
         end = world.now + seconds
         while world.now < end:
             await asyncio.sleep(rng.uniform(0, 2))
@@ -65,7 +65,7 @@ class Faults:
         else:
             fault = rng.choice([self._freeze, self._isolate, self._freeze_and_kill, self._kill])
             node = rng.choice([leader, rng.choice(followers)])
-        await fault(node, rng.uniform(2, 9))
+        await fault(node, rng.choice([3, 6, 14]) * rng.uniform(0.8, 1))
 
     async def _any_fault(self):
         world, rng = self._world, self._rng

@@ -38,7 +38,6 @@ class Attempt:
     """Has `is_held` and `number`, once it was granted."""
     finished: float = math.inf
     tampered: float = math.inf
-    wrote_own_key: bool = False
 
     @property
     def is_held(self):
@@ -145,5 +144,5 @@ class LockChecks:
     def _is_overdue(self, due, undisturbed_since):
         """Whether what was *due* then is late.  After a fault it may wait for a lease to expire."""
         now, faults = self._world.now, self._world.faults
-        allowed = PROMPT if faults.none(undisturbed_since) else EXPIRY
+        allowed = self._world.poll_pause + (PROMPT if faults.none(undisturbed_since) else EXPIRY)
         return now - due > allowed and faults.none(now - allowed)

@@ -39,6 +39,14 @@ class Locks:
             Host(world, [self._contend_as_old_release])
         if rng.random() < 0.7:
             Host(world, [self._tamper])
+        if world.level < 5 and rng.random() < 0.5:
+            Host(world, [self._upgrade])
+
+    async def _upgrade(self, client, rng):
+        await asyncio.sleep(rng.uniform(0, 20))
+        with suppress(OperationFailed):
+            await client.upgrade()
+            self._world.counts["lock: cluster upgraded meanwhile"] += 1
 
     async def _contend(self, client, rng):
         while True:
@@ -76,7 +84,7 @@ class Locks:
                 await self._hold(rng, attempt, lock)
         except LockLost:
             world.counts["lock: lost"] += 1
-            is_excused = attempt.tampered < math.inf or attempt.wrote_own_key
+            is_excused = attempt.tampered < math.inf
             is_excused |= not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
             world.require(is_excused, "lock-kept", f"{attempt} lost its lock")
         except OperationFailed as error:
@@ -101,9 +109,9 @@ class Locks:
         for _ in range(steps):
             await asyncio.sleep(seconds / steps)
             step = Put(GUARDED + attempt.key, b"%d" % lock.number)
-            if self._world.level >= 5 and rng.random() < 0.05:
+            if rng.random() < 0.1:
                 self._world.counts["lock: holder wrote its key"] += 1
-                step, attempt.wrote_own_key = Put(attempt.key, attempt.value), True
+                step = Put(attempt.key, attempt.value)
             with suppress(OperationFailed):
                 await lock.transact(step)
         await asyncio.sleep(0 if steps else seconds)
@@ -136,7 +144,8 @@ class Locks:
                 continue
             steps = {"key deleted": Delete(key), "lease ended": End(state.lease)}
             steps["key given another lease"] = Put(key, b"other", ttl=2)
-            if world.level >= 5:  # before that, nothing would ever remove the key
+            if world.level >= 5 or world.worst is Severity.NONE:
+                # At level 4 only the holder removes such a key, so it must not be disturbed.
                 steps["key replaced"] = Put(key, b"other")
             what = rng.choice(list(steps))
             mark = Put(TAMPERED + key, b"%d" % state.created)

@@ -1,14 +1,18 @@
 """One run: the seed draws the cluster, the workloads and how bad the faults are."""
 
+import time
 import traceback
 from collections import Counter
 from dataclasses import dataclass
 
+from huffleraft.client import long_polls
+from huffleraft.http import change_streams
+from huffleraft.http.limits import HttpSettings
 from huffleraft.raftstore import founders
 from jepsen_lite.cluster import ClusterConfig
 from jepsen_lite.simulation import sockets, system
 from jepsen_lite.simulation.run import simulated_cluster, simulated_runner
-from jepsen_lite.small_limits import REACHED, SMALL, small_limits
+from jepsen_lite.small_limits import REACHED, SMALL, counted, small_limits
 from tests.simulated_clients import crowd
 from tests.simulated_clients.blocking import use_sync_client
 from tests.simulated_clients.faults import SETTLE, Severity
@@ -21,7 +25,6 @@ from tests.simulated_clients.world import PROMPT, World
 
 WORKLOADS = ("requests", "watches", "locks", "streams", "watches", "locks")
 
-_FAULT_SECONDS = 20
 _LIMITS = {
     **SMALL,
     "machine.limits.SESSIONS_MAX": 48,
@@ -43,14 +46,20 @@ class Result:
     faults: list
 
 
-def run(seed, clock, folder, workload=None):
-    """Run *seed* with node logs in *folder*.  This uses up the process."""
+def run(seed, clock, folder, *, workload=None, faults=None, duration=20, stop_at=None):
+    """Run *seed* with node logs in *folder*.  This uses up the process.
+
+    *workload* and *faults* override what the seed draws.  Faults are injected for *duration*
+    seconds.  The run ends early if the check *stop_at* fails.
+    """
     system.reseed(seed)
-    runner = simulated_runner(clock, seed)
+    loop = simulated_runner(clock, seed).get_loop()
     world = World(seed)
     rng = world.rng()
-    drawn = WORKLOADS[seed % len(WORKLOADS)]
-    worst = rng.choice([*Severity, Severity.ANY, Severity.ANY])
+    loop.set_exception_handler(lambda _, error: world.fail("no-crash", error))
+    workload = workload or WORKLOADS[seed % len(WORKLOADS)]
+    drawn = rng.choice([*Severity, Severity.ANY, Severity.ANY])
+    world.worst = Severity[faults.upper()] if faults else drawn
     world.level = founders.NEWEST = rng.choice([4, 5, 5, 5])
     config = ClusterConfig(
         size=rng.choice([3, 3, 3, 5]),
@@ -62,24 +71,34 @@ def run(seed, clock, folder, workload=None):
         serve_arguments=rng.choice([(), ("--forward",)]),
         hash_every=None,
     )
-    workload = workload or drawn
-    runner.get_loop().set_exception_handler(lambda _, error: world.fail("no-crash", error))
-    sockets.ROOM = rng.choice([2_000, sockets.ROOM])
-    history = {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
-    with small_limits(_LIMITS | history):
+    with small_limits(_LIMITS | _draw_limits(world, rng, workload)):
         try:
-            _simulate(world, config, folder, workload, worst)
+            _simulate(world, config, folder, workload, duration, stop_at)
         except Exception:  # noqa: BLE001  # it is reported
             world.fail("no-crash", traceback.format_exc())
     for log in sorted(folder.glob("nodes/*/log")):
         _, found, rest = log.read_text().partition("Traceback")
         world.require(not found, "no-crash", f"{log.parent.name} logged: {found}{rest[:2_000]}")
     world.counts.update({f"limit: {name}": count for name, count in REACHED.items()})
-    description = f"{workload}, {config.size} nodes at level {world.level}, faults: {worst.name}"
+    cluster = f"{config.size} nodes at level {world.level}"
+    description = f"{workload}, {cluster}, faults: {world.worst.name.lower()}"
     return Result(description, clock.seconds, +world.counts, world.failures, world.faults.journal)
 
 
-def _simulate(world, config, folder, workload, worst):
+def _draw_limits(world, rng, workload):
+    """Shrink, in some runs, the limits that change how everything else behaves."""
+    sockets.ROOM = rng.choice([2_000, sockets.ROOM])
+    streams = polls = 1_000
+    if workload in ("watches", "locks") and rng.random() < 0.25:
+        world.poll_pause = 1.6
+        streams, polls = rng.choice([(3, polls), (streams, 4)])
+    settings = HttpSettings(streams=counted("long polls of a node", streams))
+    change_streams.HttpSettings = lambda: settings
+    long_polls._long_polls_allowed = lambda: counted("long polls of a process", polls)
+    return {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
+
+
+def _simulate(world, config, folder, workload, duration, stop_at):
     loop = world.network.loop
     opening = simulated_cluster(config, folder)  # never closed: the process ends with the run
     world.cluster = loop.run_until_complete(opening.__aenter__())
@@ -93,13 +112,15 @@ def _simulate(world, config, folder, workload, worst):
         case "streams":
             Streams(world, requests).start()
         case "locks":
-            if world.level >= 5 and worst is Severity.NONE:
+            if world.level >= 5 and world.worst is Severity.NONE and not world.poll_pause:
                 loop.run_until_complete(crowd.start(world))
             Locks(world).start(rng)
-    calm = SETTLE + PROMPT + (EXPIRY if workload == "locks" else PROMPT)
-    faults = world.spawn(world.faults.inject(worst, _FAULT_SECONDS, then_wait=calm))
-    if workload == "requests":
-        use_sync_client(world, requests, faults.done)
-    loop.run_until_complete(faults)
+    calm = SETTLE + world.poll_pause + PROMPT + (EXPIRY if workload == "locks" else PROMPT)
+    faults = world.spawn(world.faults.inject(duration, then_wait=calm))
+    while not (faults.done() or stop_at in world.failures):
+        if workload == "requests":
+            use_sync_client(world, requests)
+        else:
+            time.sleep(0.5)
     for end in world.cluster.unexpected_ends:
         world.fail("no-crash", f"{end.node} {end.why}")

@@ -36,8 +36,8 @@ class Streams:
         """Follow one prefix at *node*, and resume after the last change when the stream ends."""
         world, prefix, cursor = self._world, rng.choice(PREFIXES), None
         while True:
-            name = f"{api.NAME} on {node}"
-            cursor = cursor or Cursor(world, name, prefix=prefix, after=max(1, world.log.last))
+            name, after = f"{api.NAME} on {node}", max(1, world.log.last)
+            cursor = cursor or Cursor(world, name, prefix=prefix, after=after, can_move=False)
             try:
                 with cursor.waiting():
                     await self._read(node, api, api.request(prefix, cursor.latest), cursor)

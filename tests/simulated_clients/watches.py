@@ -3,6 +3,8 @@
 import asyncio
 from contextlib import contextmanager
 
+import anyio
+
 from huffleraft.client import Client, OperationFailed
 from huffleraft.errors import HistoryGone
 from jepsen_lite.simulation.system import NODE
@@ -15,6 +17,9 @@ PREFIXES = ("data/", "data/a/", "data/b/")
 _START_SECONDS = 0.1
 """Without a fault, a watch has started this long after its first `next`."""
 
+_MOVE_SECONDS = 9.0
+"""A watch has left a frozen node after this long: a long poll, then a check of the next."""
+
 _GIVE_UP_SECONDS = 6.0
 """A watch that ends for lack of an answer has not had one for at most this long."""
 
@@ -22,8 +27,12 @@ _GIVE_UP_SECONDS = 6.0
 class Cursor:
     """Checks what one watch delivers.  Its start is an index from *earliest* to *latest*."""
 
-    def __init__(self, world, name, *, key=None, prefix="", after=None):
+    def __init__(self, world, name, *, key=None, prefix="", after=None, can_move=True):
         self._world = world
+        self._delays = {Severity.NONE: PROMPT}
+        """How long a change may take to arrive, by the worst fault."""
+        if can_move:
+            self._delays[Severity.ONE_NODE] = _MOVE_SECONDS
         self.name = f"{name} of {key or prefix} (began at {world.now:.3f} s, after={after})"
         self._matches = (lambda one: one == key) if key else (lambda one: one.startswith(prefix))
         self.earliest = world.log.acknowledged if after is None else after
@@ -58,11 +67,14 @@ class Cursor:
         world, began, life = self._world, self._world.now, NODE.get()
 
         def check():
-            since = world.now - PROMPT
-            if began > since or not world.faults.none(since) or (life and life.is_dead):
+            if (life and life.is_dead) or not (pending := self.pending()):
                 return
-            if (pending := self.pending()) and world.log.applied_at[pending.index] < since:
-                world.fail("watch-prompt", f"{self.name} still lacks {pending}")
+            late = world.now - max(began, world.log.applied_at[pending.index]) - world.poll_pause
+            for severity, seconds in self._delays.items():
+                if late > seconds and world.faults.at_most(
+                    severity, world.now - seconds - world.poll_pause
+                ):
+                    world.fail("watch-prompt", f"{self.name} still lacks {pending}")
 
         world.checks.append(check)
         try:
@@ -115,7 +127,7 @@ class Watches:
         """A new client begins at any node, while one that has written stays with the leader."""
         while True:
             async with Client(self._world.endpoints) as client:
-                await cancel_after(rng, rng.uniform(1, 12), self._watch(client, rng))
+                await cancel_after(rng, rng.choice([1, 4, 25]), self._watch(client, rng))
             await asyncio.sleep(0.1)
 
     async def _watch(self, client, rng):
@@ -124,7 +136,7 @@ class Watches:
         cursor = Cursor(world, "a watch", **asked)
         watch = client.watch(**asked)
         with cursor.checking_errors():
-            if hasattr(watch, "__aenter__") and rng.random() < 0.5:
+            if rng.random() < 0.5:
                 async with watch as changes:
                     cursor.has_started()
                     await asyncio.sleep(rng.choice([0, 1]))
@@ -139,10 +151,16 @@ class Watches:
 
     async def _follow(self, changes, cursor, rng):
         is_slow = rng.random() < 0.2
-        changes = aiter(changes)
+        timeout = any_duration(rng, 0.2, 2) if rng.random() < 0.3 else None
+        if timeout is not None:
+            cursor.name += f", whose reader cancels each wait after {timeout:.2f} s,"
         while True:
+            change = None
             with cursor.waiting():
-                change = await anext(changes)
+                while change is None:
+                    with anyio.move_on_after(timeout) as scope:
+                        change = await anext(changes)
+                    self._world.counts["watch: wait cancelled"] += scope.cancelled_caught
             cursor.deliver(change)
             self._world.counts["watch: change delivered"] += 1
             if is_slow:

@@ -30,6 +30,10 @@ class World:
         self.network = SimulatedSocket.network
         self.cluster = None
         self.level = None
+        self.worst = None
+        """The severity of the worst faults of this run."""
+        self.poll_pause = 0.0
+        """How long a client may pause between polls, because there is no room for long ones."""
         self.hosts = []
         self.log = ChangeLog(lambda: self.now)
         self.faults = Faults(self)
