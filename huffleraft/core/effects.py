@@ -175,7 +175,7 @@ class ConfigurationChanged:
     """Another configuration is in force: connect to those it names.
 
     Keep the links to those who are *leaving*, (node id, address) each, since they still have to be
-    told so.  Let everybody else go.
+    told so.  Let everybody else go.  It comes before any message that needs an address from it.
     """
 
     configuration: Configuration

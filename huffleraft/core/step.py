@@ -18,6 +18,8 @@ from huffleraft.core.effects import (
     Effect,
     Reply,
     Restore,
+    Send,
+    SendSnapshot,
 )
 from huffleraft.core.election import (
     check_quorum,
@@ -108,7 +110,7 @@ def step(server: Server, event: Event) -> Transition:
         new, more = _lead_on(server, new, event)
     else:
         new, more = _follow_on(server, new, event)
-    asked = stamp(new, (*effects, *more, *_configuration_change(server, new)))
+    asked = stamp(new, _with_configuration_change(server, new, (*effects, *more)))
     return new, ((persist, *asked) if persist else asked)
 
 
@@ -303,11 +305,24 @@ def _answer_proposals(server: Server, upto: LogIndex) -> tuple[Role, list[Effect
     return replace(role, proposals=role.proposals[len(replies) :]), replies
 
 
-def _configuration_change(old: Server, new: Server) -> tuple[Effect, ...]:
+def _with_configuration_change(
+    old: Server, new: Server, effects: tuple[Effect, ...]
+) -> tuple[Effect, ...]:
+    """*effects*, with a `ConfigurationChanged` if the members differ.
+
+    It comes before the first message that needs an address from it.  Otherwise it comes last, after
+    the final messages to those whom it no longer names.
+    """
     before, after = old.membership, new.membership
     if after is before or (after.configuration, after.leaving) == (
         before.configuration,
         before.leaving,
     ):
-        return ()
-    return (ConfigurationChanged(after.configuration, after.leaving),)
+        return effects
+    added = {*after.configuration.addresses, *after.leaving}
+    added -= {*before.configuration.addresses, *before.leaving}
+    waiting = {node for node, _ in added}
+    needs = [isinstance(one, Send | SendSnapshot) and one.to in waiting for one in effects]
+    place = [*needs, True].index(True)
+    change = ConfigurationChanged(after.configuration, after.leaving)
+    return (*effects[:place], change, *effects[place:])

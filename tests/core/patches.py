@@ -43,6 +43,8 @@ from jepsen_lite.planted_bugs.patching import Patch, PatchRefused, install
     "test_bad_messages",
 )
 
+APPEND_MODEL = "test_append_model"
+
 STORY = "scripts"
 """Stands for a test file where the tests' name is a golden script, which must be told otherwise."""
 
@@ -98,6 +100,26 @@ BREAKS = [
     Break("AE.5", FIGURE, "ae_5", "follower",
           "min(request.leader_commit, last_shown)",
           "min(request.leader_commit, log.last_index)"),
+    Break("AE.2", APPEND_MODEL, "appends", "follower",
+          "if prev_index >= base_index and not",
+          "if request.entries and prev_index >= base_index and not"),
+    Break("AE.3", APPEND_MODEL, "appends", "follower",
+          "if term is not None and term != entry.term:",
+          "if term is not None and term < entry.term:"),
+    Break("AE.3", APPEND_MODEL, "appends", "follower",
+          "    for place, entry in enumerate(entries):",
+          "    for place, entry in enumerate(entries[:2]):"),
+    Break("AE.5", APPEND_MODEL, "appends", "follower",
+          "max(server.commit_index, min(request.leader_commit, last_shown))",
+          "min(request.leader_commit, last_shown)"),
+    Break("F.2", APPEND_MODEL, "appends", "follower",
+          "return server, (*heard, _refusal(server, request, conflict))",
+          "return server, (_refusal(server, request, conflict),)"),
+    Break("F.2", FIGURE, "ae_2", "follower",
+          "return server, (*heard, _refusal(server, request, conflict))",
+          "return server, (_refusal(server, request, conflict),)"),
+    Break("§4.1", MEMBERS, "4_", "step",
+          "    place = [*needs, True].index(True)", "    place = len(effects)"),
     Break("ALL.1", FIGURE, "all_1", "step",
           "    if upto <= server.last_applied:", "    if True:"),
     Break("ALL.2", FIGURE, "all_2", "step",

@@ -19,6 +19,7 @@ from huffleraft.core import (
     ClientRequested,
     Committed,
     Configuration,
+    ConfigurationChanged,
     ConfigurationRequested,
     Effect,
     Entry,
@@ -39,6 +40,7 @@ from huffleraft.core import (
     Received,
     Rejected,
     Reply,
+    ResetTimer,
     Restore,
     Send,
     SendSnapshot,
@@ -407,6 +409,30 @@ def _of_another(sent: SendSnapshot) -> Effect:
     return replace(sent, message=replace(sent.message, snapshot=other))
 
 
+def _change_last(effects: tuple[Effect, ...]) -> tuple[Effect, ...]:
+    return tuple(sorted(effects, key=lambda one: isinstance(one, ConfigurationChanged)))
+
+
+def _without(kind: type) -> Callable[[Step], Step]:
+    return _effects(lambda all_: tuple(one for one in all_ if not isinstance(one, kind)))
+
+
+def changing_follower() -> Step:
+    """A follower learns of a new learner, to which it sends nothing."""
+    entry = Entry(1, 2, _group("n1 n2 n3", "n4"))
+    return of(follower("1:1"), Received(replace(append("1:1", term=1), entries=(entry,))))
+
+
+def refusing_a_gap() -> Step:
+    """A follower lacks the entry before those that its leader sends."""
+    return of(follower("1:1"), Received(append("5:1", term=1)))
+
+
+def refusing_the_past() -> Step:
+    """A follower hears from the leader of an earlier term."""
+    return of(follower("1:1", term=2), Received(append("1:1", term=1)))
+
+
 LIES: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
     ("TermMonotone", proposing, _with(vote=Vote(1, "n1"))),
     ("VoteOnce", proposing, _with(vote=Vote(2, "n2"))),
@@ -490,6 +516,14 @@ LIES: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
     ("EveryMemberIsFed", admitting, _knows_no_learner),
     ("RemovedLeaderRetires", retiring, _leads_on),
     ("LeaversAreTold", telling, _not_to_the_leaver),
+    ("AddressBeforeMessage", admitting, _effects(_change_last)),
+    ("AddressesAreReported", changing_follower, _without(ConfigurationChanged)),
+    ("AppendResetsTimer", refusing_a_gap, _without(ResetTimer)),
+    (
+        "OnlyLeaderResetsTimer",
+        refusing_the_past,
+        _effects(lambda all_: (*all_, ResetTimer(Timer.ELECTION))),
+    ),
     ("VotersCampaign", asking, _learner_before),
     ("CommittedIsOwnEntry", confirming, _in_force_elsewhere),
     ("ConfigIsLatestInLog", proposing, _with(membership=Membership(NOBODY, 0))),

@@ -20,6 +20,10 @@ from huffleraft.core.invariants.answers import (
 )
 from huffleraft.core.invariants.canonical import canonical, durable_writes
 from huffleraft.core.invariants.cluster import check_cluster
+from huffleraft.core.invariants.contact import (
+    appends_reset_the_election_timer,
+    sends_have_addresses,
+)
 from huffleraft.core.invariants.fast import check_step_fast
 from huffleraft.core.invariants.flow import flow_keeps_its_limits
 from huffleraft.core.invariants.history import Cluster, History
@@ -87,3 +91,5 @@ def check_step(old: Server, event: Event, new: Server, effects: tuple[Effect, ..
     transfers_are_right(old, event, new, effects)
     flow_keeps_its_limits(new, effects)
     answers_of_the_past_change_nothing(old, event, new, effects)
+    sends_have_addresses(old, new, effects)
+    appends_reset_the_election_timer(old, event, effects)
