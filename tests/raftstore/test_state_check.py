@@ -75,7 +75,9 @@ async def test_a_difference_is_reported_everywhere_and_outlasts_leaders(
 
 
 async def test_the_report_ends_when_the_member_is_replaced() -> None:
-    async with growing_cluster(replace(SWIFT, verify_interval=0.05), size=3) as cluster:
+    async with growing_cluster(
+        replace(SWIFT, verify_interval=0.05, request_timeout=2), size=3
+    ) as cluster:
         await cluster.running["n3"].set("a", b"1")
         await cluster.running["n3"].get("a")
         await cluster.stop("n3")
@@ -168,6 +170,24 @@ async def test_a_node_of_an_older_release_is_sent_nothing_and_the_others_are_com
             new, [node.node_id for node in new], (await leader.set("a", b"")).index
         )
         assert not received
+
+
+async def test_rounds_do_not_wait_for_a_member_that_is_silent(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with MemoryCluster.of_stores(settings=replace(OFTEN, request_timeout=0.2)) as cluster:
+        leader = await cluster.leader()
+        silent, other = (node.node_id for node in cluster.nodes if node is not leader)
+        send, asked = MemoryNetwork.send, []
+
+        def recording(network: MemoryNetwork, to: str, message: PeerMessage) -> bool:
+            if isinstance(message, HashRequest):
+                asked.append(to)
+            return send(network, to, message)
+
+        monkeypatch.setattr(MemoryNetwork, "send", recording)
+        cluster.isolate(silent)
+        await until([leader], lambda _: asked[-3:] == [other] * 3)
 
 
 async def test_an_idle_cluster_reads_one_slice_per_interval_and_writes_nothing(

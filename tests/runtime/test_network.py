@@ -161,6 +161,18 @@ async def test_a_quiet_link_says_again_and_again_that_it_stands() -> None:
                 assert await stream.receive() == KEEPALIVE
 
 
+async def test_a_link_knows_the_version_that_its_peer_chose() -> None:
+    a = Peer("n1")
+    async with living(a), await a_listener() as listener:
+        a.network.connect({"n2": address_of(listener)})
+        async with await listener.accept() as stream:
+            await read_opening(stream)
+            assert a.network.peer_version("n2") is None
+            await stream.send(opening(Welcome(4, "c1", "n2", 1, 0)))
+            assert await stream.receive() == KEEPALIVE
+            assert a.network.peer_version("n2") == 4
+
+
 async def test_a_connection_that_falls_silent_is_closed() -> None:
     peer = Peer("n2")
     async with living(peer):

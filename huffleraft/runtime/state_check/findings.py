@@ -104,7 +104,7 @@ class Findings:
         )
 
     def log_if_resolved(self) -> None:
-        """Log once that an alarm is over."""
+        """Log once that the reported difference is gone."""
         if self._logged and not self.diverged:
             self._logged = ()
             _log.info("no member's state is known to differ any more")

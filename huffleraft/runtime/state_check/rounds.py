@@ -19,7 +19,7 @@ from typing import Final, assert_never
 import anyio
 from anyio.abc import TaskGroup
 
-from huffleraft.core.types import NodeId
+from huffleraft.core import Leader, NodeId
 from huffleraft.errors import HuffleraftError
 from huffleraft.peer_messages import (
     STATE_CHECK_SINCE,
@@ -120,7 +120,9 @@ class StateCheck:
     def _members_to_compare(self) -> list[NodeId]:
         """The members that can take part, if it is this node's turn to compare them."""
         server = self._context.server
-        members = sorted(filter(self._takes_part, server.configuration.members))
+        progress = server.role.progress if isinstance(server.role, Leader) else ()
+        silent = {peer for peer, one in progress if not one.is_heard}  # each round would time out
+        members = sorted(filter(self._takes_part, set(server.configuration.members) - silent))
         leader = server.leader
         if len(members) < 2 or leader is None:
             return []

@@ -9,6 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from huffleraft.peer_messages import HashRequest
+from huffleraft.runtime.state_check.findings import Findings, compare
 from jepsen_lite.cluster.status import Configuration
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.jsonl import Lines
@@ -236,6 +238,18 @@ def test_agreement_compares_hashes_at_one_index(tmp_path: Path) -> None:
 
     elsewhere = judged(tmp_path / "two", SOUND, hash_index=2)
     assert verdicts(elsewhere)["agreement"] is Verdict.UNKNOWN
+
+
+def test_agreement_fails_on_an_alarm_of_the_cluster_even_if_the_final_states_agree(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    hashes = {"n1": {"keys": b"1"}, "n2": {"keys": b"2"}}
+    Findings("n1", lambda _: False).record(compare(HashRequest(7, b"", None), hashes))
+    log = tmp_path / "nodes" / "n1" / "log"
+    log.parent.mkdir(parents=True)
+    log.write_text(caplog.text)
+
+    assert verdicts(judged(tmp_path, SOUND))["agreement"] is Verdict.FALSE
 
 
 def test_a_whole_run_without_load_or_effect_proves_nothing(tmp_path: Path) -> None:
