@@ -25,8 +25,8 @@ SMALL: Final[Mapping[str, int]] = {
     "kv.limits.STEPS_MAX": 48,  # with fewer, lease ids would not wrap at the indexes of a restore
     "kv.limits.NESTED_MAX": 2,
     "kv.limits.RANGE_KEYS_MAX": 5,
-    "kv.limits.RANGE_KEY_BYTES_MAX": 36,
-    "kv.limits.READ_BYTES_MAX": 250,
+    "kv.limits.RANGE_KEY_BYTES_MAX": 30,
+    "kv.limits.READ_BYTES_MAX": 180,
     "kv.limits.LEASE_KEYS_AT_ONCE": 2,
     "kv.queries.PAGE_KEYS_MAX": 5,
     "kv.queries.PAGE_BYTES_MAX": 150,
@@ -37,6 +37,7 @@ SMALL: Final[Mapping[str, int]] = {
     "kv.history._PART_BYTES": 1_000,
     "kv.history._NEW_MAX": 4,
     "kv.watching._TOLD_BYTES": 100,
+    "kv.watching._SCANNED_KEYS": 12,
     "machine.frozen_state.SLICE_ROWS": 8,
     "machine.frozen_state.SLICE_BYTES": 3_000,
     "machine.frozen_state.PAGE_ROWS": 3,

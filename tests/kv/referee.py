@@ -1,5 +1,7 @@
 """Compare what any number of nodes return with the reference model of one log."""
 
+import math
+
 from msgspec.structs import replace
 
 from huffleraft.core.invariants import require
@@ -7,6 +9,7 @@ from huffleraft.kv.changes import KeyValue, previous_of
 from huffleraft.kv.queries import Page, decode_answer
 from huffleraft.kv.results import decode_result
 from huffleraft.levels import NEWEST
+from huffleraft.machine.results import Refused
 from tests.kv import reference_adapter as adapter
 from tests.kv.reference import commands, reads
 from tests.kv.reference.validity import is_valid
@@ -71,11 +74,17 @@ class Referee:
 
     # Reads
 
-    def check_answer(self, query, answer, index):
-        """A node whose state is at *index* has given this encoded *answer* to *query*."""
+    def check_answer(self, query, answer, index, *, settled=True):
+        """A node whose state is at *index* has given this encoded *answer* to *query*.
+
+        Unless the state was *settled* during the read, a range may have been measured earlier.
+        """
         asked, found = adapter.plain_query(query), adapter.without_sentence(decode_answer(answer))
         require(is_valid(asked, self.limits), "InvalidIsRejected", "{}", asked)
-        expected = adapter.as_answer(reads.answer(self.states[index], asked, self.limits))
+        limits = self.limits
+        if not settled:
+            limits = limits | {"SELECTED_BYTES_MAX": -1 if isinstance(found, Refused) else math.inf}
+        expected = adapter.as_answer(reads.answer(self.states[index], asked, limits))
         if found != expected and not self._is_shorter_page(asked, found, expected):
             self._fail("AnswerIsTheModels", asked, found, expected, index)
 

@@ -11,13 +11,26 @@ from huffleraft.machine.commands import Register, RegisterOwned, SessionStamp
 from tests.kv.reference.reads import is_between
 
 LOCKS = ("a/1", "b/lock")
-KEYS = (*LOCKS, "a", "a\0", "a/2", "a/3", "a/4", "a/5", "a/ä", "b/" + "ü" * 11, "n", "\U0001f511")
+KEYS = (
+    *LOCKS,
+    "a",
+    "a\0",
+    "a/2",
+    "a/3",
+    "a/4",
+    "a/5",
+    "a/" + "ä" * 6,
+    "b/" + "ü" * 11,
+    "n",
+    "\U0001f511",
+)
 PREFIXES = ("", "a", "a/", "a/", "a/", "b", "b/", "x", "\U0001f511")
 RANGES = (
     (b"", b""), (b"a/", b"a0"), (b"a/2", b"a/5"), (b"a", b"a\0"), (b"a/3", b"c"), (b"b", b""),
     (b"a/4", b"a/\xc3"), (b"a/\xc3", b"c"), (b"b", b"a"), (b"n", b"\xff\xff"), (b"\xff", b""),
 )  # fmt: skip
 LEASES = (1, 2, 3)
+NEGATIVE_LEASE = -(2**63)
 NUMBERS = (b"0", b"1", b"2", b"-2", b"10", b"007")
 ODD_NUMBERS = (
     b"9223372036854775807", b"-9223372036854775807", b"9999999999999999999", b"0" * 20,
@@ -114,9 +127,7 @@ class Workload:
 
     def _any_transaction(self):
         if self._sometimes(0.02):
-            return steps.Transaction(
-                then=(steps.Get("n", values=False),) * self._around("STEPS_MAX")
-            )
+            return steps.Transaction(then=(steps.Get("x"),) * self._around("STEPS_MAX"))
         if self._sometimes(0.02):
             inner = self._transaction(nesting=0)
             for _ in range(self._around("NESTED_MAX")):
@@ -202,7 +213,9 @@ class Workload:
         return steps.Put(self.key(), value, **lease, previous=self._sometimes(0.3))
 
     def _add(self):
-        amount = self._one_of(1, 1, -1, -3, 0, self._limits["INTEGER_MAX"])
+        amount = self._one_of(
+            1, -1, -3, 0, self._limits["INTEGER_MAX"], -self._limits["INTEGER_MAX"]
+        )
         return steps.Add(self._one_of("n", self.key()), amount)
 
     def _ttl(self):
@@ -215,7 +228,7 @@ class Workload:
 
     def _grant(self):
         drawn_soon = (self._state["index"] + 2) * self._limits["STEPS_MAX"] % 2**53
-        return steps.Grant(self._ttl(), self._one_of(0, 0, drawn_soon, *LEASES))
+        return steps.Grant(self._ttl(), self._one_of(0, 0, drawn_soon, NEGATIVE_LEASE, -1, *LEASES))
 
     def _end(self):
         lease, options = self.lease(), {}

@@ -5,4 +5,7 @@ as they run in a process, but for time, chance, threads and the network.  Bounds
 they fill and drain again and again; and nobody is believed what can be looked up: `records` knows
 what was written when, `attempts` what became of each write, `clients` what each key has to hold,
 `quiet` what is left when nobody asks.
+
+`oracle` compares every result and every read with the reference model, while `random_clients` use
+every operation; `lease_clocks` times the leases, and `limits` lists what a long run has to reach.
 """

@@ -2,7 +2,7 @@
 
     python -m tests.nodes [--seed N] [--count N] [--seconds N] [--bug ROW] [--alone]
 
-Exit 1 if anything was found.
+Exit 1 if anything was found, or if a long run has never reached one of the limits.
 """
 
 from __future__ import annotations
@@ -10,11 +10,15 @@ from __future__ import annotations
 import argparse
 import math
 import sys
+from collections import Counter
 
 from jepsen_lite.planted_bugs.patching import install as plant
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.outcome import Verdict
 from tests.nodes.system import install
+
+LONG_RUN = 50
+"""So many seeds have to reach every limit."""
 
 
 def main() -> int:
@@ -25,17 +29,20 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=math.inf, help="of CPU, at most")
     parser.add_argument("--bug", choices=MUTANTS, help="planted beforehand")
     parser.add_argument("--alone", action="store_true", help="a machine, without a cluster")
+    parser.add_argument("--limits", action="store_true", help="stop once every limit was reached")
     arguments = parser.parse_args()
     bug = arguments.bug
     if bug is not None:
         plant(bug, MUTANTS[bug].patches)
     clock = install()
     from tests.nodes.apart import run_apart  # noqa: PLC0415 - once time is replaced
+    from tests.nodes.limits import never_reached  # noqa: PLC0415
 
-    spent = 0.0
+    spent, reached, runs = 0.0, Counter[str](), 0
+    missed = never_reached(reached, alone=arguments.alone)
     for seed in range(arguments.seed, arguments.seed + arguments.count):
         told = run_apart(seed, clock, alone=arguments.alone)
-        spent += told.seconds
+        spent, reached, runs = spent + told.seconds, reached + told.reached, runs + 1
         sys.stdout.write(f"seed {seed}: {told.text.rstrip()} in {told.seconds:.2f} s of CPU\n")
         sys.stdout.flush()
         if told.verdict is not Verdict.SURVIVED:
@@ -43,8 +50,15 @@ def main() -> int:
             planted += " --alone" if arguments.alone else ""
             sys.stdout.write(f"once more: python -m tests.nodes --seed {seed}{planted}\n")
             return 1
-        if spent >= arguments.seconds:
+        missed = never_reached(reached, alone=arguments.alone)
+        if spent >= arguments.seconds or (arguments.limits and not missed):
             break
+    if arguments.limits or runs >= LONG_RUN:
+        for name in sorted({*reached, *missed}):
+            sys.stdout.write(f"{reached[name]:>12,} times reached: {name}\n")
+        if missed:
+            sys.stdout.write(f"never reached: {', '.join(missed)}\n")
+            return 1
     return 0
 
 

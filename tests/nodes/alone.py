@@ -1,7 +1,7 @@
 """One state machine on one database, without a cluster: killed behind any transaction, or full.
 
-A second machine, which keeps everything in memory and is never killed, is given the same entries.
-Both answer alike, remember the same, and come to the same hash at the same index; and whatever a
+Its results and reads are those of the reference model. A second machine, which keeps everything in
+memory and is never killed, is given the same entries and comes to the same hashes. Whatever a
 kill leaves of the log is what was there before the write that it cut short, or after it.
 """
 
@@ -17,12 +17,11 @@ from pathlib import Path
 from random import Random
 from typing import TypeVar
 
-from huffleraft.core import Entry, EntryId, Log, Persist, Snapshot, Vote
+from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
 from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine import sessions
-from huffleraft.machine.memtable import Bounds
+from huffleraft.levels import NEWEST
 from huffleraft.ports import Recovered, SnapshotCopy
 from huffleraft.store import metadata
 from huffleraft.store.directory import DATABASE
@@ -30,8 +29,11 @@ from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import open_sqlite
 from jepsen_lite.simulation.loop import Life, SimulatedLoop
 from jepsen_lite.simulation.system import NODE, MachineClock
+from tests.kv.referee import Referee
+from tests.kv.replicas import run_replicas, valid_command, valid_query
+from tests.kv.workload import KEYS, Workload
 from tests.nodes.disks import DISKS, QUICK, Disk
-from tests.nodes.payloads import KEYS, QUERIES, any_payload, members
+from tests.nodes.limits import small_bounds
 from tests.nodes.quiet import check_machine
 from tests.nodes.rot import change_a_value, flip_a_bit
 from tests.nodes.second import Second
@@ -43,6 +45,8 @@ ACTIONS = 70
 STEPS_OF_AN_ACTION = 20
 """About so many steps of the core take as long."""
 CHUNK_BYTES = 700
+ENTRIES_IN_MEMORY = 400
+"""A database is slow, so each run also applies so many entries on replicas in memory."""
 
 
 class Died(Exception):  # noqa: N818  # what happened, seen by whoever waited
@@ -58,14 +62,21 @@ class Alone:
         self.loop, self.folder, self.chance = loop, folder, chance
         self.disk = DISKS["alone"] = Disk(chance, self._die)
         self.copies = 0
-        self.bounds = Bounds(dirty_rows=20, cached_rows=chance.choice([2, 100]))
-        self.founding = Founding("alone", "c0ffee", members())
+        self.bounds, self.level = small_bounds(chance), chance.choice([4, NEWEST])
+        self.referee = Referee()
+        self.workload = Workload(chance, self.referee)
+        self.founding = Founding("alone", "c0ffee", self.members())
         self.image = Image(self.founding.vote, None, Log().append(self.founding.entries))
         self.risk = chance.choice([0.04, 0.3])
         """How often the process is killed: in some runs seldom, so that memory knows most rows."""
         self.applied = self.flushed = 0
         self.under_way: Sequence[Persist] = ()
         self.kept: list[object] = []
+
+    def members(self, *learners: str) -> Configuration:
+        """Return the configuration of the node that is alone, and *learners*."""
+        addresses = {one: f"{one}:1" for one in learners}
+        return Configuration.of({"alone": "a:1"}, addresses, level=self.level)
 
     # Its lives.
 
@@ -86,7 +97,7 @@ class Alone:
             require(found.last_applied >= self.flushed, "FlushedIsKept", "{}", found.last_applied)
         entries = self.image.log.between(self.machine.last_applied + 1, self.applied)
         if entries:
-            await self.do(self.machine.apply(entries))
+            self.referee.check_results(entries, await self.do(self.machine.apply(entries)))
         self.applied = self.machine.last_applied
         await self.look()
 
@@ -136,10 +147,15 @@ class Alone:
 
     def some(self, first: int, term: int) -> tuple[Entry, ...]:
         """New entries from *first* on."""
-        return tuple(
-            Entry(term, first + place, any_payload(self.chance, list(self.machine._sessions)))
-            for place in range(self.chance.randint(1, 4))
-        )
+        places = range(self.chance.randint(1, 4))
+        return tuple(Entry(term, first + place, self.payload(term)) for place in places)
+
+    def payload(self, term: int) -> bytes | Configuration:
+        """Return a command, or now and then new members, who may raise the level."""
+        if self.chance.random() < 0.96:
+            return valid_command(self.workload, self.referee, term)
+        self.level = self.chance.choice([self.level, NEWEST])
+        return self.members(f"m{self.chance.randrange(1_000_000)}")
 
     async def append(self) -> None:
         """Write a group: snapshots, votes, truncations of what is not applied, entries."""
@@ -166,29 +182,41 @@ class Alone:
         """What lets a snapshot of something flushed stand for the beginning of *image*."""
         index = self.chance.randint(_included(image) + 1, self.machine.flushed_index)
         base, term_at = self.chance.randint(image.log.base.index, index), image.log.term_at
-        snapshot = Snapshot(index, term_at(index) or 0, members())
+        snapshot = Snapshot(index, term_at(index) or 0, self.members())
         return Persist(1, snapshot=snapshot, base=EntryId(term_at(base) or 0, base))
 
     async def apply(self) -> None:
-        """Apply some more of the log, while somebody reads; both machines say the same."""
+        """Apply some more of the log, while somebody reads."""
         last = min(self.image.log.last_index, self.applied + self.chance.randint(1, 6))
         entries = self.image.log.between(self.applied + 1, last)
         if not entries:
             return
-        told, self.applied = await self.second.apply(entries), last
+        await self.apply_to_second(entries)
+        self.applied = last
         results = await self.while_reading(self.do(self.machine.apply(entries)))
-        require(list(results) == told, "AnswersAreTheSame", "{}, not {}", results, told)
+        self.referee.check_results(entries, results)
+
+    async def apply_to_second(self, entries: Sequence[Entry]) -> None:
+        """Apply *entries* to the model and the second machine."""
+        self.referee.check_results(entries, await self.second.apply(entries))
 
     async def while_reading(self, work: Coroutine[object, object, T]) -> T:
-        """What *work* comes to, while one thing is asked from its beginning to its end."""
-        working, query = self.loop.create_task(work), self.chance.choice(QUERIES)
+        """What *work* comes to, while queries are sent from its beginning to its end."""
+        working = self.loop.create_task(work)
         try:
             while not working.done():
-                self.second.require_answer(query, await self.do(self.machine.query(query)))
+                await self.do(self.read(valid_query(self.workload, self.referee)))
                 await asyncio.sleep(self.chance.uniform(0, QUICK))
         finally:
             await asyncio.wait([working])
         return working.result()
+
+    async def read(self, query: bytes) -> None:
+        """Compare the answer to *query* with the model."""
+        before = self.machine.last_applied
+        answer = await self.machine.query(query)
+        index = self.machine.last_applied
+        self.referee.check_answer(query, answer, index, settled=index == before)
 
     async def flush(self) -> None:
         """Make the rows durable, while more is applied and read."""
@@ -210,8 +238,8 @@ class Alone:
         term, last = self.image.vote.current_term + 1, self.image.log.last_index
         shared = self.chance.randint(self.applied, last)
         entries = self.image.log.between(self.applied + 1, shared) + self.some(shared + 1, term)
-        await self.second.apply(entries)
-        snapshot = Snapshot(entries[-1].index, term, members())
+        await self.apply_to_second(entries)
+        snapshot = Snapshot(entries[-1].index, term, self.members())
         copy, data = await self.second.copy()
         while not await self.received(snapshot, copy, data):
             await self.open()  # and go on where it stopped
@@ -228,7 +256,7 @@ class Alone:
     async def abandon(self) -> None:
         """Begin to receive a copy of which no more will come."""
         copy, data = await self.second.copy()
-        snapshot = Snapshot(copy.index, self.image.vote.current_term, members())
+        snapshot = Snapshot(copy.index, self.image.vote.current_term, self.members())
         await self.do(self.store.stage(snapshot, copy))
         await self.do(self.store.stage_bytes(0, data[: self.chance.randrange(copy.size)]))
 
@@ -316,6 +344,7 @@ class Alone:
         """The machine remembers what the second does, and knows how far its disk is."""
         check_machine(self.machine)
         self.second.require_memory(self.machine)
+        self.referee.check_memory(self.machine)
         told = self.machine.flushed_index
         durable = metadata.read_last_applied(self.store._database.connection)
         require(told == durable, "FlushedIsDurable", "{}, not {}", durable, told)
@@ -357,7 +386,7 @@ def replay_all(writes: Sequence[Persist], image: Image) -> Image:
 
 async def run_alone(folder: Path, chance: Random) -> Tally:
     """Do anything, again and again."""
-    sessions.SESSIONS_MAX = 4  # so that some end
+    await run_replicas(chance, ENTRIES_IN_MEMORY)
     one = Alone(folder, chance)
     try:
         await one.begin()

@@ -6,9 +6,11 @@ import os
 import pickle
 import time
 import traceback
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 
 from jepsen_lite.simulation.system import Clock
+from jepsen_lite.small_limits import REACHED
 from tests.mutants.outcome import Verdict, judge
 from tests.nodes.running import run
 
@@ -25,6 +27,8 @@ class Told:
     """Of CPU."""
     text: str
     """The same for a person: a traceback, or what was done."""
+    reached: Counter[str] = field(default_factory=Counter)
+    """How often each limit was reached."""
 
 
 def run_apart(seed: int, clock: Clock, *, alone: bool = False) -> Told:
@@ -53,4 +57,4 @@ def _told(seed: int, clock: Clock, alone: bool) -> Told:
         verdict, by = judge(error)
         return Told(verdict, by, 0, time.process_time() - begun, traceback.format_exc())
     seconds = time.process_time() - begun
-    return Told(Verdict.SURVIVED, "", tally.steps, seconds, str(tally))
+    return Told(Verdict.SURVIVED, "", tally.steps, seconds, str(tally), REACHED)

@@ -98,8 +98,9 @@ class Clients:
                 key.most, attempted = key.most + 1, True
             try:
                 told = await self.cluster.ask(through, attempt)
-            except SessionUnknown as lost:
-                require(False, "SessionsStay", "{}: {}", through, lost)
+            except SessionUnknown:  # evicted, as the model has confirmed: go on without one
+                key.session, stamp = 0, None
+                may_be_done += 1  # the refused entry has the value too
             except (Gone, OutcomeUnknown, TimeoutError):
                 may_be_done += 1
                 await asyncio.sleep(0.02)

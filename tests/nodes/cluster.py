@@ -11,19 +11,34 @@ from pathlib import Path
 from random import Random
 from typing import TypeVar
 
-from huffleraft.core import Effect, Event, Leader, Persist, Server, SnapshotTaken
+from huffleraft.core import (
+    Configuration,
+    Effect,
+    Entry,
+    Event,
+    Leader,
+    Persist,
+    Server,
+    SnapshotTaken,
+)
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
 from huffleraft.notation import render_server
+from huffleraft.raftstore import founders
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.settings import NodeSettings
 from jepsen_lite.simulation.loop import Life, SimulatedLoop
 from jepsen_lite.simulation.system import NODE, MachineClock
+from tests.kv.referee import Referee
+from tests.kv.reference.commands import empty_state
 from tests.nodes.disks import DISKS, Disk
 from tests.nodes.hooks import Moments, listen
 from tests.nodes.hub import DelayingHub
+from tests.nodes.limits import count_step
+from tests.nodes.oracle import FOR_A_CLIENT, Oracle
 from tests.nodes.quiet import check_deadlines
 from tests.nodes.records import Records
+from tests.nodes.restored import fill_directory
 
 T = TypeVar("T")
 
@@ -80,15 +95,35 @@ class SimulatedNode:
 
 
 class NodeCluster:
-    """Nodes that can be asked, killed, stopped and started."""
+    """Nodes that can be asked, killed, stopped and started.
+
+    They are founded at *level*. With an index *restored_at*, their log starts there.
+    """
 
     def __init__(
-        self, names: Sequence[str], settings: NodeSettings, folder: Path, chance: Random
+        self,
+        names: Sequence[str],
+        settings: NodeSettings,
+        folder: Path,
+        chance: Random,
+        *,
+        level: int,
+        restored_at: int,
     ) -> None:
         loop = asyncio.get_running_loop()
         assert isinstance(loop, SimulatedLoop)
         self.loop, self._settings = loop, settings
-        self.records = Records(settings, lambda name: self.nodes[name].clock.shown(loop.now))
+        self._addresses = {name: f"{name}.invalid:1" for name in names}
+        founders.NEWEST = level
+        self._restored, referee = None, Referee()
+        if restored_at:
+            self._restored = Entry(1, restored_at, Configuration.of(self._addresses, level=level))
+            referee = Referee(empty_state(restored_at - 1))
+            referee.apply(self._restored)
+        self.oracle = Oracle(referee, lambda: loop.now, self._report)
+        self.records = Records(
+            settings, lambda name: self.nodes[name].clock.shown(loop.now), self._restored
+        )
         self.moments = Moments()
         self.hub = DelayingHub(loop, chance, self.records.sent)
         self.nodes = {
@@ -102,7 +137,11 @@ class NodeCluster:
         self._chance, self._outside = chance, copy_context()
         self._kept: list[object] = []
         """What nodes were doing: were it dropped, the dead would clean up."""
+        self.oracle.listen()
         listen(self.records, self.moments)
+
+    def _report(self, found: InvariantViolation) -> None:
+        self.failure = self.failure or found
 
     def __str__(self) -> str:
         servers = [one.server for one in self.records.nodes.values()]
@@ -127,13 +166,14 @@ class NodeCluster:
         await asyncio.wait([begun])
 
     async def _run(self, node: SimulatedNode, begun: asyncio.Future[object]) -> None:
-        addresses = {name: f"{name}.invalid:1" for name in self.nodes}
         try:
+            if self._restored is not None and not node.data_dir.exists():
+                await fill_directory(node.data_dir, node.name, self._restored)
             async with RaftStore.open(
                 node.data_dir,
                 node_id=node.name,
                 listen=None,
-                bootstrap=addresses,
+                bootstrap=self._addresses,
                 settings=self._settings,
                 hub=self.hub,
                 observe=self._observe,
@@ -154,13 +194,14 @@ class NodeCluster:
     def _observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
         try:
             self.records.observe(old, event, new, effects)
+            count_step(self._settings, old, event, new, effects)
             if (store := self.nodes[new.id].store) is not None:
                 check_deadlines(store, self.records.nodes[new.id].awake_since)
             if isinstance(event, SnapshotTaken) and store is not None:
                 flushed = store._opened.machine.flushed_index
                 require(event.index <= flushed, "SnapshotIsFlushed", "{} {}", event, flushed)
         except InvariantViolation as found:
-            self.failure = self.failure or found
+            self._report(found)
             raise
         if self.dies_of_rare_writes and any(map(_is_rare, effects)):
             self.dies_of_rare_writes = False
@@ -206,6 +247,7 @@ class NodeCluster:
         node.asked[answer] = None
 
         async def run(store: RaftStore) -> None:
+            FOR_A_CLIENT.set(True)
             try:
                 outcome = await what(store)
             except Exception as error:  # noqa: BLE001  # raised where it was asked
@@ -215,7 +257,7 @@ class NodeCluster:
                 if not answer.done():
                     answer.set_result(outcome)
 
-        self._kept.append(self.loop.create_task(run(node.store), context=node.context))
+        self._kept.append(self.loop.create_task(run(node.store), context=node.context.copy()))
         try:
             return await answer
         finally:

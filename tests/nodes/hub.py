@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Callable
 from contextvars import Context
 from random import Random
 
 from huffleraft.core import NodeId
-from huffleraft.peer_messages import PeerMessage
+from huffleraft.core.messages import ReadIndexRequest, ReadIndexResponse
+from huffleraft.peer_messages import Forward, Forwarded, PeerMessage, SnapshotAsk, SnapshotWanted
 from huffleraft.ports import Inbox
 from huffleraft.runtime.memory_network import MemoryHub
 from jepsen_lite.simulation.loop import Life, SimulatedLoop
@@ -19,6 +21,11 @@ QUICK = 0.006
 LATE_ONES = 0.005
 """How many of all messages come by a connection of long ago."""
 LATE_SECONDS = 1.0
+
+ANSWERS = {Forward: Forwarded, ReadIndexRequest: ReadIndexResponse, SnapshotAsk: SnapshotWanted}
+"""Questions that a node numbers from its start on, and their answers."""
+FIRST_ANSWERS = 4
+"""So many answers of each kind to one incarnation arrive again at the next."""
 
 
 class DelayingHub(MemoryHub):
@@ -41,6 +48,10 @@ class DelayingHub(MemoryHub):
         self._awaited: dict[type, asyncio.Future[tuple[NodeId, NodeId]]] = {}
         self._contexts: dict[NodeId, Context] = {}
         self._last: dict[tuple[NodeId, NodeId], float] = {}
+        self._answers: dict[NodeId, dict[tuple[NodeId, type], list[PeerMessage]]] = {}
+        """The first answers to each node's incarnation, by their sender and their kind."""
+        self._stale: dict[NodeId, dict[tuple[NodeId, type], list[PeerMessage]]] = {}
+        """The same of its previous incarnation."""
 
     async def next(self, kind: type) -> tuple[NodeId, NodeId]:
         """Who sends the next message of this *kind*, and to whom; it has just left."""
@@ -53,6 +64,7 @@ class DelayingHub(MemoryHub):
         context = Context()
         context.run(NODE.set, NODE.get())
         self._contexts[node] = context
+        self._stale[node], self._answers[node] = self._answers.get(node, {}), defaultdict(list)
         super().attach(node, inbox)
 
     def deliver(self, source: NodeId, to: NodeId, message: PeerMessage) -> bool:
@@ -65,17 +77,35 @@ class DelayingHub(MemoryHub):
             return False
         if (source, to) in self._cut:
             return True
+        self._delay_answers(source, to, message)
         link, now = (source, to), self._loop.now
         taken = self._chance.uniform(1e-6, self.delays.get(link, QUICK))
         if self.are_late and self._chance.random() < LATE_ONES:
-            due = now + self._chance.uniform(0.0, LATE_SECONDS)
-        else:
-            due = self._last[link] = max(self._last.get(link, 0.0) + 1e-6, now + taken)
+            self._arrive_at(now + self._chance.uniform(0.0, LATE_SECONDS), source, to, message)
+            return True
+        due = self._last[link] = max(self._last.get(link, 0.0) + 1e-6, now + taken)
         context = self._contexts[to]
         life = context[NODE]
         assert isinstance(life, Life)
         self._loop.call_at(life.clock.shown(due), inbox.receive, source, message, context=context)
         return True
+
+    def _delay_answers(self, source: NodeId, to: NodeId, message: PeerMessage) -> None:
+        """Answer a restarted node's first questions as its previous incarnation's were answered."""
+        kind = type(message)
+        if kind in ANSWERS.values() and len(self._answers[to][source, kind]) < FIRST_ANSWERS:
+            self._answers[to][source, kind].append(message)
+        if self.are_late and (stale := self._stale[source].get((to, ANSWERS.get(kind)))):
+            self._arrive_at(self._loop.now + 1e-6, to, source, stale.pop(0))
+
+    def _arrive_at(self, due: float, source: NodeId, to: NodeId, message: PeerMessage) -> None:
+        """Hand *message* to whichever incarnation of *to* runs at the true time *due*."""
+
+        def arrive() -> None:
+            if (inbox := self._inboxes.get(to)) is not None:
+                self._loop.call_soon(inbox.receive, source, message, context=self._contexts[to])
+
+        self._loop.call_at(due, arrive, context=Context())
 
     def detach(self, node: NodeId) -> None:
         """Let *node* be gone; the others hear of it one by one."""

@@ -15,6 +15,7 @@ from huffleraft.core import (
     CancelTimer,
     ClientRequested,
     Effect,
+    Entry,
     Event,
     Leader,
     Log,
@@ -45,6 +46,7 @@ from huffleraft.peer_messages import SnapshotOffer, SnapshotWanted, Standing
 from huffleraft.ports import Recovered
 from huffleraft.settings import NodeSettings
 from tests.nodes.attempts import Attempts
+from tests.nodes.restored import CommittedFrom
 
 LOOK_EVERY = 32
 """Steps from one look at the whole cluster to the next."""
@@ -72,15 +74,20 @@ class NodeRecord:
 
 
 class Records:
-    """Of a whole cluster; *now* tells the time by a node's own clock."""
+    """Of a whole cluster; *now* tells the time by a node's own clock.
 
-    def __init__(self, settings: NodeSettings, now: Callable[[NodeId], float]) -> None:
+    *restored* is the entry with which the log of a restored cluster starts.
+    """
+
+    def __init__(
+        self, settings: NodeSettings, now: Callable[[NodeId], float], restored: Entry | None
+    ) -> None:
         self.nodes: dict[NodeId, NodeRecord] = {}
         self.attempts = Attempts()
         self.steps = 0
         self._settings = settings
         self._now = now
-        self._history = History()
+        self._history = History(committed=CommittedFrom(restored) if restored else [])
         self._offered: dict[tuple[NodeId, int], LogIndex] = {}
 
     # What a node does.

@@ -12,50 +12,28 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from huffleraft.core import Limits
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
+from huffleraft.levels import NEWEST
+from huffleraft.raftstore.member_operations import MemberOperations
 from huffleraft.raftstore.store import RaftStore
-from huffleraft.settings import NodeSettings
 from jepsen_lite.simulation import system
 from jepsen_lite.simulation.loop import SimulatedLoop, TimeStandsStill
+from jepsen_lite.small_limits import REACHED, SMALL, small_limits
+from tests.kv.replicas import first_index
 from tests.nodes.alone import run_alone
 from tests.nodes.clients import Clients
-from tests.nodes.cluster import NodeCluster
+from tests.nodes.cluster import Gone, NodeCluster
 from tests.nodes.faults import Faults, heal
+from tests.nodes.limits import small_settings
 from tests.nodes.quiet import check_counters, check_quiet
+from tests.nodes.random_clients import RandomClients
 from tests.nodes.tally import Tally
 
 FAULTS_SECONDS = 5.0
 HEALED_SECONDS = 12.0
 """In which every node has to serve, once all is healed."""
 QUIET_SECONDS = 1.0
-
-
-def settings_of(chance: Random) -> NodeSettings:
-    """Small bounds of everything."""
-    return NodeSettings(
-        heartbeat=0.06,
-        election_min=0.2,
-        election_max=0.4,
-        lease_reads=True,
-        limits=Limits(
-            entries_per_append=chance.choice([1, 4, 16]),
-            catch_up_entries=chance.choice([16, 64]),
-            appends_in_flight=chance.choice([1, 2, 8]),
-            trailing_entries=chance.choice([0, 0, 4]),
-        ),
-        requests_outstanding=48,
-        messages_waiting=64,
-        sends_held=24,
-        bytes_waiting=64 << 10,
-        storage_retry=0.05,
-        flush_interval=0.3,
-        snapshot_entries=chance.choice([6, 12, 40]),
-        link_idle=0.5,
-        link_dead=1.5,
-        stop_timeout=chance.choice([0.02, 2.0]),
-    )
 
 
 def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
@@ -65,7 +43,8 @@ def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
     `tests.nodes.system.install` has returned before this was imported.
     """
     gc.disable()  # it would let killed nodes clean up
-    return _simulate(run_alone if alone else _run, seed, clock)
+    with small_limits():
+        return _simulate(run_alone if alone else _run, seed, clock)
 
 
 def _simulate(
@@ -110,8 +89,10 @@ def _folder() -> Iterator[Path]:
 
 async def _run(folder: Path, chance: Random) -> Tally:
     names = [f"n{number}" for number in range(1, chance.choice([1, 3, 3, 3, 3, 3, 5]) + 1)]
-    settings = settings_of(chance)
-    cluster = NodeCluster(names, settings, folder, chance)
+    settings, level = small_settings(chance), chance.choice([4, NEWEST, NEWEST])
+    REACHED.clear()  # checking the settings has compared them
+    restored_at = first_index(chance, SMALL["kv.limits.STEPS_MAX"])
+    cluster = NodeCluster(names, settings, folder, chance, level=level, restored_at=restored_at)
     clients = Clients(cluster, keys=6, chance=chance)
     loop = cluster.loop
     async with asyncio.TaskGroup() as tasks:
@@ -126,6 +107,10 @@ async def _run(folder: Path, chance: Random) -> Tally:
         working += [
             tasks.create_task(clients.read_on(lambda: loop.now < until, 0.2)) for _ in range(2)
         ]
+        others = RandomClients(cluster, chance, spared=clients.keys[0].name)
+        working.append(tasks.create_task(others.run(lambda: loop.now < until)))
+        if level < NEWEST:
+            working.append(tasks.create_task(_upgrade(cluster, chance)))
         await asyncio.sleep(0.5)
         await Faults(cluster, chance).go_on(until)
         await heal(cluster)
@@ -135,6 +120,7 @@ async def _run(folder: Path, chance: Random) -> Tally:
                 await everybody_serves(clients)
         except TimeoutError:
             require(False, "EveryNodeServes", "not after {} s: {}", HEALED_SECONDS, cluster)
+        await leases_expire(cluster)
         await nothing_happens(cluster, settings.flush_interval)
         for name in names:
             cluster.kill(name)
@@ -160,6 +146,25 @@ async def _watch(cluster: NodeCluster) -> None:
                 cluster.records.look_at_timers(name)
                 if node.store is not None:
                     check_counters(node.store)
+
+
+async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
+    """Try to raise the cluster's level, once, at any moment."""
+    MemberOperations._require_upgraded = lambda *_: asyncio.sleep(0)  # it would dial the members
+    await asyncio.sleep(chance.uniform(0, FAULTS_SECONDS))
+    with suppress(Gone, HuffleraftError):
+        await cluster.ask(chance.choice(list(cluster.nodes)), lambda store: store.upgrade())
+
+
+async def leases_expire(cluster: NodeCluster) -> None:
+    """Every short lease that is left expires in time, with all its keys."""
+    leader = calm_since = None
+    while True:
+        if leader != (leader := cluster.leader()) or leader is None:
+            calm_since = cluster.loop.now
+        if not cluster.oracle.leases.expire_soon(calm_since):
+            return
+        await asyncio.sleep(0.1)
 
 
 async def everybody_serves(clients: Clients) -> None:

@@ -1,4 +1,4 @@
-"""The machine that another is compared with: all in memory, never killed, never restored."""
+"""A second machine, all in memory and never killed, for what the model lacks: hashes and copies."""
 
 from __future__ import annotations
 
@@ -6,57 +6,41 @@ from collections.abc import Sequence
 
 from huffleraft.core import Entry
 from huffleraft.core.invariants import require
-from huffleraft.kv.queries import decode_answer
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine.memtable import Bounds
 from huffleraft.ports import SnapshotCopy
 from huffleraft.store.identity import Founding
 from huffleraft.store.memory import MemoryStore, open_memory
-from tests.nodes.payloads import QUERIES
 
 ALL_IN_MEMORY = Bounds(dirty_rows=1 << 40, dirty_bytes=1 << 40, unflushed_entries=1 << 40)
 
 
 class Second:
-    """Remembers what it would have answered at each index."""
+    """Remembers its hashes."""
 
     def __init__(self, store: MemoryStore, machine: KvStateMachine) -> None:
         self._store, self._machine = store, machine
-        self._answers: dict[tuple[int, bytes], bytes] = {}
         self._digests: dict[int, bytes] = {}
 
     @classmethod
     async def new(cls, founding: Founding) -> Second:
         """One that has applied nothing."""
         store, _ = await open_memory(found=founding)
-        second = cls(store, await KvStateMachine.open(store, 0, ALL_IN_MEMORY))
-        await second._note_answers()
-        return second
+        return cls(store, await KvStateMachine.open(store, 0, ALL_IN_MEMORY))
 
     async def apply(self, entries: Sequence[Entry]) -> list[bytes]:
         """The result of each of *entries*."""
         results = []
         for entry in entries:
             results += await self._machine.apply([entry])
-            await self._note_answers()
         digest, index = await self._machine.digest()
         self._digests[index] = digest
         return results
-
-    async def _note_answers(self) -> None:
-        for query in QUERIES:
-            self._answers[self._machine.last_applied, query] = await self._machine.query(query)
 
     async def copy(self) -> tuple[SnapshotCopy, bytes]:
         """All of it, as it is sent."""
         copy = await self._machine.copy()
         return copy, await self._store.read_copy(copy, 0, copy.size)
-
-    def require_answer(self, query: bytes, answer: bytes) -> None:
-        """*answer* is that to *query* at the index that it names."""
-        told = decode_answer(answer)
-        true = decode_answer(self._answers[told.applied_index, query])
-        require(told == true, "AnswersAreTheSame", "{}, not {}", told, true)
 
     def require_digest(self, digest: bytes, index: int) -> None:
         """*digest* is that of the state at *index*."""

@@ -7,9 +7,9 @@ caches of a few rows, so that a small state takes several of each.
 from __future__ import annotations
 
 import logging
+import random
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import TYPE_CHECKING
 
 from jepsen_lite.simulation import system
@@ -32,26 +32,19 @@ def install() -> system.Clock:
 
 
 def _make_bounds_small() -> None:
-    from huffleraft.machine import limits  # noqa: PLC0415 - by now time is replaced
-
-    limits.SESSIONS_MAX = 16
-    limits.ANSWER_BYTES_MAX = 600
-    from huffleraft.runtime.peers import message_frames  # noqa: PLC0415
+    from huffleraft.runtime.peers import message_frames  # noqa: PLC0415 - by now time is replaced
     from huffleraft.store.snapshots import format as pages  # noqa: PLC0415
 
     message_frames.CHUNK_BYTES = 300
     pages.PAGE_BYTES = 500
-    from huffleraft.kv import history  # noqa: PLC0415
-    from huffleraft.machine import engine, memtable  # noqa: PLC0415
+    from huffleraft.machine import engine  # noqa: PLC0415
     from huffleraft.runtime.requests import admission  # noqa: PLC0415
     from huffleraft.store.snapshots import restore  # noqa: PLC0415
+    from tests.nodes.limits import small_bounds  # noqa: PLC0415
 
-    history.HISTORY_BYTES, history._PART_BYTES, history._NEW_MAX = 4_000, 1_000, 4
     restore._PORTION_PAGES = 1
     admission._LEAST, admission._FIRST = 4_000, 40_000.0
-    engine.Bounds = partial(
-        memtable.Bounds, dirty_rows=24, unflushed_entries=60, cached_rows=3, cached_bytes=4_000
-    )
+    engine.Bounds = lambda: small_bounds(random.Random())
 
 
 def _replace_thread() -> None:

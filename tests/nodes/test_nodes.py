@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from dataclasses import fields
 
 import pytest
+
+from tests.nodes.limits import NOT_SIMULATED, SETTINGS
 
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
 
@@ -37,6 +40,28 @@ def test_what_is_found_is_told_with_the_command_that_repeats_it() -> None:
     assert told.returncode == 1
     assert "OnlyRunningTimersFire" in told.stdout
     assert "once more: python -m tests.nodes --seed 7 --bug N06\n" in told.stdout
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("kind", [(), ("--alone",)], ids=["cluster", "alone"])
+def test_runs_reach_every_limit(kind: tuple[str, ...]) -> None:
+    told = run("--limits", "--count=40", *kind)
+
+    assert told.returncode == 0, told.stdout
+
+
+@pytest.mark.deep
+def test_a_run_that_misses_a_limit_fails() -> None:
+    told = run("--limits", "--count=0", "--alone")
+
+    assert told.returncode == 1
+    assert "never reached: cached_bytes, " in told.stdout
+
+
+def test_every_setting_that_is_a_limit_is_in_the_list() -> None:
+    limits = {one.name for kind in SETTINGS for one in fields(kind) if one.type == "int"}
+
+    assert limits == set(NOT_SIMULATED).union(*SETTINGS.values())
 
 
 def _without_time(line: str) -> str:

@@ -53,13 +53,15 @@ def _makes_sense(part, limits):
     kind = part["do"]
     if kind == "page":
         return 1 <= part["limit"] <= limits["PAGE_KEYS_MAX"]
+    if kind in ("end", "acquire"):
+        return part["lease"] != 0
     if kind == "put":
         return "ttl" not in part or part.get("lease", 0) == 0
     if kind == "compare":
         field, to = part.get("of", "value"), part.get("to", 0)
         if (field == "value") != isinstance(to, bytes):
             return False
-        if field not in ("value", "number") and to < 0:
+        if field not in ("value", "number", "lease") and to < 0:
             return False
     if part.get("order") == "value" and not part.get("values", True):
         return False
@@ -72,6 +74,7 @@ def _is_new_at_level_5(part):
     return (
         part["do"] == "acquire"
         or part.get("of") == "number"
+        or any(isinstance(part.get(name), int) and part[name] < 0 for name in ("lease", "to"))
         or part.get("is") in ("<=", ">=")
         or any(name in part for name in ("limit", "order", "descending", "granted"))
     )

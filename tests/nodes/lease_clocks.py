@@ -1,0 +1,111 @@
+"""Check in true time that leases expire neither early nor late. The model knows no time."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from huffleraft.core.invariants import require
+from tests.kv.referee import Referee
+from tests.kv.reference.reads import ttl_of
+
+SLOWEST = 1.15
+"""How much longer than its TTL a lease may last: `clock_drift`, and the drift of a real clock."""
+LATE = 1.5
+"""Seconds that it may last besides: two ticks of the lease keeper, and a few commits."""
+
+
+@dataclass(slots=True)
+class _Lease:
+    """One grant of a lease id."""
+
+    ttl: int
+    granted_at: float
+    promised_until: float
+    """Its owner may rely on it until then."""
+    ended_at: float = 0.0
+    """When an entry last removed some of its keys."""
+    expired_at: float = math.inf
+    """When the lease keeper ended it."""
+
+
+class LeaseClocks:
+    """The promises made for each lease. A lease is its id and the index of its grant."""
+
+    def __init__(self, referee: Referee, now: Callable[[], float]) -> None:
+        self._referee, self._now = referee, now
+        self._leases: dict[tuple[int, int], _Lease] = {}
+        self._renewed_at: dict[int, float] = {}
+
+    def applied(self, index: int, sent_at: float, *, by_keeper: bool) -> None:
+        """The first node has applied the command at *index*, which was sent at *sent_at*."""
+        state = self._referee.states[index]
+        for name in state["ended"] & self._leases.keys():
+            self._leases[name].ended_at = self._now()
+            # At level 4 an End cannot name the grant, so one that is in flight may hit a later one.
+            is_unavoidable = state["level"] < 5 and sent_at <= self._leases[name].granted_at
+            was_live = ttl_of(self._referee.states[index - 1], name[0]) > 0
+            if by_keeper and was_live and not is_unavoidable:
+                self._leases[name].expired_at = self._now()
+                self._require_kept(name)
+        for lease_id, lease in state["leases"].items():
+            if lease["granted"] == index:
+                ttl = lease["ttl"]
+                self._leases[lease_id, index] = _Lease(ttl, self._now(), sent_at + ttl)
+
+    def may_be_renewed(self, lease_id: int) -> None:
+        """A leader has seen a renewal. Its answer may be lost."""
+        self._renewed_at[lease_id] = self._now()
+
+    def answered(self, query: dict, seconds: float | None, index: int, sent_at: float) -> None:
+        """A leader at *index* has answered a renewal, or said how long a lease has left."""
+        state, lease_id = self._referee.states[index], query["lease"]
+        ttl = ttl_of(state, lease_id)
+        is_possible = seconds is None or (
+            seconds == ttl if query["do"] == "renew" else seconds <= ttl
+        )
+        require(
+            is_possible and (ttl or seconds is None), "TtlIsTheModels", "{}: {}", query, seconds
+        )
+        if not ttl:
+            return
+        name = lease_id, state["leases"][lease_id]["granted"]
+        lease = self._leases[name]
+        if seconds is None:
+            early = self._now() < lease.promised_until
+            require(not early, "LeaseNeverExpiresEarly", "{} {} is said to be over", name, lease)
+        else:
+            lease.promised_until = max(lease.promised_until, sent_at + seconds)
+            self._require_kept(name)
+
+    def _require_kept(self, name: tuple[int, int]) -> None:
+        lease = self._leases[name]
+        is_kept = lease.promised_until <= lease.expired_at
+        require(is_kept, "LeaseNeverExpiresEarly", "{} {}", name, lease)
+
+    def revoked(self, index: int) -> None:
+        """The transaction at *index* is answered: the keys of the leases that it ended are gone."""
+        leases = self._referee.state["leases"]
+        left = self._referee.states[index]["ended"] & {
+            (one, leases[one]["granted"]) for one in leases
+        }
+        require(not left, "RevokedKeysAreGone", "{} at {}", left, index)
+
+    def expire_soon(self, calm_since: float) -> bool:
+        """Whether a lease has yet to expire in this run. None may be overdue.
+
+        One leader has led a healthy cluster from *calm_since* on.
+        """
+        state, soon = self._referee.state, False
+        for lease_id, held in state["leases"].items():
+            lease, ttl = self._leases[lease_id, held["granted"]], ttl_of(state, lease_id)
+            since = max(
+                calm_since, lease.granted_at, lease.ended_at, self._renewed_at.get(lease_id, 0.0)
+            )
+            late = self._now() - since - SLOWEST * ttl
+            require(
+                late <= LATE, "LeaseExpiresPromptly", "{} {}: {:.1f} s late", lease_id, held, late
+            )
+            soon = soon or ttl < 10
+        return soon
