@@ -18,11 +18,19 @@ from huffleraft.levels import NEWEST
 from huffleraft.machine.format import encode
 from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.ranges import Range
+from jepsen_lite.small_limits import SMALL
 from tests.kv.memory_rows import MemoryRows
 from tests.kv.referee import LEASE_ID_LIMIT, Referee
 from tests.kv.reference.commands import empty_state
-from tests.kv.reference_adapter import plain_command, plain_query
+from tests.kv.reference_adapter import FULL_SIZE, plain_command, plain_query
 from tests.kv.workload import Workload
+
+REACHABLE = {
+    name
+    for name in (*SMALL, *FULL_SIZE)
+    if not name.startswith(("raftstore.", "machine.frozen_state."))
+}
+"""The limits that these replicas reach. The others need whole nodes."""
 
 REJECTIONS = BadRequest, InvalidKey, ValueTooLarge, ValueError
 

@@ -15,7 +15,7 @@ import huffleraft
 from jepsen_lite.small_limits import REACHED, SMALL, small_limits
 from tests.kv import reference
 from tests.kv.reference_adapter import FULL_SIZE
-from tests.kv.replicas import run_replicas
+from tests.kv.replicas import REACHABLE, run_replicas
 
 ENTRIES = 200
 
@@ -50,19 +50,19 @@ def test_results_reads_and_watches_are_those_of_the_model(seed):
 
 
 def test_a_few_runs_reach_every_limit():
-    limits = {*SMALL, *FULL_SIZE} - {"raftstore.lease_keeper._AT_ONCE"}  # see tests/nodes
     REACHED.clear()
     with small_limits():
         for seed in range(40):
             run(seed)
-            if limits <= REACHED.keys():
+            if REACHED.keys() >= REACHABLE:
                 return
-    pytest.fail(f"never reached: {sorted(limits - REACHED.keys())}")
+    pytest.fail(f"never reached: {sorted(REACHABLE - REACHED.keys())}")
 
 
 def test_every_limit_is_in_the_list():
     package = Path(huffleraft.__file__).parent
-    others = "machine/limits", "machine/ranges", "machine/row_reader", "raftstore/lease_keeper"
+    others = [f"machine/{one}" for one in ("limits", "ranges", "row_reader", "frozen_state")]
+    others.append("raftstore/lease_keeper")
     found = set()
     for path in [*package.glob("kv/*.py"), *(package / f"{one}.py" for one in others)]:
         module = f"{path.parent.name}.{path.stem}"

@@ -178,7 +178,7 @@ class Workload:
         is_ = self._one_of("=", "!=", "!=", "<", ">", *["<=", ">="] * is_new)
         sample = self._one_of(*[key for key in KEYS if _names(keys, key)] or KEYS)
         if of == "value":
-            to = self._field(sample, of, b"") if self._sometimes(0.8) else self._one_of(*NUMBERS)
+            to = self._field(sample, of, b"") if self._sometimes(0.8) else self._value()
         elif of == "number":
             to = self._one_of(-2, 0, 1, 2, 7, 10)
         else:

@@ -20,6 +20,7 @@ from huffleraft.machine.memtable import Bounds
 from huffleraft.settings import NodeSettings
 from jepsen_lite.small_limits import REACHED, SMALL, counted
 from tests.kv.reference_adapter import FULL_SIZE
+from tests.kv.replicas import REACHABLE
 
 LEASES_AT_ONCE = "raftstore.lease_keeper._AT_ONCE"
 
@@ -77,6 +78,7 @@ def small_settings(chance: Random) -> NodeSettings:
         limits=Limits(**_choose(Limits, chance)),
         storage_retry=0.05,
         flush_interval=0.3,
+        verify_interval=1.0,
         link_idle=0.5,
         link_dead=1.5,
         stop_timeout=chance.choice([0.02, 2.0]),
@@ -112,9 +114,5 @@ def count_step(
 
 def never_reached(reached: Counter[str], *, alone: bool) -> list[str]:
     """Return the limits that runs of this kind can reach, and that are missing in *reached*."""
-    limits = {*SMALL, *FULL_SIZE}
-    if alone:
-        limits = limits - {LEASES_AT_ONCE} | {"cached_rows", "cached_bytes"}
-    else:
-        limits = limits.union(*SETTINGS.values())
+    limits = REACHABLE if alone else {*SMALL, *FULL_SIZE}.union(*SETTINGS.values())
     return sorted(name for name in limits if not reached[name])

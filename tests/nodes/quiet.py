@@ -13,7 +13,7 @@ from huffleraft.raftstore.store import RaftStore
 from huffleraft.runtime.requests.deadlines import _BUCKET
 from tests.nodes.records import LATE
 
-FORGOTTEN_LATER = {"_awaited", "_buckets", "_results"}
+FORGOTTEN_LATER = {"_awaited", "_buckets", "_results", "_round"}
 """What may hold requests that have ended: up to a bound, or until the next ones come."""
 
 
@@ -26,6 +26,8 @@ def check_counters(store: RaftStore) -> None:
     deadlines = loop.requests._deadlines
     _require_equal("deadlines", len(deadlines), sum(map(len, deadlines._buckets.values())))
     check_machine(store._opened.machine)
+    diverged = store._node.findings.diverged
+    require(not diverged, "NoDivergenceIsReported", "{}", diverged)
 
 
 def check_deadlines(store: RaftStore, awake_since: float) -> None:

@@ -55,7 +55,7 @@ def test_a_run_that_misses_a_limit_fails() -> None:
     told = run("--limits", "--count=0", "--alone")
 
     assert told.returncode == 1
-    assert "never reached: cached_bytes, " in told.stdout
+    assert "never reached: kv." in told.stdout
 
 
 def test_every_setting_that_is_a_limit_is_in_the_list() -> None:

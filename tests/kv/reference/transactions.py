@@ -192,7 +192,8 @@ class _Run:
             return {}
         if lease is None:
             return {"succeeded": False}
-        if step.get("granted", lease["granted"]) != lease["granted"]:
+        granted = lease.get("granted_as", lease["granted"])
+        if step.get("granted", granted) != granted:
             return {}
         keys, lock = keys_of_lease(self.state, lease_id), lease["lock"]
         if not all(key.startswith(self.prefix) for key in keys + ([lock["key"]] if lock else [])):
@@ -203,6 +204,8 @@ class _Run:
             remove(self.state, key)
         self.state["ended"].add((lease_id, lease["granted"]))
         if keys_of_lease(self.state, lease_id):
+            if self.state["level"] < 5:  # there a lease that is ending forgets its grant
+                lease = lease | {"granted_as": self.state["index"]}
             self.leases[lease_id] = lease | {"ending": True, "lock": None}
             return {"count": len(removed), "lease": lease_id}
         del self.leases[lease_id]
@@ -221,8 +224,8 @@ class _Run:
         if lock["key"] != key:
             self.refuse("lease-taken", key, lease_id)
         if lock["created"] is None:
-            self.leases[lease_id] = lease | {"lock": lock}
-            if key in self.keys or queue_of(self.state, key)[0] != lease_id:
+            if key in self.keys or queue_of(self.state, key)[:1] not in ([], [lease_id]):
+                self.leases[lease_id] = lease | {"lock": lock}
                 return {"succeeded": False}
             write(self.state, key, step["value"], lease_id)
             self.leases[lease_id] = lease | {"lock": lock | {"created": index}}
