@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from contextlib import AsyncExitStack, ExitStack
+from dataclasses import replace
 from itertools import permutations
 from typing import Any
 
@@ -16,7 +17,7 @@ from huffleraft import MemoryCluster, MemoryDisk, MemoryHub, NodeSettings, RaftS
 from huffleraft.errors import HuffleraftError, MachineMismatch, StorageFailed
 from huffleraft.runtime.node import Node
 
-QUICK = NodeSettings(heartbeat=0.02, election_min=0.15, election_max=0.3)
+QUICK = NodeSettings(heartbeat=0.05, election_min=0.3, election_max=0.4)
 MEMBERS = {node: f"{node}.invalid:1" for node in ("n1", "n2", "n3")}
 
 
@@ -46,14 +47,14 @@ def opening(node: str, hub: MemoryHub, disk: MemoryDisk | None = None) -> Any:
 
 
 def test_a_crash_flushes_nothing_and_loses_no_acknowledged_write() -> None:
-    with MemoryCluster.of_stores() as cluster:
-        cluster["n1"].set("a", b"1")
+    with MemoryCluster.of_stores(settings=replace(QUICK, flush_interval=3600)) as cluster:
+        cluster.leader().set("a", b"1")
         for node in cluster.disks:
             cluster.crash(node)
         assert cluster.nodes == []
         with pytest.raises(KeyError, match="n1 is not running"):
             cluster["n1"]
-        assert not all("a" in disk.rows for disk in cluster.disks.values())
+        assert not any("a" in disk.rows for disk in cluster.disks.values())
         for node in cluster.disks:
             cluster.start(node)
 

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from random import Random
 
+import anyio
 import pytest
 
 from huffleraft.codec.keys import OWN
-from huffleraft.core import Configuration, Entry
+from huffleraft.core import Apply, Configuration, Entry
 from huffleraft.kv.commands import Delete, Set, encode_command
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine import frozen_state
 from huffleraft.machine.commands import Register
 from huffleraft.peer_messages import HashRequest, HashResponse
 from huffleraft.ports import Row, SessionRow
+from huffleraft.runtime.applier import Applier
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.runtime.state_check.findings import Findings, compare
+from huffleraft.runtime.state_check.hasher import Hasher
+from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
 
 KEYS = ["a", "a\0", "b", "é", "\uffff", "\U00010000", *(f"k{number}" for number in range(12))]
@@ -107,6 +112,42 @@ async def test_a_frozen_state_outlasts_later_entries_but_not_a_flush() -> None:
     assert (await state.hash_rows(b"", None), await state.hash_memory()) == before
     await machine.flush()
     assert await state.hash_rows(b"", None) is None
+
+
+async def hash_after_batch(log: list[Entry], applied: int, index: int) -> dict[str, bytes] | None:
+    """The response to a request for *index*, where the rest of *log* then comes as one batch."""
+    machine = await replay(log[:applied], Random(0), MemoryDisk())
+    applier = Applier(
+        machine,
+        NodeSettings(),
+        answer=lambda *_: None,
+        tell=lambda: None,
+        without_flushes=nullcontext,
+    )
+    responses, responded = [], anyio.Event()
+
+    def respond(hashes: dict[str, bytes] | None) -> None:
+        responses.append(hashes)
+        responded.set()
+
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(applier.run)
+        Hasher(machine, applier, nullcontext, tasks).take(HashRequest(index, b"", None), respond)
+        applier.put(Apply(tuple(log[applied:])))
+        applier.release()
+        await responded.wait()
+        tasks.cancel_scope.cancel()
+    return responses[0]
+
+
+@pytest.mark.anyio
+async def test_a_node_hashes_at_the_requested_index_or_not_at_all() -> None:
+    log = list(make_log(Random(0)))
+    expected = await hash_after_batch(log[:21], 5, 21)
+    assert expected is not None
+    for applied in 5, 20, 21:
+        assert await hash_after_batch(log, applied, 21) == expected
+    assert await hash_after_batch(log, 22, 21) is None
 
 
 def record(findings: Findings, states: str, first: bytes = b"", end: bytes | None = None) -> None:
