@@ -15,9 +15,9 @@ SETTLE = 3.0
 class Severity(IntEnum):
     NONE = 0
     FOLLOWER = 1
-    """One follower is frozen, or all its packets are dropped."""
+    """One follower is frozen, or cut off from its peers or from everybody."""
     ONE_NODE = 2
-    """One node, which may be the leader, is frozen or killed."""
+    """One node, which may be the leader, is frozen, cut off or killed."""
     ANY = 3
 
 
@@ -60,10 +60,11 @@ class Faults:
         cluster, rng = self._world.cluster, self._rng
         leader = cluster.leader()
         followers = [node for node in cluster.nodes if node != leader]
+        silent = [self._freeze, self._isolate, self._partition]
         if severity is Severity.FOLLOWER:
-            fault, node = rng.choice([self._freeze, self._isolate]), rng.choice(followers)
+            fault, node = rng.choice(silent), rng.choice(followers)
         else:
-            fault = rng.choice([self._freeze, self._isolate, self._freeze_and_kill, self._kill])
+            fault = rng.choice([*silent, self._freeze_and_kill, self._kill])
             node = rng.choice([leader, rng.choice(followers)])
         await fault(node, rng.choice([3, 6, 14]) * rng.uniform(0.8, 1))
 

@@ -5,12 +5,12 @@ import math
 import time
 from contextlib import suppress
 
-from huffleraft.client import Client, Compare, Delete, End, OperationFailed, Patience, Put
+from huffleraft.client import Compare, Delete, End, OperationFailed, Patience, Put
 from huffleraft.errors import LockLost
 from jepsen_lite.simulation.system import NODE
 from tests.simulated_clients.faults import Severity
 from tests.simulated_clients.lock_checks import GUARDED, TAMPERED, TTL_MAX, Attempt, LockChecks
-from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after
+from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after, with_new_clients
 
 KEYS = ("lock/a", "lock/b")
 
@@ -34,7 +34,8 @@ class Locks:
         world = self._world
         Host(world, [self._contend] * rng.choice([1, 7]))
         Host(world, [self._contend], Patience(sessions=rng.random() < 0.5))
-        Host(world, [self._contend_with_new_clients] * 2)
+        for _ in range(2):
+            Host(world, [with_new_clients(world, self._attempt)])
         if rng.random() < 0.5:
             Host(world, [self._contend_as_old_release])
         if rng.random() < 0.7:
@@ -51,11 +52,6 @@ class Locks:
     async def _contend(self, client, rng):
         while True:
             await self._attempt(client, rng)
-
-    async def _contend_with_new_clients(self, _client, rng):
-        while True:
-            async with Client(self._world.endpoints) as client:
-                await self._attempt(client, rng)
 
     def _new_attempt(self, rng, **fields):
         world, key = self._world, rng.choice(KEYS)

@@ -207,7 +207,23 @@ BUGS = {
         "none",
         ("kv.watching", "self._after = index\n", "self._after = index - (len(found) > 1)\n"),
     ),
+    "progress-overtakes-changes": _bug(
+        "watch-complete",
+        "streams",
+        "none",
+        ("http.routes.coordination", "% told\n", "% (told + 1)\n"),
+    ),
     # Requests.
+    "cancelled-connection-leaks": _bug(
+        "connections-closed",
+        "requests",
+        "none",
+        (
+            "client.async_transport",
+            "connection)\n            else:\n",
+            "connection)\n            elif batch.responses:\n",
+        ),
+    ),
     "pipelined-answers-are-swapped": _bug(
         "own-answer",
         "requests",

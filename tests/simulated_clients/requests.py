@@ -6,7 +6,7 @@ Every value is unique, so an answer that belongs to another request matches noth
 import asyncio
 
 from huffleraft.client import Add, Get, OperationFailed, Patience, Put
-from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after
+from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after, with_new_clients
 
 KEYS = ("data/a/1", "data/a/2", "data/b/1", "data/b/2", "data/b/3", "data/rare")
 _WEIGHTS = (10, 10, 10, 10, 10, 1)
@@ -23,15 +23,19 @@ class Requests:
 
     def start(self, rng):
         Host(self._world, [self.bursts])
+        Host(self._world, [with_new_clients(self._world, self._burst)])
         patience = Patience(total=rng.choice([2, 5]), sessions=rng.random() < 0.7)
         Host(self._world, [self.bursts], patience)
 
     async def bursts(self, client, rng):
         """Send requests for ever, with silences in which a lost wakeup would show."""
         while True:
-            burst = [self._maybe_cancelled(client, rng) for _ in range(rng.choice([1, 2, 6, 14]))]
-            await asyncio.gather(*burst)
-            await asyncio.sleep(rng.choice([0, 0.1, 0.5, 4]) * rng.random())
+            await self._burst(client, rng)
+
+    async def _burst(self, client, rng):
+        count = rng.choice([1, 2, 6, 14])
+        await asyncio.gather(*(self._maybe_cancelled(client, rng) for _ in range(count)))
+        await asyncio.sleep(rng.choice([0, 0.1, 0.5, 4]) * rng.random())
 
     async def floods(self, client, rng):
         """Write a few hundred changes at full speed, then nothing for a while."""

@@ -66,6 +66,7 @@ class Streams:
                         world.counts["stream: change delivered"] += 1
                         world.counts["stream: change delivered while catching up"] += late
                     cursor.advance(complete_to)
+                    world.counts["stream: progress report"] += bool(complete_to and not changes)
         finally:
             await connection.close()
 

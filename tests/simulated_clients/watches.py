@@ -5,12 +5,12 @@ from contextlib import contextmanager
 
 import anyio
 
-from huffleraft.client import Client, OperationFailed
+from huffleraft.client import OperationFailed
 from huffleraft.errors import HistoryGone
 from jepsen_lite.simulation.system import NODE
 from tests.simulated_clients.faults import Severity
 from tests.simulated_clients.requests import KEYS
-from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after
+from tests.simulated_clients.world import PROMPT, Host, any_duration, cancel_after, with_new_clients
 
 PREFIXES = ("data/", "data/a/", "data/b/")
 
@@ -115,7 +115,8 @@ class Watches:
         """Start more watches on one client than it has connections, beside its requests."""
         many = [self._watch_again_and_again] * rng.choice([2, 10])
         Host(self._world, [*many, self._requests.bursts])
-        Host(self._world, [self._watch_with_new_clients] * 3)
+        for _ in range(3):
+            Host(self._world, [with_new_clients(self._world, self._watch_once)])
         Host(self._world, [self._requests.bursts])
 
     async def _watch_again_and_again(self, client, rng):
@@ -123,12 +124,8 @@ class Watches:
             await cancel_after(rng, any_duration(rng, 0.5, 30), self._watch(client, rng))
             await asyncio.sleep(0.1)
 
-    async def _watch_with_new_clients(self, _client, rng):
-        """A new client begins at any node, while one that has written stays with the leader."""
-        while True:
-            async with Client(self._world.endpoints) as client:
-                await cancel_after(rng, rng.choice([1, 4, 25]), self._watch(client, rng))
-            await asyncio.sleep(0.1)
+    async def _watch_once(self, client, rng):
+        await cancel_after(rng, rng.choice([1, 4, 25]), self._watch(client, rng))
 
     async def _watch(self, client, rng):
         world, began = self._world, self._world.now

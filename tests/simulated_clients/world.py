@@ -12,7 +12,7 @@ from huffleraft.client import Client
 from jepsen_lite.randomness import dice
 from jepsen_lite.simulation.loop import Life
 from jepsen_lite.simulation.sockets import SimulatedSocket
-from jepsen_lite.simulation.system import MachineClock
+from jepsen_lite.simulation.system import NODE, MachineClock
 from tests.simulated_clients.change_log import ChangeLog
 from tests.simulated_clients.faults import Faults
 
@@ -113,13 +113,31 @@ class Host:
             await asyncio.wait([world.spawn(one(client, world.rng())) for one in self._programs])
 
 
+def with_new_clients(world, program):
+    """Return a program that runs *program* again and again, each time with a new client.
+
+    A new client begins at any node, while one that has written stays with the leader.  It must be
+    the only program of its host.
+    """
+
+    async def repeat(_client, rng):
+        while True:
+            async with Client(world.endpoints) as client:
+                await program(client, rng)
+            await asyncio.sleep(0.1)
+            left = len(NODE.get().sockets)
+            world.require(not left, "connections-closed", f"a closed client left {left} open")
+
+    return repeat
+
+
 def any_duration(rng, shortest, longest):
     """Draw seconds so that each order of magnitude is equally likely."""
     return math.exp(rng.uniform(math.log(shortest), math.log(longest)))
 
 
 async def cancel_after(rng, seconds, coroutine):
-    """Run *coroutine*, and cancel it after *seconds*: by a scope, or as asyncio does."""
+    """Run *coroutine*, and cancel it after *seconds*: by a scope, or once or twice as a task."""
     if rng.random() < 0.5:
         with anyio.move_on_after(seconds):
             await coroutine
@@ -127,6 +145,9 @@ async def cancel_after(rng, seconds, coroutine):
     task = asyncio.create_task(coroutine)
     await asyncio.wait([task], timeout=seconds)
     task.cancel()
+    if rng.random() < 0.3:
+        await asyncio.sleep(rng.choice([0, 0.002]))
+        task.cancel()
     await asyncio.wait([task])
     if not task.cancelled():
         task.result()
