@@ -2,7 +2,9 @@
 
 import asyncio
 import math
+from collections import Counter
 from contextlib import asynccontextmanager
+from contextvars import Context
 from enum import IntEnum
 
 from jepsen_lite.proxy.links import CLIENTS, Fate, Link
@@ -26,6 +28,8 @@ class Faults:
         self._world = world
         self._rng = world.rng()
         self._ended = dict.fromkeys(Severity, -math.inf)
+        self._running = Counter()
+        self._stop = math.inf
         self.journal = []
 
     def at_most(self, severity, since):
@@ -38,8 +42,8 @@ class Faults:
     async def inject(self, seconds, *, then_wait):
         """Inject faults for about *seconds*, and then none."""
         world, rng, worst = self._world, self._rng, self._world.worst
-        end = world.now + seconds
-        while world.now < end:
+        self._stop = world.now + seconds
+        while world.now < self._stop:
             await asyncio.sleep(rng.uniform(0, 2))
             if worst is Severity.ANY:
                 episodes = [self._any_fault() for _ in range(rng.choice([1, 1, 2, 3]))]
@@ -50,11 +54,25 @@ class Faults:
                     await self._one_node_fails(worst)
         await asyncio.sleep(then_wait)
 
+    def maybe_kill(self, host):
+        """Take this moment to kill *host*, if faults that bad are being injected."""
+
+        async def kill():
+            async with self._active(Severity.ANY):
+                await self._kill_host(host, 0.5)
+
+        world = self._world
+        if world.worst is Severity.ANY and world.now < self._stop and self._rng.random() < 0.5:
+            world.spawn(kill(), Context())  # not on the caller's host
+
     @asynccontextmanager
     async def _active(self, severity):
+        self._running[severity] += 1
         self._ended[severity] = math.inf
         yield
-        self._ended[severity] = self._world.now
+        self._running[severity] -= 1
+        if not self._running[severity]:
+            self._ended[severity] = self._world.now
 
     async def _one_node_fails(self, severity):
         cluster, rng = self._world.cluster, self._rng

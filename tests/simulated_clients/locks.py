@@ -133,7 +133,7 @@ class Locks:
         """Delete or replace the key of a held lock, or end its lease."""
         world = self._world
         while True:
-            await asyncio.sleep(rng.uniform(0, 4))
+            await asyncio.sleep(rng.uniform(0, 3))
             key = rng.choice(KEYS)
             owner, state = self._checks.owner(key), world.log.current(key)
             if owner is None or owner.is_old or not state.lease:
@@ -149,3 +149,4 @@ class Locks:
             with suppress(OperationFailed):
                 done = await client.transact(mark, steps[what], when=[unchanged])
                 world.counts[f"lock: {what}"] += done.succeeded
+                world.faults.maybe_kill(owner.life.node)

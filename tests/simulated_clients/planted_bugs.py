@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from jepsen_lite.planted_bugs.patching import Patch
 
-_SEEDS = 40
+_SEEDS = 20
 
 
 @dataclass(frozen=True)
