@@ -95,7 +95,7 @@ class _Pool:
     def __init__(self, tls: Callable[[], ssl.SSLContext | None]) -> None:
         self._tls = tls
         self._idle: IdleConnections[_Connection] = IdleConnections()
-        self._slots: defaultdict[str, anyio.Semaphore] = defaultdict(
+        self._slots: defaultdict[tuple[str, bool], anyio.Semaphore] = defaultdict(
             lambda: anyio.Semaphore(CONNECTIONS)
         )
         self._batches = Batches(anyio.Event)
@@ -131,7 +131,7 @@ class _Pool:
         return messages.timed_out(send.endpoint, send.seconds)
 
     async def _carry(self, batch: Batch[anyio.Event]) -> None:
-        async with self._slots[batch.endpoint]:  # other tasks run meanwhile, and may join
+        async with self._slots[batch.lane]:  # other tasks run meanwhile, and may join
             self._batches.close(batch)
             await self._ask(batch)
 

@@ -66,19 +66,23 @@ async def hold(
             if not await run(locks.release(state, claim)):
                 raised = raised or LockLost(key, claim.number)
 
-    async with anyio.create_task_group() as tasks:
-        try:
-            await run(acquire(state, claim, timeout))
-            tasks.start_soon(keep)
-            yield Lock(claim, state, run)
-        except anyio.get_cancelled_exc_class():
+    try:
+        async with anyio.create_task_group() as tasks:
+            try:
+                await run(acquire(state, claim, timeout))
+                tasks.start_soon(keep)
+                yield Lock(claim, state, run)
+            except anyio.get_cancelled_exc_class():
+                raise
+            except BaseException as error:  # noqa: BLE001  # raised below, not in a group
+                raised = error
+            finally:
+                if not claim.is_inherited:
+                    # In a task of its own, because no shield protects from asyncio's `Task.cancel`.
+                    tasks.start_soon(release)
+                tasks.cancel_scope.cancel()
+    except RuntimeError:
+        if not claim.is_inherited:  # in a forked child, asyncio has no running event loop
             raise
-        except BaseException as error:  # noqa: BLE001  # raised below, not in an exception group
-            raised = error
-        finally:
-            if not claim.is_inherited:
-                # In a task of its own, because no shield protects from asyncio's `Task.cancel`.
-                tasks.start_soon(release)
-            tasks.cancel_scope.cancel()
     if raised is not None:
         raise raised

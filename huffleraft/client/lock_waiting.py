@@ -11,16 +11,12 @@ import random
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
-from urllib.parse import quote
 
-import msgspec
-
-from huffleraft.client import long_polls
 from huffleraft.client.coordination_requests import changes, transact
-from huffleraft.client.locks import RENEW_AFTER, RETRY_SECONDS, Claim, Deadline, end_lease, refresh
-from huffleraft.client.messages import Request
+from huffleraft.client.lock_queue import wait_for_turn
+from huffleraft.client.locks import RENEW_AFTER, Claim, Deadline, end_lease, refresh, urgently
 from huffleraft.client.outcomes import OperationFailed, Transacted
-from huffleraft.client.retries import Steps, Wait
+from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import (
     BadRequest,
@@ -38,18 +34,8 @@ lease_ids: random.Random = random.SystemRandom()
 The client's own generator will not do: two clients may have been given the same seed.
 """
 
-_POLL_SHARE: Final = 0.4
-"""The share of its TTL that a waiter spends in one poll, so that one poll may go unanswered."""
-
 _NO_QUEUE: Final = (LevelTooLow.code, BadRequest.code)
 """How `Acquire` is refused below level 5, and by a node of the previous release."""
-
-
-class _Turn(msgspec.Struct, frozen=True):
-    ready: bool
-
-
-_TURN: Final = msgspec.json.Decoder(_Turn)
 
 
 def acquire(state: ClientState, claim: Claim, timeout: float | None) -> Steps[None]:
@@ -78,7 +64,7 @@ def acquire(state: ClientState, claim: Claim, timeout: float | None) -> Steps[No
 def _is_usable(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:
     """Return whether the lock that was just acquired is still held; renew it if time is short."""
     if claim.expiry.left < claim.ttl * RENEW_AFTER and deadline.left > 0:
-        expiry = yield from refresh(state, claim, Deadline(math.inf))
+        expiry = yield from urgently(refresh(state, claim, Deadline(math.inf)))
         if expiry is None:
             return False
         claim.expiry = expiry
@@ -92,44 +78,16 @@ def _queue(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:
     done = yield from _grant(state, claim, lease, [step], [])
     result = done.steps[-1]
     while not result.succeeded:
-        if not (yield from _wait_for_turn(state, claim, deadline)):
+        if not (yield from wait_for_turn(state, claim, done.index, deadline)):
             return
         try:
-            result = (yield from transact(state, [step], [], [], idempotent=True)).steps[0]
+            again = yield from urgently(transact(state, [step], [], [], idempotent=True))
         except TransactionRefused as refusal:
             if refusal.fault in ("lease-unknown", "lease-taken"):
                 return
             raise
+        (result,) = again.steps
     _record_key(claim, result)
-
-
-def _wait_for_turn(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:
-    """Return True when the lock is free for *claim*; False at the deadline, or without a lease.
-
-    Each poll also renews the lease.  Raises OperationFailed if the cluster stops responding.
-    """
-    query = f"key={quote(claim.key, safe='')}&lease={claim.lease}&leader=forward"
-    request = Request("POST", "/v1/locks/wait", query)
-    name = f"wait for the lock {claim.key!r}"
-    patience: Deadline | None = None
-    while (left := deadline.left) > 0:
-        expiry = Deadline(claim.ttl)
-        try:
-            operation, response = yield from long_polls.poll(
-                state, name, request, ("lease-over",), min(left, claim.ttl * _POLL_SHARE)
-            )
-        except OperationFailed as failure:
-            patience = patience or Deadline(state.patience.total)
-            if patience.left <= 0 or not all(one.may_pass for one in failure.attempts):
-                raise
-            yield Wait(max(0.0, min(RETRY_SECONDS, deadline.left)))
-            continue
-        if response.attempt.code is not None:
-            return False
-        claim.expiry, patience = expiry, None
-        if operation.document(response, _TURN).ready:
-            return True
-    return False
 
 
 def _race(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:

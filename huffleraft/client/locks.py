@@ -13,16 +13,21 @@ from __future__ import annotations
 import math
 import os
 import time
+from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
 
 from huffleraft.client.coordination_requests import renew, transact
 from huffleraft.client.messages import Request, key_path
 from huffleraft.client.outcomes import OperationFailed
-from huffleraft.client.retries import Operation, Steps, Wait
+from huffleraft.client.retries import Operation, Send, Steps, Wait
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HuffleraftError
 from huffleraft.kv.transactions import Compare, Delete, End, Grant, Step, Transaction
+
+T = TypeVar("T")
 
 RENEW_AFTER: Final = 1 / 3
 """The share of its TTL after which a holder renews its lease."""
@@ -134,6 +139,21 @@ def seconds_left(lock: HeldLock) -> float:
     return lock._claim.expiry.left  # noqa: SLF001  # for `kv lock`, and not public
 
 
+def urgently(steps: Steps[T]) -> Steps[T]:
+    """Run *steps* without queueing behind the client's ordinary requests."""
+    with closing(steps):
+        response = None
+        while True:
+            try:
+                step = steps.send(response)
+            except StopIteration as end:
+                result: T = end.value
+                return result
+            if isinstance(step, Send):
+                step = replace(step, is_urgent=True, may_share=False)
+            response = yield step
+
+
 def keep(state: ClientState, claim: Claim) -> Steps[None]:
     """Renew the lock again and again, and return when it is lost."""
     pause = 0.0
@@ -143,7 +163,7 @@ def keep(state: ClientState, claim: Claim) -> Steps[None]:
         if not claim.is_held:
             return
         try:
-            expiry = yield from refresh(state, claim, claim.expiry)
+            expiry = yield from urgently(refresh(state, claim, claim.expiry))
         except OperationFailed:
             pause = RETRY_SECONDS
             continue
@@ -207,7 +227,8 @@ def end_lease(state: ClientState, claim: Claim) -> Steps[bool]:
         # Below level 5, ending the lease does not delete a key that a write has detached.
         steps.append(Transaction(claim.conditions[:1], (Delete(claim.key),)))
     when = claim.conditions if claim.number else ()
-    done = yield from transact(state, steps, when, steps, idempotent=True, most=seconds)
+    ending = transact(state, steps, when, steps, idempotent=True, most=seconds)
+    done = yield from (urgently(ending) if claim.number else ending)
     claim.lease = 0
     may_have_run_twice = not all(attempt.definite for attempt in done.attempts)
     return done.succeeded or may_have_run_twice

@@ -40,6 +40,8 @@ class Batch(Generic[Event]):
 
     def __init__(self, send: Send, kind: Hashable, done: Event | None) -> None:
         self.endpoint = send.endpoint
+        self.lane = send.endpoint, send.is_urgent
+        """Equal for requests that count against the same limit on connections."""
         self.kind = kind
         """Equal for requests that may go together; None for one that goes alone."""
         self.room = _BATCH_BYTES - _size(send)

@@ -52,6 +52,8 @@ class Send(msgspec.Struct, frozen=True):
     """Whether it may share a connection: it is a first attempt, and would be repeated."""
     is_long_poll: bool = False
     """Whether the node may hold it.  It then does not count against the limit on connections."""
+    is_urgent: bool = False
+    """Whether a lock depends on it.  It then waits for a connection only behind others like it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,7 +47,7 @@ class Http:
 
     def _reset(self) -> None:
         self._idle: IdleConnections[_Connection] = IdleConnections()
-        self._slots: dict[str, threading.Semaphore] = {}
+        self._slots: dict[tuple[str, bool], threading.Semaphore] = {}
         self._batches = Batches(threading.Event)
 
     def after_fork_in_child(self) -> None:
@@ -78,8 +78,8 @@ class Http:
         if batch.done is not None:
             time.sleep(_GATHER_SECONDS)
             self._batches.close(batch)
-        slots = self._slots.get(batch.endpoint) or self._slots.setdefault(
-            batch.endpoint, threading.Semaphore(CONNECTIONS)
+        slots = self._slots.get(batch.lane) or self._slots.setdefault(
+            batch.lane, threading.Semaphore(CONNECTIONS)
         )
         if not slots.acquire(timeout=max(0.0, deadline - time.monotonic())):
             batch.failure = messages.no_free_connection(batch.endpoint)
