@@ -102,6 +102,7 @@ simulation: venv ## claim: no simulation breaks the core, what is around it, or 
 	$(BIN)/python -m tests.simulation --cpu $(CPU) $(if $(SEED),--seed $(SEED)) $(ARGS)
 	$(BIN)/python -m tests.nodes --alone --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 	$(BIN)/python -m tests.nodes --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
+	$(BIN)/python -m tests.simulated_clients --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 
 worlds: venv ## claim: small worlds of cores are explored to their end, and nothing breaks (WORLD=, BOUND=small)
 	$(BIN)/python -m tests.worlds --world $(WORLD) --bound $(BOUND) $(ARGS)
