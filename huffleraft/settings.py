@@ -86,7 +86,7 @@ class NodeSettings:
 
     verify_interval: float | None = 20.0
     """The pause between two comparisons of the members' states while this node leads; None for
-    no comparisons.  A large state is compared in slices, a twentieth of this apart."""
+    no comparisons.  A large state is compared in slices, at most this far apart."""
 
     # Links to peers.
 

@@ -37,7 +37,11 @@ from huffleraft.runtime.state_check.hasher import ComparableStateMachine, Hasher
 _log = logging.getLogger("huffleraft.node")
 
 _SLICES_PER_INTERVAL: Final = 20
-"""The pace of a pass, unless nothing has changed since the last one."""
+"""The fastest pace of a pass.  The slowest is one slice per interval, as when nothing changes."""
+
+_PAUSE_PER_READ: Final = 60
+"""The pause after a slice, as a multiple of the time that reading it took.  This keeps the check to
+a few percent of a core, and slows it down on a busy node."""
 
 
 class _Round:
@@ -135,23 +139,28 @@ class StateCheck:
         while True:
             await anyio.sleep(pause)
             self.findings.log_if_resolved()
-            goes_on = await self._run_round(machine) and self._passes_due and self.findings.next_key
-            pause = interval / _SLICES_PER_INTERVAL if goes_on else interval
+            seconds = await self._run_round(machine)
+            if seconds is None or not (self._passes_due and self.findings.next_key):
+                pause = interval
+            else:
+                least = interval / _SLICES_PER_INTERVAL
+                pause = min(max(least, _PAUSE_PER_READ * seconds), interval)
 
-    async def _run_round(self, machine: ComparableStateMachine) -> bool:
-        """Compare the next slice, and return whether that was done."""
+    async def _run_round(self, machine: ComparableStateMachine) -> float | None:
+        """Compare the next slice.  Return the seconds that one read of it took; None if skipped."""
         if not self._members_to_compare():
-            return False
-        first = self.findings.next_key
+            return None
+        first, began = self.findings.next_key, anyio.current_time()
         try:
             end = await machine.find_slice_end(first)
         except HuffleraftError as error:  # a store that has failed ends the node itself
             _log.warning("the state cannot be compared: %s", error)
-            return False
+            return None
+        seconds = anyio.current_time() - began
         request = HashRequest(self._context.server.log.last_index, first, end)
         members = self._members_to_compare()
         if not members:
-            return False
+            return None
         current = self._round = _Round(request, members)
         for member in members:
             self._send(member, request)
@@ -163,7 +172,7 @@ class StateCheck:
         result = compare(request, hashes)
         for member in members:
             self._send(member, result)
-        return True
+        return seconds
 
     def _note_changes(self, request: HashRequest, boots: dict[NodeId, int]) -> None:
         """A new entry, or a member that has come or restarted, calls for a pass at full pace."""
