@@ -1,9 +1,15 @@
-"""Names that a package offered once, and goes on offering beside their better ones."""
+"""Keeps the names of an earlier release working: of exports, arguments and attributes."""
 
 from __future__ import annotations
 
+import inspect
 import sys
 from collections.abc import Callable, Mapping
+from functools import wraps
+from operator import attrgetter
+from typing import Any, TypeVar, cast
+
+Called = TypeVar("Called", bound=Callable[..., Any])
 
 
 def former_names(package: str, names: Mapping[str, str]) -> Callable[[str], object]:
@@ -15,3 +21,40 @@ def former_names(package: str, names: Mapping[str, str]) -> Callable[[str], obje
         return getattr(sys.modules[package], names[name])
 
     return look_up
+
+
+def former_arguments(**names: str) -> Callable[[Called], Called]:
+    """Let a function, or a class's `__init__`, take each former keyword for the present one.
+
+    If both are given the former counts, since `dataclasses.replace` fills in the present one.
+    """
+
+    def renamed(keywords: dict[str, Any]) -> dict[str, Any]:
+        for former in keywords.keys() & names:
+            keywords[names[former]] = keywords.pop(former)
+        return keywords
+
+    def decorate(called: Any) -> Any:
+        if inspect.isclass(called):
+            cast("Any", called).__init__ = decorate(called.__init__)
+            return called
+
+        def call(*args: Any, **keywords: Any) -> Any:
+            return called(*args, **renamed(keywords))
+
+        async def call_async(*args: Any, **keywords: Any) -> Any:
+            return await call(*args, **keywords)
+
+        return wraps(called)(call_async if inspect.iscoroutinefunction(called) else call)
+
+    return decorate
+
+
+def former_attribute(present: str) -> Any:
+    """Return a read-only alias of the attribute or method *present*, for use in a class body."""
+    return property(attrgetter(present), doc=f"The former name of `{present}`.")
+
+
+def renamed_method(instance: object, former: str, present: str) -> Any:
+    """Return the method of *instance*, whose class may define it under either name."""
+    return getattr(instance, former if hasattr(instance, former) else present)

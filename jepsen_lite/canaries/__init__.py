@@ -9,8 +9,9 @@ named beside the planted bug must be false; caught by another check is not caugh
 
 from huffleraft.former_names import former_names
 from jepsen_lite.canaries.run import problem_with, run_canary
+from jepsen_lite.canaries.run import sing as sing
 from jepsen_lite.canaries.schedules import SCHEDULES
 
 __all__ = ["SCHEDULES", "problem_with", "run_canary"]
 
-__getattr__ = former_names(__name__, {"fault_of": "problem_with", "sing": "run_canary"})
+__getattr__ = former_names(__name__, {"fault_of": "problem_with"})

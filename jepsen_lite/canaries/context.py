@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Final, Self
 
+from huffleraft.former_names import former_attribute
 from jepsen_lite.clients import PinnedClient, Request
 from jepsen_lite.clients.connection import Broken, Connections, NoConnection
 from jepsen_lite.clients.http_api import HttpRequest
@@ -53,6 +54,8 @@ class CanaryRun:
     readers: dict[str, Process] = field(default_factory=dict)
     writers: dict[str, Process] = field(default_factory=dict)
     number: int = 0
+
+    roster = former_attribute("members")
 
     @classmethod
     @asynccontextmanager

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from jepsen_lite.canaries.context import PROCESSES_PER_NODE, CanaryRun
 from jepsen_lite.canaries.schedules import SCHEDULES
@@ -39,6 +39,21 @@ async def run_canary(name: str, seed: int, folder: Path, *, simulated: bool = Fa
         await simulate_apart(plan, folder, lambda _: None, schedule=f"{__name__}:schedule_of")
     else:
         await perform(plan, folder, Progress(), schedule_of(plan, folder))
+    return check_run(folder)
+
+
+async def sing(name: str, *args: Any, **keywords: Any) -> Results:
+    """The former name of `run_canary`; the first release passed a *play* before the seed."""
+    has_play = "play" in keywords or (bool(args) and callable(args[0]))
+    run: Callable[..., Awaitable[Results]] = _run_play if has_play else run_canary
+    return await run(name, *args, **keywords)
+
+
+async def _run_play(
+    name: str, play: Callable[[CanaryRun], Awaitable[None]], seed: int, folder: Path
+) -> Results:
+    plan = canary_plan(name, seed, simulated=False)
+    await perform(plan, folder, Progress(), canary_schedule(play))
     return check_run(folder)
 
 

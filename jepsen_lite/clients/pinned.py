@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Mapping
 from random import Random
 
+from huffleraft.former_names import former_arguments
 from jepsen_lite.clients.attempts import Attempts
 from jepsen_lite.clients.connection import Broken, Connections, NoConnection
 from jepsen_lite.clients.http_api import (
@@ -51,6 +52,7 @@ class PinnedClient:
         self._connections = Connections(transport.context)
         self._under_way = False
 
+    @former_arguments(wish="request")
     async def perform(self, request: Request) -> Outcome:
         """Do *request*, or find out why not, within the deadline."""
         attempts = Attempts(request)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, Protocol
 
+from huffleraft.former_names import former_arguments
 from jepsen_lite.history import EventType
 from jepsen_lite.values import Observed, Value
 
@@ -92,6 +93,7 @@ class Client(Protocol):
         """The node it is pinned to; None if it roams."""
         ...
 
+    @former_arguments(wish="request")
     async def perform(self, request: Request) -> Outcome:
         """Do *request*, or find out why not.  Raises nothing for what a node does."""
         ...

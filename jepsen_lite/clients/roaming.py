@@ -14,6 +14,7 @@ import msgspec
 
 from huffleraft.client import Attempt, Client, Mismatch, OperationFailed, Patience
 from huffleraft.errors import TransactionRefused
+from huffleraft.former_names import former_arguments
 from huffleraft.kv.transactions import Transaction
 from jepsen_lite.clients.request import (
     BACKOFF_SHARE,
@@ -59,6 +60,7 @@ class RoamingClient:
             token=transport.token,
         )
 
+    @former_arguments(wish="request")
     async def perform(self, request: Request) -> Outcome:
         """Do *request*, or find out why not, within the deadline."""
         try:

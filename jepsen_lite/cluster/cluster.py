@@ -42,7 +42,7 @@ class Cluster:
         run_folder: Path,
         proxy: Network,
         clock: RunClock,
-        node_type: type[NodeProcess],
+        node_type: type[NodeProcess] = NodeProcess,
     ) -> None:
         self.config = config
         self.run_folder = run_folder

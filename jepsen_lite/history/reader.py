@@ -46,19 +46,25 @@ class History:
 
     @classmethod
     def paired(
-        cls, grammar: Grammar, numbered: list[tuple[int, Event]], torn: int | None = None
+        cls,
+        grammar: Grammar,
+        numbered: list[tuple[int, Event]],
+        torn: int | str | None = None,
+        *warnings: str,
     ) -> "History":
-        """What *grammar* made of the *numbered* events."""
-        left_out = (
-            ()
-            if torn is None
-            else (f"line {torn} ends in the middle: it was torn, and is dropped",)
-        )
+        """Return what *grammar* made of the *numbered* events; line *torn* was cut off.
+
+        A string in place of *torn* is the first of the *warnings*, as in the first release.
+        """
+        if isinstance(torn, str):
+            warnings, torn = (torn, *warnings), None
+        elif torn is not None:
+            warnings = (f"line {torn} ends in the middle: it was torn, and is dropped", *warnings)
         return cls(
             grammar.model,
             tuple(event for _, event in numbered),
             tuple(grammar.operations),
-            (*left_out, *_falling_time(numbered)),
+            (*warnings, *_falling_time(numbered)),
             torn,
         )
 

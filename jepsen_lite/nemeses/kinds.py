@@ -14,6 +14,7 @@ from random import Random
 from typing import Final, TypeAlias
 
 from huffleraft.core.quorum import majority
+from huffleraft.former_names import former_arguments, former_attribute
 from jepsen_lite.nemeses.faults import (
     BreakDisk,
     Cut,
@@ -49,6 +50,7 @@ class Track(Enum):
     MEMBERS = "members"
 
 
+@former_arguments(owing="without_snapshot", struck="under_fault")
 @dataclass(frozen=True, slots=True)
 class View:
     """The cluster as it stands: all *nodes*, those that run, the one that leads if known.
@@ -63,6 +65,9 @@ class View:
     voters: tuple[str, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
     under_fault: frozenset[str] = frozenset()
+
+    owing = former_attribute("without_snapshot")
+    struck = former_attribute("under_fault")
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,11 @@ or too few faults that had an effect, makes it unknown.
 from __future__ import annotations
 
 import math
-from typing import Final, Self
+from typing import Any, Final, Self
 
 import msgspec
 
+from huffleraft.former_names import former_arguments, former_attribute
 from jepsen_lite.cluster.config import RATE_MAX, ClusterConfig
 
 WHOLE_SECONDS: Final = 60.0
@@ -20,7 +21,15 @@ FEW_A_SECOND: Final = 25.0
 """No real cluster is asked for fewer operations."""
 
 
-class Demands(msgspec.Struct, frozen=True, kw_only=True):
+class _TakesFormerArguments(msgspec.StructMeta):
+    """A struct cannot have an `__init__` of its own, so its metaclass renames the keyword."""
+
+    @former_arguments(whole_deck="every_kind")
+    def __call__(self, *args: Any, **fields: Any) -> Any:
+        return super().__call__(*args, **fields)
+
+
+class Demands(msgspec.Struct, metaclass=_TakesFormerArguments, frozen=True, kw_only=True):
     """The least of everything, counted from the first fault to the heal.
 
     *ok_a_second* counts only the time in which, by the journal of faults, a quorum could talk;
@@ -41,6 +50,8 @@ class Demands(msgspec.Struct, frozen=True, kw_only=True):
     watched_changes: int = 500
     renewals: int = 50
     every_kind: bool = msgspec.field(default=True, name="whole_deck")  # in files of runs
+
+    whole_deck = former_attribute("every_kind")
 
     def of_cluster(self, config: ClusterConfig) -> Self:
         """The same of a cluster that is asked less often, or keeps no leases.

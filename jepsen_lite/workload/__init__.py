@@ -23,6 +23,8 @@ from huffleraft.former_names import former_names
 from jepsen_lite.workload.final import final_reads, final_watches
 from jepsen_lite.workload.generators import HOT_KEYS, ONCE, Generator, Mixer, Reader, is_once
 from jepsen_lite.workload.places import PlacedProcess, place_processes, process_count
+from jepsen_lite.workload.places import crowd_size as crowd_size
+from jepsen_lite.workload.places import seats_for as seats_for
 from jepsen_lite.workload.processes import ClientProcesses, Process, RateLimit
 from jepsen_lite.workload.recorder import Recorder
 
@@ -51,7 +53,5 @@ __getattr__ = former_names(
         "Diet": "Generator",
         "Pace": "RateLimit",
         "Seat": "PlacedProcess",
-        "crowd_size": "process_count",
-        "seats_for": "place_processes",
     },
 )

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final, Protocol
 
+from huffleraft.former_names import former_arguments
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.values import Value
@@ -37,6 +38,7 @@ class Generator(Protocol):
         """What the process that is now called *process* asks."""
         ...
 
+    @former_arguments(wish="request")
     def heard(self, request: Request, outcome: Outcome) -> None:
         """*request* ended so."""
         ...
@@ -52,6 +54,7 @@ class Reader:
         """The next read."""
         return Request("read", self._rolls.choice(HOT_KEYS), lease=self._rolls.random() < 0.5)
 
+    @former_arguments(wish="request")
     def heard(self, request: Request, outcome: Outcome) -> None:
         """Whatever it saw changes nothing."""
 
@@ -80,6 +83,7 @@ class Mixer:
             case _:
                 return Request(kind, key)
 
+    @former_arguments(wish="request")
     def heard(self, request: Request, outcome: Outcome) -> None:
         """Remember the value of *request*'s key, as far as *outcome* tells."""
         if is_once(request.key):

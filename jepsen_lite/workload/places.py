@@ -10,8 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from random import Random
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
 
+from huffleraft.former_names import former_arguments, former_attribute
 from jepsen_lite.clients import Client, PinnedClient, RoamingClient, StreamingClient
 from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.randomness import dice
@@ -69,6 +70,8 @@ class PinnedSource:
     transport: Transport = PLAIN
     client: PinnedClient | None = None
 
+    look = former_attribute("current")
+
     def current(self) -> Client | None:
         """A client pinned to the node that has the place now."""
         node = self.places.node_at(self.place)
@@ -95,6 +98,8 @@ class RoamingSource:
     transport: Transport = PLAIN
     known: frozenset[str] = frozenset()
     client: RoamingClient | None = None
+
+    look = former_attribute("current")
 
     def current(self) -> Client | None:
         """A client that knows no node that has left."""
@@ -132,12 +137,15 @@ class WanderingSource:
         return self.client
 
 
+@former_arguments(diet="generator")
 @dataclass(frozen=True, slots=True)
 class PlacedProcess:
     """A process before it runs: *where* its clients come from, and what generates operations."""
 
     where: ClientSource
     generator: Generator
+
+    diet = former_attribute("generator")
 
 
 def process_count(places: int) -> int:
@@ -181,6 +189,18 @@ def place_processes(
         roaming = RoamingSource(addresses, rolls, deadline, shown)
         processes.append(PlacedProcess(roaming, Mixer(rolls)))
     return (*processes, *place_shared(addresses, seed, taken, deadline, transport))
+
+
+def crowd_size(places: int) -> int:
+    """The first release's `process_count`: it leaves out the processes for shared keys."""
+    return process_count(places) - shared_count(places)
+
+
+def seats_for(
+    addresses: Mapping[str, str], seed: int, *, places: int, **more: Any
+) -> tuple[PlacedProcess, ...]:
+    """The first release's `place_processes`: a single history cannot hold the shared keys too."""
+    return place_processes(addresses, seed, places=places, **more)[: crowd_size(places)]
 
 
 def place_shared(

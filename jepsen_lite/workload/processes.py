@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import Final
 
+from huffleraft.former_names import former_arguments, renamed_method
 from jepsen_lite.clients import Client, Outcome, Request
 from jepsen_lite.cluster.config import RATE_MAX
 from jepsen_lite.history import EventType
@@ -18,6 +19,7 @@ VACANT_SECONDS: Final = 0.1
 """How often a process without a node looks whether one has taken its place."""
 
 
+@former_arguments(diet="generator")
 class Process:
     """The process number *number*, which asks *client* for what *generator* says.
 
@@ -42,6 +44,7 @@ class Process:
         """One operation, from its invoke to its completion."""
         return await self.ask(self._generator.next(self.number))
 
+    @former_arguments(wish="request")
     async def ask(self, request: Request) -> Outcome:
         """Exactly *request*, written down.  After an `info` this process has a new number.
 
@@ -79,6 +82,7 @@ class RateLimit:
         await asyncio.sleep(self._next - now)
 
 
+@former_arguments(seats="placed")
 class ClientProcesses:
     """All client processes of a run: those at *placed*, numbered from *first*."""
 
@@ -110,9 +114,10 @@ class ClientProcesses:
     async def _work(self, number: int, placed: PlacedProcess, enough: asyncio.Event) -> None:
         """Ask from one place, as one process after another, as nodes come there and go."""
         process: Process | None = None
+        current_client = renamed_method(placed.where, "look", "current")
         try:
             while not enough.is_set():
-                client = placed.where.current()
+                client = current_client()
                 if process is not None and client is not process.client:
                     number = self._recorder.succeed(process.number)
                     await process.client.close()

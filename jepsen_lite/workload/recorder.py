@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
+from huffleraft.former_names import former_arguments
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import Event, EventType, HistoryWriter
 from jepsen_lite.workload.shared_keys import is_shared
@@ -68,12 +69,14 @@ class Recorder:
         """How many changes were acknowledged."""
         return self.ended(EventType.OK) - self.counts["read", EventType.OK]
 
+    @former_arguments(wish="request")
     def invoke(self, process: int, request: Request, extra: Mapping[str, object] = NOTHING) -> None:
         """*process* is about to ask for *request*."""
         if not is_shared(request.key):
             self.keys[request.key] = None
         self._append(process, EventType.INVOKE, request, extra, value=request.value)
 
+    @former_arguments(wish="request")
     def complete(
         self,
         process: int,

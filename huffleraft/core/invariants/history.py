@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import cast
 
 from huffleraft.core.invariants.writes import Image
 from huffleraft.core.log import Entry, Log
@@ -51,6 +52,12 @@ class History:
     entries: dict[EntryId, tuple[Entry, EntryId]] = field(default_factory=dict)
     logs: dict[NodeId, Log] = field(default_factory=dict)
     committed: list[tuple[Entry, Term]] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        # The first release had no ``logs``: its fourth argument was ``committed``.
+        fourth: object = self.logs
+        if not isinstance(fourth, Mapping):
+            self.logs, self.committed = {}, cast("list[tuple[Entry, Term]]", fourth)
 
     def learn(self, server: Server) -> None:
         """Remember what *server* knows to be committed."""
