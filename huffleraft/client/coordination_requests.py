@@ -95,7 +95,7 @@ def renew(state: ClientState, lease: int, most: float = math.inf) -> Steps[float
     """
     operation = Operation(f"renew lease {lease}", state, most)
     request = Request("POST", f"/v1/leases/{lease}")
-    response = yield from operation.read(request, ("lease-over",))
+    response = yield from operation.read(request, ("lease-over",), pace="urgent")
     if response.attempt.code is not None:
         return None
     return operation.document(response, _LEFT).seconds

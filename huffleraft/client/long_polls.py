@@ -63,7 +63,8 @@ def poll(
         left = max(0.0, deadline - time.monotonic())
         yield Wait(min(state.dice(*_INTERVAL), left / 2))
     operation.restart(deadline - time.monotonic())
-    response = yield from operation.read(request.with_timeout(SHORT_POLL_SECONDS), accept)
+    short = request.with_timeout(SHORT_POLL_SECONDS)
+    response = yield from operation.read(short, accept, pace="urgent")
     return operation, response
 
 

@@ -26,7 +26,7 @@ def take_snapshot(state: ClientState) -> Steps[TakenSnapshot]:
     """Have the node that is asked take one; it changes no key, and may be taken again."""
     operation = Operation("snapshot", state)
     request = Request("POST", "/v1/snapshot", timed=False)
-    response = yield from operation.read(request, ("storage-full", "state-not-saved"), slow=True)
+    response = yield from operation.read(request, ("storage-full", "state-not-saved"), pace="slow")
     if response.attempt.code is not None:  # somebody has to make room first
         raise OperationFailed("snapshot", operation.attempts, definite=True)
     taken = operation.document(response, _TAKEN)

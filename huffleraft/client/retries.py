@@ -23,7 +23,7 @@ import math
 import time
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, Literal, TypeAlias, TypeVar
 
 import msgspec
 
@@ -34,12 +34,24 @@ from huffleraft.client.state import REQUEST_SECONDS_MAX, ClientState, Session
 T = TypeVar("T")
 
 _SESSIONS: Final = "/v1/sessions"
+_FORWARD: Final = "leader=forward"
 
 _ANSWER_SECONDS: Final = 0.25
 """In which a node answers, or refuses, unless something is wrong."""
 
 _FIRST_REQUEST_SECONDS_MAX: Final = 2.0
 """The longest wait for the first node before another one is tried."""
+
+_SAME_ENDPOINT_SECONDS: Final = 1.0
+"""The shortest wait before an urgent request is repeated at the only endpoint."""
+
+Pace: TypeAlias = Literal["slow", "normal", "urgent"]
+"""When to stop waiting for a node and repeat the request.
+
+A `slow` request may take all of the operation's time.  A `normal` one is repeated if there is
+another endpoint.  An `urgent` one is repeated even if there is not, since a load balancer may pass
+it to another node.
+"""
 
 
 class Send(msgspec.Struct, frozen=True):
@@ -104,17 +116,16 @@ class Operation:
         accept: Sequence[str] = (),
         *,
         stale: bool = False,
-        slow: bool = False,
+        pace: Pace = "normal",
     ) -> Steps[Response]:
         """Have *request* answered, well or with a code in *accept*.
 
-        A *stale* read asks the endpoints in turn, since any node may answer it.  For a *slow* one,
-        a node may take all of the operation's time.
+        A *stale* read asks the endpoints in turn, since any node may answer it.
         """
         begin = self._state.rotate() if stale else None
         return (
             yield from self._answered(
-                request, accept, repeatable=True, harmless=True, begin=begin, slow=slow
+                request, accept, repeatable=True, harmless=True, begin=begin, pace=pace
             )
         )
 
@@ -168,7 +179,7 @@ class Operation:
 
         Where it is not *repeatable* it is not asked again once it is in doubt.
         """
-        return (yield from self._answered(request, repeatable=repeatable, slow=True))
+        return (yield from self._answered(request, repeatable=repeatable, pace="slow"))
 
     def registered(self) -> Steps[Session]:
         """A new session."""
@@ -225,26 +236,23 @@ class Operation:
         repeatable: bool,
         harmless: bool = False,
         begin: str | None = None,
-        slow: bool = False,
+        pace: Pace = "normal",
     ) -> Steps[Response]:
         """Send *request* until it is answered.
 
         - *repeatable*: also after a request in doubt.
         - *harmless*: it changes nothing that anybody sees, so nothing of it is ever in doubt.
         - *begin* is the first to be asked, and is then not remembered for having answered.
-        - *slow*: a node may take all the time that is left.
         """
         state, self._harmless = self._state, harmless
         endpoint = origin = begin or state.endpoint
         asked, hops = request, 0
         may_share = repeatable and self._patience.retries
-        may_move_on = may_share and not slow
+        pace = pace if may_share else "slow"
         while True:
-            seconds = self._left()
+            seconds = min(self._left(), self._request_seconds(endpoint, pace))
             if seconds <= 0:
                 raise self._failed()
-            if may_move_on and state.has_other_than(endpoint):
-                seconds = min(seconds, self._request_seconds())
             response = yield from self._asked(endpoint, asked, seconds, may_share=may_share)
             attempt = response.attempt
             if attempt.code is None or attempt.code in accept:
@@ -253,7 +261,7 @@ class Operation:
                 return response
             if response.leader is not None and hops < self._patience.hops:
                 if state.is_silent(response.leader):
-                    asked = request.with_option("leader=forward")
+                    asked = request.with_option(_FORWARD)
                 else:
                     endpoint = response.leader
                 hops += 1
@@ -286,35 +294,39 @@ class Operation:
         response = yield Send(endpoint, request, seconds, may_share, is_long_poll)
         assert response is not None, "every request has a response, if only that none came"
         self._attempts.append(response.attempt)
-        if response.attempt.may_pass and self._patience.retries:
-            if response.attempt.code == "unreachable":
-                seconds = min(seconds, CONNECT_SECONDS)
-            if time.monotonic() - sent >= 0.8 * seconds:  # the node itself gives up at 0.9
-                self._state.mark_silent(endpoint)
+        if self._patience.retries and _took_too_long(response.attempt, request, seconds, sent):
+            self._state.mark_silent(endpoint)
         return response
 
     def _first_request_seconds(self) -> float:
         return min(max(self._seconds / 4, _ANSWER_SECONDS), _FIRST_REQUEST_SECONDS_MAX)
 
-    def _request_seconds(self) -> float:
-        """Return how long to wait for one node before trying another.
+    def _request_seconds(self, endpoint: str, pace: Pace) -> float:
+        """Return how long to wait for *endpoint* before repeating a request.
 
         The wait grows with the time spent, so a cluster that is merely slow still gets to answer.
         """
-        granted = (self._patience.server or 0.0) / 0.9
-        return max(self._first_request_seconds(), time.monotonic() - self._began, granted)
+        is_only = not self._state.has_other_than(endpoint)
+        if pace == "slow" or (pace == "normal" and is_only):
+            return math.inf
+        return max(
+            _SAME_ENDPOINT_SECONDS if is_only else 0.0,
+            self._first_request_seconds(),
+            time.monotonic() - self._began,
+            (self._patience.server or 0.0) / 0.9,
+        )
 
     def _pause(self, response: Response) -> float:
         """How long to wait before the next request.
 
         That is all the time that is left, where the next one could hardly be answered in the rest:
-        it would only leave in doubt what is known to have had no effect.
+        it would only leave in doubt what is known to have had no effect, or hide why it failed.
         """
         advised = response.retry_after if self._patience.obey_retry_after else None
         dice = self._state.dice
         pause = dice(*self._patience.pause) if advised is None else advised * dice(0.5, 1.5)
         is_certain = not (self._in_doubt or self._harmless)
-        needed = min(self._patience.total / 10, _ANSWER_SECONDS) if is_certain else 0.0
+        needed = min(self._seconds / 10, _ANSWER_SECONDS) * (1.0 if is_certain else 0.2)
         left = self._left()
         return max(0.0, pause if pause + needed < left else left)
 
@@ -323,3 +335,13 @@ class Operation:
 
     def _failed(self) -> OperationFailed:
         return OperationFailed(self._name, self.attempts, not self._in_doubt)
+
+
+def _took_too_long(attempt: Attempt, request: Request, seconds: float, sent: float) -> bool:
+    """Whether the node is to blame for using up the *seconds* of a request *sent* at that time."""
+    if not attempt.may_pass or (attempt.status is not None and _FORWARD in request.query):
+        return False
+    if attempt.code == "unreachable":
+        seconds = min(seconds, CONNECT_SECONDS)
+    # The node itself gives up at nine tenths.  A very short wait proves nothing.
+    return time.monotonic() - sent >= 0.8 * max(seconds, _ANSWER_SECONDS)

@@ -34,7 +34,8 @@ class WatchRequests:
             check_key(self._key)
         prefix = quote(self._key or self._prefix, safe="")
         operation = Operation("watch", self._state)
-        response = yield from operation.read(Request("GET", "/v1/kv", f"prefix={prefix}&limit=1"))
+        request = Request("GET", "/v1/kv", f"prefix={prefix}&limit=1")
+        response = yield from operation.read(request, pace="urgent")
         index = operation.decoded(response, lambda one: int(one.headers["huffleraft-index"]))
         self._highest = max(self._highest, index)
         return index

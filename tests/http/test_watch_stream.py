@@ -14,6 +14,7 @@ from huffleraft import RaftStore
 from huffleraft.client import Put
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.naming import parse_endpoint
+from huffleraft.raftstore.coordination import Coordination
 from huffleraft.store.memory import MemoryDisk
 from tests.raftstore.stores import PATIENCE
 
@@ -57,6 +58,24 @@ def watches_of(store: RaftStore) -> int:
     return len(machine.watches)
 
 
+async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> None:
+    watch_from = Coordination.watch_from
+
+    async def overtaken(self, after, **options):
+        start = await watch_from(self, after, **options)
+        await store.set("a", b"1")
+        return start
+
+    monkeypatch.setattr(Coordination, "watch_from", overtaken)
+    with anyio.fail_after(PATIENCE):
+        async with RaftStore.open(MemoryDisk()) as store:
+            await store.set("b", b"")
+            async with asking(store, "/v1/watch?key=a") as watcher:
+                await watcher.until(b"Huffleraft-Index: ")
+                start = int((await watcher.until(b"\r\n\r\n")).split()[0])
+                assert start < (await watcher.chunk())[0]["index"]
+
+
 async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
     with anyio.fail_after(PATIENCE):
         async with AsyncExitStack() as watching:
@@ -67,6 +86,7 @@ async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
                 head = await watcher.until(b"\r\n\r\n")
                 assert head.startswith(b"HTTP/1.1 200 ")
                 assert b"Transfer-Encoding: chunked" in head
+                assert b"X-Accel-Buffering: no" in head
                 (first,) = await watcher.chunk()
                 assert [(one["key"], one["value"]) for one in first["keys"]] == [("a", "MQ==")]
                 await store.transact(Put("a/1", b""), Put("b", b""), Put("a/2", b""))

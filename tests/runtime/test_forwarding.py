@@ -80,3 +80,17 @@ def told(refusal: object) -> int:
     """Milliseconds after which *refusal* says to come again."""
     assert isinstance(refusal, Overloaded)
     return refusal.retry_after_ms
+
+
+@pytest.mark.parametrize("kind", list(Kind))
+def test_only_forwarded_reads_fail_when_their_leader_is_replaced(kind: Kind) -> None:
+    hub = MemoryHub()
+    hub.attach("n1", Mailbox())
+    hub.attach("n2", Mailbox())
+    hub.keep("n1", ["n2"])
+    forwarder, request = forwarding(hub, "n1", HandClock()), LocalRequest(b"x", kind, deadline=1e9)
+    forwarder.forward(request, "n2")
+    forwarder.follow("n2")
+    assert not request.finished
+    forwarder.follow(None)
+    assert request.finished == kind.is_read

@@ -1,0 +1,119 @@
+"""One node of three fails in every way, at many moments: the client goes on with the others."""
+
+import itertools
+import random
+
+import pytest
+
+from huffleraft.client import (
+    OperationFailed,
+    Patience,
+    coordination_requests,
+    key_requests,
+    long_polls,
+    retries,
+    state,
+    watch_requests,
+)
+from huffleraft.client.state import ClientState
+from huffleraft.errors import HistoryGone
+from tests.client.model_cluster import BALANCER, NODES, ModelCluster
+
+FAULTS = ("frozen", "dropped", "unreachable", "cut", "stuck")
+
+
+@pytest.fixture
+def connect(monkeypatch):
+    def connect(cluster, endpoints=NODES, patience=None):
+        for module in (long_polls, retries, state, watch_requests):
+            monkeypatch.setattr(module, "time", cluster)
+        return ClientState(endpoints, patience, lambda low, _high: low)
+
+    return connect
+
+
+def clusters(fault):
+    """Yield every choice of leader and victim, with short and long elections."""
+    for leader, victim, election in itertools.product(NODES, NODES, (0.6, 0.8, 1.0, 1.2)):
+        yield ModelCluster(leader, victim, fault, election=election)
+
+
+def get(client):
+    return key_requests.get(client, "k", consistency="linearizable", max_staleness=None)
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("total", [5, 120])
+def test_reads_and_writes_succeed_promptly(connect, fault, total):
+    for ask in (get, lambda client: key_requests.put(client, "k", b"")):
+        for cluster in clusters(fault):
+            client = connect(cluster, patience=Patience(total=total))
+            cluster.run(ask(client))
+            first = cluster.now
+            assert first < cluster.election + 2.2, cluster
+            cluster.run(ask(client))
+            assert cluster.now - first < 0.1, cluster
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_lease_of_two_seconds_is_renewed_in_time(connect, fault):
+    for cluster in clusters(fault):
+        assert cluster.run(coordination_requests.renew(connect(cluster), 1, most=2 * 2 / 3))
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("endpoints", [NODES, [BALANCER]], ids=["direct", "balanced"])
+def test_a_watch_reports_every_change_once_and_in_time(connect, fault, endpoints):
+    chance = random.Random(0)
+    for cluster in clusters(fault):
+        cluster.failed_at = chance.uniform(0, 10)
+        cluster.writes = sorted(chance.uniform(2, 40) for _ in range(6))
+        watch = watch_requests.WatchRequests(connect(cluster, endpoints), "k", "")
+        after, seen = cluster.run(watch.current_index()), []
+        while len(seen) < len(cluster.writes):
+            changes, after = cluster.run(watch.changes(after))
+            assert cluster.now < cluster.writes[len(seen)] + 12, cluster
+            seen += [change.index for change in changes]
+        assert seen == [1, 2, 3, 4, 5, 6], cluster
+
+
+@pytest.mark.parametrize("latency", [0.5, 1.5, 2.0])
+def test_a_cluster_that_is_only_slow_gets_to_answer(connect, latency):
+    cluster = ModelCluster("a:1", latency=latency)
+    assert cluster.run(get(connect(cluster)))
+
+
+def test_a_write_without_a_session_is_not_repeated_but_the_next_goes_elsewhere(connect):
+    cluster = ModelCluster("b:1", "a:1")
+    client = connect(cluster, patience=Patience(sessions=False))
+    with pytest.raises(OperationFailed) as failed:
+        cluster.run(key_requests.put(client, "k", b""))
+    assert not failed.value.definite
+    assert len(cluster.sent) == 1
+    assert cluster.run(key_requests.put(client, "k", b""))
+
+
+def test_a_watch_outlives_a_pause_of_its_own_process(connect):
+    cluster = ModelCluster("a:1", writes=[50.0])
+    steps = coordination_requests.changes(connect(cluster), "k", "", 0)
+
+    def paused():
+        response = yield next(steps)
+        cluster.now += 100
+        attempt = response.attempt
+        step = steps.send(retries.foreign_answer(attempt.endpoint, "a proxy has given up"))
+        try:
+            steps.send((yield step))
+        except StopIteration as end:
+            return end.value
+
+    assert cluster.run(paused())[1] == 1
+
+
+def test_a_watch_notices_that_the_cluster_started_again_from_nothing(connect):
+    cluster = ModelCluster("a:1", writes=[0.0] * 5)
+    watch = watch_requests.WatchRequests(connect(cluster), "k", "")
+    after = cluster.run(watch.current_index())
+    cluster.writes = [1.0]
+    with pytest.raises(HistoryGone):
+        cluster.run(watch.changes(after))

@@ -1,0 +1,86 @@
+"""A node's watches against a plain list of changes, with every kind of event interleaved."""
+
+import random
+
+import anyio
+import pytest
+
+from huffleraft.kv import history, watching
+from huffleraft.kv.history import History
+from huffleraft.kv.watching import Watches
+from huffleraft.machine.ranges import Range
+from huffleraft.ports import Row
+
+KEYS = ("a", "ab", "abc", "b", "c")
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("seed", range(6))
+async def test_no_watch_sleeps_while_a_change_is_waiting(monkeypatch, seed):
+    monkeypatch.setattr(watching, "_TOLD_BYTES", 8)
+    monkeypatch.setattr(watching, "_SCANNED_KEYS", 3)
+    monkeypatch.setattr(history, "_PART_BYTES", 1_000)
+    monkeypatch.setattr(history, "_NEW_MAX", 4)
+    chance = random.Random(seed)
+    log, rows, readers, scopes = [], {}, [], []
+    watches = Watches(History(1), lambda: len(log))
+
+    def apply(*, by_snapshot):
+        applied = len(log)
+        for _ in range(chance.randrange(1, 12)):
+            log.append(chance.sample(KEYS, chance.randrange(3)))
+            changed = tuple((key, chance.choice([None, Row(b"v", 1, len(log))])) for key in log[-1])
+            watches.history.add(len(log), changed)
+            if not by_snapshot:
+                watches.changed(len(log), changed)
+        if by_snapshot:
+            rows.update(watches.history.unsaved_rows())
+            watches.restart(History.of(sorted(rows.items())) or History(1), applied)
+
+    async def read(keys, after, seen):
+        with watches.watch(keys, after) as watch:
+            while True:
+                with anyio.CancelScope() as scope:
+                    scopes.append(scope)
+                    changes = await watch.next()
+                    seen += [(change.index, one.key) for change in changes for one in change.keys]
+                assert seen == expected(keys, after, watch.told)
+                await anyio.lowlevel.checkpoint()
+
+    def expected(keys, after, until):
+        entries = enumerate(log[after:until], after + 1)
+        return [(index, key) for index, entry in entries for key in entry if keys.holds(key)]
+
+    async with anyio.create_task_group() as tasks:
+        for _ in range(60):
+            match chance.randrange(5):
+                case 0:
+                    keys = chance.choice([Range.of_key, Range.of_prefix])(chance.choice(KEYS))
+                    readers.append((keys, chance.randrange(len(log) + 10), []))
+                    tasks.start_soon(read, *readers[-1])
+                case 1 if scopes:
+                    chance.choice(scopes[-5:]).cancel()
+                case _:
+                    apply(by_snapshot=chance.random() < 0.2)
+            for _ in range(chance.randrange(3)):
+                await anyio.lowlevel.checkpoint()
+        await anyio.wait_all_tasks_blocked()
+        for keys, after, seen in readers:
+            assert seen == expected(keys, after, len(log))
+        tasks.cancel_scope.cancel()
+
+
+@pytest.mark.anyio
+async def test_a_long_search_of_the_history_lets_other_tasks_run(monkeypatch):
+    monkeypatch.setattr(watching, "_SCANNED_KEYS", 10)
+    watches = Watches(History(1), lambda: 100)
+    for index in range(1, 101):
+        watches.history.add(index, (("busy", None),))
+    with watches.watch(Range.of_key("quiet"), 0) as watch:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(watch.next)
+            while not watch.told:
+                await anyio.lowlevel.checkpoint()
+            assert watch.told < 100
+            tasks.cancel_scope.cancel()
+        assert watch.told == 100
