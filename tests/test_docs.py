@@ -141,7 +141,7 @@ def test_the_examples_of_the_page_on_testing_pass(reader: Reader) -> None:
 @needs_curl
 def test_the_commands_of_the_pages_on_coordination_and_etcd(reader: Reader) -> None:
     reader.types("sh", "huffleraft dev")
-    reader.reads("docs/coordination.md", "docs/etcd.md")
+    reader.reads("docs/coordination.md", "docs/watches.md", "docs/etcd.md")
 
 
 @pytest.mark.deep
@@ -175,6 +175,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "operating.md",
         "testing.md",
         "using.md",
+        "watches.md",
     }
 
     assert {page.name for page in PAGES if blocks(page)} == read

@@ -291,9 +291,16 @@ class Operation:
             allowed = min(self._patience.server or 0.9 * seconds, REQUEST_SECONDS_MAX)
             request = request.with_timeout(allowed)
         sent = time.monotonic()
-        response = yield Send(endpoint, request, seconds, may_share, is_long_poll)
+        try:
+            response = yield Send(endpoint, request, seconds, may_share, is_long_poll)
+        except GeneratorExit:
+            if self._patience.retries and not is_long_poll:
+                self._state.note_cancelled(endpoint, sent, self._first_request_seconds())
+            raise
         assert response is not None, "every request has a response, if only that none came"
         self._attempts.append(response.attempt)
+        if response.attempt.status is not None:
+            self._state.note_answer(endpoint)
         if self._patience.retries and _took_too_long(response.attempt, request, seconds, sent):
             self._state.mark_silent(endpoint)
         return response

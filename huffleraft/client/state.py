@@ -78,8 +78,9 @@ class ClientState:
         self._turn = min(int(self.dice(0, count)), count - 1)
         self._endpoint = self._endpoints[self._turn]
         self._silent_until: dict[str, float] = {}
+        self._unanswered_since: dict[str, float] = {}
         self.confirmed_at = time.monotonic()
-        """When a watch last checked that its node is up to date."""
+        """When a watch last saw that its node is keeping up."""
         self.has_sessions = self.patience.sessions
         """Whether writes are made under sessions; nodes give none to who may use a part of the keys
         alone."""
@@ -105,6 +106,20 @@ class ClientState:
     def mark_silent(self, endpoint: str) -> None:
         """Avoid *endpoint* for a while, or until it answers."""
         self._silent_until[endpoint] = time.monotonic() + SILENT_SECONDS
+
+    def note_cancelled(self, endpoint: str, sent: float, seconds: float) -> None:
+        """Record that a request, *sent* at that time, was cancelled before its answer.
+
+        Give up on *endpoint* if it has answered nothing for *seconds*.  Otherwise a caller with a
+        short timeout of its own would ask a frozen node for ever.
+        """
+        if time.monotonic() - self._unanswered_since.setdefault(endpoint, sent) >= seconds:
+            self.mark_silent(endpoint)
+            self.next_endpoint(endpoint)
+
+    def note_answer(self, endpoint: str) -> None:
+        """Record that *endpoint* has answered a request."""
+        self._unanswered_since.pop(endpoint, None)
 
     def is_silent(self, endpoint: str) -> bool:
         """Whether *endpoint* has recently let a request time out."""

@@ -45,23 +45,31 @@ class WatchRequests:
 
         Raises HistoryGone, also if the cluster was replaced by one with a shorter log.
         """
+        state = self._state
+        if time.monotonic() - state.confirmed_at >= long_polls.POLL_SECONDS / 2:
+            yield from self._confirm(after)
         found, index, applied = yield from coordination_requests.poll_changes(
-            self._state, self._key, self._prefix, after
+            state, self._key, self._prefix, after
         )
-        highest = self._highest
-        if applied < highest or (not found and self._claim_check()):
-            # A node that lags, or is cut off, has no changes to report either.  It cannot answer a
-            # linearizable read, though, so this moves the client to a node that can.
-            current = yield from self.current_index()
-            if current < highest:
-                raise HistoryGone(after + 1, current + 1)
+        if applied < self._highest:
+            yield from self._confirm(after)
+        elif found:
+            state.confirmed_at = time.monotonic()
         self._highest = max(self._highest, applied)
         return found, index
 
-    def _claim_check(self) -> bool:
-        """Return whether it is this watch's turn to check the node, for all of the client's."""
-        now = time.monotonic()
-        if now - self._state.confirmed_at < long_polls.POLL_SECONDS / 2:
-            return False
-        self._state.confirmed_at = now
-        return True
+    def _confirm(self, after: int) -> Steps[None]:
+        """Check, for all watches of this client, that its node is keeping up.
+
+        A node that lags, or is cut off, looks like one with no changes to report.  It cannot answer
+        a linearizable read, though, so this moves the client to a node that can.
+        """
+        highest, previous = self._highest, self._state.confirmed_at
+        self._state.confirmed_at = time.monotonic()  # at once, so that the others need not check
+        try:
+            current = yield from self.current_index()
+        except BaseException:
+            self._state.confirmed_at = previous
+            raise
+        if current < highest:
+            raise HistoryGone(after + 1, current + 1)

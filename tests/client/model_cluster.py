@@ -37,8 +37,9 @@ class ModelCluster:
     def monotonic(self):
         return self.now
 
-    def run(self, steps):
-        response = None
+    def run(self, steps, cancel_after=math.inf):
+        """Return the result of *steps*, or None if they are cancelled first."""
+        response, deadline = None, self.now + cancel_after
         while True:
             try:
                 step = steps.send(response)
@@ -47,6 +48,10 @@ class ModelCluster:
             response = self._send(step) if isinstance(step, Send) else None
             if response is None:
                 self.now += step.seconds
+            if self.now > deadline:
+                self.now = deadline
+                steps.close()
+                return None
 
     def _send(self, send):
         self.sent.append(send)

@@ -77,6 +77,21 @@ def test_a_watch_reports_every_change_once_and_in_time(connect, fault, endpoints
         assert seen == [1, 2, 3, 4, 5, 6], cluster
 
 
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("seconds", [0.2, 1.0, 3.0])
+def test_a_caller_that_cancels_every_wait_still_leaves_the_node(connect, fault, seconds):
+    for cluster in clusters(fault):
+        client = connect(cluster)
+        while cluster.run(get(client), seconds) is None:
+            assert cluster.now < 5, cluster
+    for cluster in clusters(fault):
+        client, cluster.writes = connect(cluster), [0.1]
+        found = None
+        while not (found and found[0]):
+            assert cluster.now < 9, cluster
+            found = cluster.run(watch_requests.WatchRequests(client, "k", "").changes(0), seconds)
+
+
 @pytest.mark.parametrize("latency", [0.5, 1.5, 2.0])
 def test_a_cluster_that_is_only_slow_gets_to_answer(connect, latency):
     cluster = ModelCluster("a:1", latency=latency)

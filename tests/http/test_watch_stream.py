@@ -3,6 +3,7 @@
 import json
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from typing import Any
 
 import anyio
@@ -11,7 +12,9 @@ from anyio.abc import SocketStream
 from anyio.lowlevel import checkpoint
 
 from huffleraft import RaftStore
-from huffleraft.client import Put
+from huffleraft.client import Put, long_polls
+from huffleraft.http import change_streams
+from huffleraft.http.limits import HttpSettings
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.naming import parse_endpoint
 from huffleraft.raftstore.coordination import Coordination
@@ -74,6 +77,15 @@ async def test_a_stream_from_now_names_the_index_to_resume_from(monkeypatch) -> 
                 await watcher.until(b"Huffleraft-Index: ")
                 start = int((await watcher.until(b"\r\n\r\n")).split()[0])
                 assert start < (await watcher.chunk())[0]["index"]
+
+
+async def test_a_node_at_its_limit_still_answers_short_polls(monkeypatch) -> None:
+    monkeypatch.setattr(change_streams, "HttpSettings", partial(HttpSettings, streams=0))
+    async with RaftStore.open(MemoryDisk()) as store:
+        await store.set("a", b"1")
+        for timeout, status in ((4, b"503"), (long_polls.SHORT_POLL_SECONDS, b"200")):
+            async with asking(store, f"/v1/watch?after_index=0&timeout={timeout}") as watcher:
+                assert (await watcher.until(b"\r\n")).split()[1] == status
 
 
 async def test_each_change_is_a_line_and_the_end_of_the_node_ends_it() -> None:
