@@ -1,40 +1,79 @@
-"""The attributes of an object as bytes, and back, by the annotations of its class."""
+"""Save and load the attributes of an object, using the annotations of its class.
+
+Each save decodes what it has encoded and compares the two. So a state that a restart would refuse
+or change is never written, and the node keeps its log instead.
+"""
 
 from __future__ import annotations
 
-from copy import deepcopy
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import contextmanager
+from copy import copy, deepcopy
+from types import MemberDescriptorType
 from typing import Any, Final, get_type_hints
 
 import msgspec
 
-from huffleraft.errors import ConfigurationInvalid
-from huffleraft.machine.methods import encode, has_sets, is_constant, ordered
+from huffleraft.errors import ConfigurationInvalid, StateNotSaved
+from huffleraft.machine.class_changes import Changes
+from huffleraft.machine.class_columns import COLLECTIONS
+from huffleraft.machine.class_encoding import (
+    STRICT_SINCE,
+    decoder_for,
+    encode,
+    encode_at_level_4,
+    encode_canonical,
+)
+from huffleraft.machine.class_repairs import (
+    STANDARD_TYPES,
+    Repair,
+    RepairFinder,
+    Types,
+    apply_repair,
+)
+from huffleraft.machine.class_schema import Schema
+from huffleraft.machine.methods import is_constant
 
-_CONTAINERS: Final = (dict, list, set, frozenset, tuple)
-_BY_NAME: Final = msgspec.msgpack.Decoder(dict[str, msgspec.Raw])
-_ANYTHING: Final = msgspec.msgpack.Decoder()
+
+class _Saved(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
+    """The saved state, by stored names. Below level 5 it is the map *values* alone."""
+
+    values: dict[str, msgspec.Raw]
+    repairs: dict[str, Repair] = {}
+    deleted: list[str] = []
+    """The attributes that a new object has, and that a command has deleted."""
+    undeclared: list[str] = []
+    """The attributes that a command has set although the class does not declare them."""
+
+
+_SAVED: Final = msgspec.msgpack.Decoder(_Saved | dict[str, msgspec.Raw])
+
+
+def saved_names(saved: bytes) -> list[str]:
+    """Return the names of the attributes in *saved*. Raises msgspec's errors."""
+    state = _SAVED.decode(saved)
+    return list(state.values if isinstance(state, _Saved) else state)
 
 
 class Attributes:
     """Makes objects of *kind*, and saves and loads their state."""
 
-    def __init__(self, kind: type) -> None:
-        """Raises ConfigurationInvalid where a restart would make other values of them."""
-        self._kind, name = kind, kind.__name__
-        if not hasattr(kind(), "__dict__"):
-            raise ConfigurationInvalid(
-                f"{name} has slots, so its state cannot be seen; give it save and load"
-            )
+    def __init__(self, kind: type, changes: Changes) -> None:
+        """Raises ConfigurationInvalid if the state of the class cannot be saved this way."""
+        self._kind, self._changes, name = kind, changes, kind.__name__
+        _require_visible_state(kind)
         try:
             annotated = get_type_hints(kind)
-            hints = {it: hint for it, hint in annotated.items() if not is_constant(hint)}
-            self._decoders = {it: msgspec.msgpack.Decoder(hint) for it, hint in hints.items()}
-            self._sets = {it for it, hint in hints.items() if has_sets(hint)}
-            self._defaults = {it: getattr(kind, it) for it in hints if hasattr(kind, it)}
+            self._hints = {it: hint for it, hint in annotated.items() if not is_constant(hint)}
+            self._decoders = {it: decoder_for(hint) for it, hint in self._hints.items()}
+            self._schemas = {it: Schema(hint) for it, hint in self._hints.items()}
+            self._defaults = {it: getattr(kind, it) for it in self._hints if hasattr(kind, it)}
             """What the class has for all: a list there would be shared, and nobody's state."""
-            one = self.new()
-            self.save(one)
-        except (TypeError, NameError) as error:
+            self._initial: dict[str, Any] = vars(self.new())
+            encode(self._initial)
+        except (TypeError, NameError, OverflowError, RecursionError) as error:
             raise ConfigurationInvalid(
                 f"the state of {name} cannot be kept by its annotations: {error}; give it save and "
                 "load"
@@ -44,13 +83,17 @@ class Attributes:
             for it, value in vars(kind).items()
             if isinstance(value, (dict, list, set)) and not it.startswith("__")
         }
-        for attribute, value in (shared | vars(one)).items():
-            if isinstance(value, _CONTAINERS) and annotated.get(attribute) in (None, *_CONTAINERS):
+        for attribute, value in (shared | self._initial).items():
+            if isinstance(value, COLLECTIONS) and annotated.get(attribute) in (None, *COLLECTIONS):
                 raise ConfigurationInvalid(
                     f"nothing says what {name}.{attribute} holds, which is to be known after a "
                     f"restart; annotate it in the class, as in {attribute}: dict[str, int], or "
                     "ClassVar if it never changes"
                 )
+        of_class = (it for it in dir(kind) if not callable(getattr(kind, it, None)))
+        self._stored_names = changes.stored_names(sorted({*self._hints, *self._initial, *of_class}))
+        self._attribute_names = {stored: it for it, stored in self._stored_names.items()}
+        self._types = _types_near(kind)
 
     def new(self) -> Any:
         """A new object."""
@@ -58,12 +101,151 @@ class Attributes:
         vars(one).update(deepcopy(self._defaults) | vars(one))
         return one
 
-    def save(self, one: object) -> bytes:
-        """All of them."""
-        state = vars(one)
-        return encode(state | {name: ordered(state[name]) for name in self._sets & state.keys()})
+    # Saving.
+
+    def save(self, one: object, level: int) -> bytes:
+        """Return the state of *one* in the format of the cluster's *level*.
+
+        Raises StateNotSaved, which names the attribute, if `load` would not restore it.
+        """
+        is_strict = level >= STRICT_SINCE
+        state = self._state(one)
+        finder, values = RepairFinder(self._types), {}
+        for name, (attribute, value) in sorted(state.items()) if is_strict else state.items():
+            with self._saving(attribute):
+                if is_strict:
+                    data = encode_canonical(value)
+                else:
+                    data = encode_at_level_4(value, self._hints.get(attribute))
+                finder.compare(name, value, self._decode(attribute, data, self._initial))
+            values[name] = msgspec.Raw(data)
+        repairs = finder.finish()
+        deleted = sorted(self._stored_names[it] for it in self._initial.keys() - vars(one).keys())
+        if is_strict:
+            undeclared = sorted(values.keys() - self._attribute_names.keys())
+            return encode(_Saved(values, repairs, deleted, undeclared))
+        for name, change in (finder.changes | dict.fromkeys(deleted, "it was deleted")).items():
+            raise StateNotSaved(
+                self._kind.__name__,
+                f"{change}, in the attribute {self._attribute_names.get(name, name)} (saving this "
+                f"needs cluster level {STRICT_SINCE}: run `huffleraft cluster upgrade`)",
+            )
+        return encode(values)
+
+    def parts(self, one: object) -> dict[str, bytes]:
+        """Return each declared attribute of *one*, labelled with its name and its structure."""
+        parts = {}
+        for name, (attribute, value) in self._state(one).items():
+            if name in self._attribute_names:
+                schema = self._schemas.get(attribute) or Schema(Any)
+                with self._saving(attribute):
+                    parts[f"attribute {attribute}#{schema.fingerprint}"] = encode_canonical(value)
+        return parts
+
+    def _state(self, one: object) -> dict[str, tuple[str, Any]]:
+        """Map the stored name of each attribute of *one* to its name and value."""
+        state = {}
+        for attribute, value in vars(one).items():
+            name = self._stored_names.get(attribute, attribute)
+            if name in state:
+                raise StateNotSaved(
+                    self._kind.__name__,
+                    f"the attributes {state[name][0]} and {attribute} are both stored as {name}",
+                )
+            if name not in self._changes.removed:
+                state[name] = attribute, value
+        return state
+
+    @contextmanager
+    def _saving(self, attribute: str) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:
+            raise StateNotSaved(
+                self._kind.__name__,
+                f"{type(error).__name__}: {error}, in the attribute {attribute}",
+            ) from error
+
+    # Loading.
 
     def load(self, one: object, saved: bytes) -> None:
-        """Give *one* what was saved."""
-        for name, value in _BY_NAME.decode(saved).items():
-            setattr(one, name, self._decoders.get(name, _ANYTHING).decode(value))
+        """Give the new object *one* the *saved* state. Raises ClassMismatch."""
+        try:
+            state = _SAVED.decode(saved)
+        except msgspec.MsgspecError as error:
+            what = "its state, which was stored in tables or by a save method"
+            raise self._changes.unreadable(what, error) from error
+        is_strict = isinstance(state, _Saved)
+        if not isinstance(state, _Saved):
+            state = _Saved(state, undeclared=list(state))
+        self._report_unknown_attributes(state)
+        attributes, shared = vars(one), dict[int, Any]()
+        for name, data in state.values.items():
+            if name in self._changes.removed:
+                continue
+            attribute = self._attribute_names.get(name, name)
+            try:
+                column = [self._decode(attribute, data, attributes)]
+                if name in state.repairs:
+                    apply_repair(column, state.repairs[name], self._types, shared)
+            except Exception as error:
+                raise self._changes.unreadable(f"the attribute {attribute}", error) from error
+            attributes[attribute] = column[0]
+            if attribute in self._schemas:
+                dropped = self._schemas[attribute].unknown_fields(bytes(data))
+                where = f"the stored attribute {attribute}"
+                self._changes.report_unknown(dropped, where, refuse=is_strict)
+        for name in state.deleted:
+            attributes.pop(self._attribute_names.get(name, name), None)
+
+    def _report_unknown_attributes(self, state: _Saved) -> None:
+        """Refuse the attributes that the class has lost, and warn of those that it never had.
+
+        One that it never had stays an attribute of the object, unless its name is now taken.
+        """
+        unknown = state.values.keys() - self._attribute_names.keys()
+        kept = unknown.intersection(state.undeclared) - self._stored_names.keys()
+        self._changes.report_unknown(unknown - kept, "the stored state", refuse=True)
+        self._changes.report_unknown(kept, "the stored state", refuse=False)
+
+    def _decode(self, attribute: str, data: bytes | msgspec.Raw, initial: dict[str, Any]) -> Any:
+        decoder = self._decoders.get(attribute) or decoder_for(Any)
+        return _like(initial.get(attribute), decoder.decode(data))
+
+
+def _like(initial: Any, value: Any) -> Any:
+    """Give a decoded dict the type, and the factory, of the attribute's *initial* value."""
+    if type(initial) is dict or not (isinstance(initial, dict) and isinstance(value, dict)):
+        return value
+    if isinstance(initial, defaultdict) and initial.default_factory is not None:
+        is_nested = any(issubclass(kind, dict) for kind in set(map(type, value.values())))
+        if is_nested:
+            inner = initial.default_factory()
+            value = {key: _like(inner, one) for key, one in value.items()}
+    result = copy(initial)
+    result.clear()
+    result.update(value)
+    return result
+
+
+def _require_visible_state(kind: type) -> None:
+    """Refuse a class that has state outside its `__dict__`."""
+    members = (one for base in kind.__mro__ for one in vars(base).values())
+    if not hasattr(kind(), "__dict__") or any(type(it) is MemberDescriptorType for it in members):
+        raise ConfigurationInvalid(
+            f"{kind.__name__} has slots, so its state cannot be seen; give it save and load"
+        )
+    if issubclass(kind, COLLECTIONS):
+        raise ConfigurationInvalid(
+            f"{kind.__name__} is a collection, and only its attributes would be saved; keep the "
+            "items in an attribute, or give it save and load"
+        )
+
+
+def _types_near(kind: type) -> Types:
+    """Return the standard types, and the classes that are visible where *kind* is defined."""
+    types: dict[str, type] = {}
+    for base in reversed(kind.__mro__[:-1]):
+        for scope in (sys.modules.get(base.__module__, base), base):
+            types |= {one.__name__: one for one in vars(scope).values() if isinstance(one, type)}
+    return {**types, **STANDARD_TYPES}

@@ -2,38 +2,51 @@
 
 Its object lives in memory.  With each flush all of its state is saved and cut into rows, of which
 those that have changed are written: so copies, restarts, hashes and streams to other nodes are the
-same as for rows, and a state may have some mebibytes.  What a command raises is its result, by the
-name of the exception alone, since a text may hold what differs between nodes.
+same as for rows, and a state may have some mebibytes.  What a command raises is its result. Only
+the name of the exception is replicated, since its message may differ between nodes.
 """
 
 from __future__ import annotations
 
 import logging
-import struct
+import time
 from collections.abc import Mapping
-from functools import partial
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, TypeAlias
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex, Term
-from huffleraft.errors import (
-    BadRequest,
-    ConfigurationInvalid,
-    FrameInvalid,
-    MachineMismatch,
-    StateNotSaved,
-)
+from huffleraft.errors import BadRequest, ConfigurationInvalid, FrameInvalid, StateNotSaved
 from huffleraft.machine.attributes import Attributes
-from huffleraft.machine.commands import Owner, Register, RegisterOwned, SessionStamp
+from huffleraft.machine.class_changes import Changes
+from huffleraft.machine.class_encoding import STRICT_SINCE
+from huffleraft.machine.class_messages import (
+    COMMANDS,
+    TIME,
+    Call,
+    Outcome,
+    Raised,
+    RaisedWithMessage,
+    Returned,
+    StrictCall,
+    Timed,
+    as_replayed,
+    decode_entry,
+    encode_entry,
+    is_strict_call,
+    with_message,
+    without_message,
+)
+from huffleraft.machine.class_schema import fingerprint
+from huffleraft.machine.commands import Register, RegisterOwned
 from huffleraft.machine.engine import Engine
-from huffleraft.machine.format import Format, Record
 from huffleraft.machine.format import encode as framed
-from huffleraft.machine.former_members import MEMBERS_KEY
+from huffleraft.machine.former_members import MEMBERS_KEY, level_in
 from huffleraft.machine.methods import At, methods_of, name_of
-from huffleraft.machine.results import Refused, Registered, SequencePassed, SessionUnknown
+from huffleraft.machine.results import Refused
 from huffleraft.machine.transitions import Applied, configure, register, run_once
 from huffleraft.ports import Row
 
@@ -43,64 +56,12 @@ PIECE_BYTES: Final = 64 << 10
 _log = logging.getLogger("huffleraft.node")
 
 _PIECES: Final = "state/"
+_TIMESTAMP: Final = "timestamp"
+"""The key of the row that holds the Unix time of the last command, from level 5 on."""
 
-TIME: Final = struct.Struct(">d")
-"""What stands behind each command in the log: the cluster's time."""
 _SCANNED_ROWS, _SCANNED_BYTES = 1_000, 8 << 20
 
-
-class Call(Record, frozen=True, tag=0):
-    """Call *method* with *arguments*, as `methods.Method` packs them.
-
-    In the log the leader's time stands behind each command.
-    """
-
-    method: str
-    arguments: bytes
-    session: SessionStamp | None = None
-    owner: Owner | None = None
-
-
-class Returned(Record, frozen=True, tag=0):
-    """The method returned *value*, packed."""
-
-    value: bytes
-    index: int
-    """The log index of the command, or of the state that was asked."""
-    replayed: bool = False
-
-
-class Raised(Record, frozen=True, tag=1):
-    """The method raised *error*, an exception of this name."""
-
-    error: str
-    index: int
-    replayed: bool = False
-
-
-Outcome: TypeAlias = Returned | Raised
-Result: TypeAlias = Outcome | Registered | SessionUnknown | SequencePassed | Refused
-
-_COMMANDS: Format[Call | Register | RegisterOwned] = Format(
-    "command", Call | Register | RegisterOwned
-)
-_RESULTS: Format[Result] = Format("result", Result)
-_KEPT: Format[Outcome] = Format("kept answer", Outcome)
-
-
-def decode_result(data: bytes) -> Result:
-    """The result in *data*; raises FrameInvalid if there is none."""
-    return _RESULTS.decode(data)
-
-
-class _Timed(NamedTuple):
-    """A command, and when the leader took it in."""
-
-    command: Call | Register | RegisterOwned
-    time: float
-
-
-Operation: TypeAlias = _Timed | Refused | Configuration
+Operation: TypeAlias = Timed | Refused | Configuration
 
 
 class ClassMachine(Engine[Operation]):
@@ -114,16 +75,23 @@ class ClassMachine(Engine[Operation]):
         self.name = name_of(kind)
         self.methods = methods_of(kind)
         self._kind = kind
+        self._changes = Changes(kind)
         self._attributes: Attributes | None = None
         """How its state is kept; None where the class does that."""
         try:
             if self._keeps_attributes and not (hasattr(kind, "save") and hasattr(kind, "load")):
-                self._attributes = Attributes(kind)
+                self._attributes = Attributes(kind, self._changes)
             self._target = self._made()
-        except TypeError as error:
+        except ConfigurationInvalid:
+            raise
+        except Exception as error:
             raise ConfigurationInvalid(f"no {self.name} can be made: {error}") from error
-        self._time = 0.0
+        self._fingerprint = fingerprint(sorted(getattr(self._target, "__dict__", ())))
+        self._time = self._timestamp = 0.0
         self._pieces: dict[str, bytes] = {}
+        self._is_saved_by_this_class = True
+        """False from a load to the next save: another version may have written the rows."""
+        self._load_failed = False
         self._leader_time = _LeaderTime()
 
     # The rules.
@@ -133,8 +101,7 @@ class ClassMachine(Engine[Operation]):
         if not isinstance(payload, bytes):
             return payload
         try:
-            command = _COMMANDS.decode(payload[: -TIME.size])
-            return _Timed(command, TIME.unpack(payload[-TIME.size :])[0])
+            return decode_entry(payload)
         except FrameInvalid as fault:
             return Refused(fault.why)
 
@@ -147,54 +114,76 @@ class ClassMachine(Engine[Operation]):
         if isinstance(operation, Configuration):
             return configure(rows, index, operation)
         if isinstance(operation, Refused):
-            return Applied(framed(operation))
-        command, time = operation
-        self._time = max(self._time, time)
-        match command:
+            is_strict = self._level >= STRICT_SINCE
+            return Applied(framed(Refused(FrameInvalid.code) if is_strict else operation))
+        self._time = max(self._time, operation.time)
+        self._timestamp = max(self._timestamp, operation.timestamp)
+        match operation.command:
             case Register():
                 return register(self._sessions, index)
             case RegisterOwned(owner=owner):
                 return register(self._sessions, index, owner)
-            case Call(session=stamp, owner=owner):
-                run = partial(self._called, command, index)
-                if stamp is None:
-                    return run()
-                return run_once(self._sessions, index, stamp, owner, run, _as_replayed)
+            case Call() as call:
+                return self._apply_call(call, index)
 
-    def _called(self, call: Call, index: LogIndex) -> Applied:
-        """Run a command, which the class had when it was proposed.
+    def _apply_call(self, call: Call, index: LogIndex) -> Applied:
+        """Run a command unless its session has already run it.
 
-        Raises MachineMismatch where it has it no more, or not yet: a node that went on without it
-        would part from the others in silence.
+        Raises ClassMismatch if this version of the class cannot run it. A node that went on would
+        silently differ from the others.
         """
-        try:
-            return Applied(self._outcome(call, index, is_command=True))
-        except BadRequest as misfit:
-            raise MachineMismatch(f"{self.name} with {call.method!a}", self.name) from misfit
+        outcome: Outcome | None = None
 
-    def _outcome(self, call: Call, index: LogIndex, *, is_command: bool) -> bytes:
+        def run() -> Applied:
+            nonlocal outcome
+            try:
+                outcome = self._outcome(call, index, is_command=True)
+            except BadRequest as misfit:
+                raise self._changes.mismatch(
+                    f"the cluster replicates {self.name} with {call.method!a}, and this node's "
+                    f"version cannot run entry {index} ({misfit}); start it with one that can"
+                ) from misfit
+            return Applied(framed(without_message(outcome)), self._rows_changed_by(outcome))
+
+        if call.session is None:
+            applied = run()
+        else:
+            applied = run_once(self._sessions, index, call.session, call.owner, run, as_replayed)
+        if isinstance(outcome, RaisedWithMessage):
+            return replace(applied, result=framed(outcome))
+        return applied
+
+    def _outcome(self, call: Call, index: LogIndex, *, is_command: bool) -> Outcome:
         """What *call* comes to.  Raises BadRequest for one that the class does not understand."""
         method = self.methods.get(call.method)
         if method is None or method.is_command is not is_command:
             kind = "command" if is_command else "query"
             raise BadRequest(f"{self.name} has no {kind} {call.method!a}")
-        arguments = method.unpack(call.arguments)
+        if isinstance(call, StrictCall):
+            arguments = method.unpack_strictly(call.arguments, call.needed, self._changes.removed)
+        else:
+            arguments = method.unpack(call.arguments)
+        is_strict = self._level >= STRICT_SINCE
+        at = At(index, self._time, self._timestamp if is_strict else UNSET)
         try:
-            value = method.run(self._target, arguments, At(index, self._time))
+            return Returned(method.run(self._target, arguments, at, self._level), index)
         except Exception as error:
             if is_command and is_of_node(error):
                 raise
             _log.debug("%s.%s raised", self.name, call.method, exc_info=error)
-            self._raised()
-            return framed(Raised(type(error).__name__, index))
-        return framed(Returned(value, index))
+            return with_message(error, index) if is_strict else Raised(type(error).__name__, index)
 
-    def _raised(self) -> None:
-        """Take back what can be of a method that has raised."""
+    def _rows_changed_by(self, outcome: Outcome) -> tuple[tuple[str, Row | None], ...]:
+        """Return the rows to write for the command that has just ended with *outcome*."""
+        del outcome
+        return ()
 
     def as_proposed(self, command: bytes, term: Term, now: float) -> bytes:
-        """*command* with the cluster's time behind it."""
-        return command + TIME.pack(self._leader_time.at(self._time, term, now))
+        """Add the cluster's time to *command*, and from level 5 on the Unix time."""
+        # A new leader may not have applied the entry that raised the level yet.
+        is_strict = self._level >= STRICT_SINCE or is_strict_call(command)
+        timestamp = time.time() if is_strict else None
+        return encode_entry(command, self._leader_time.at(self._time, term, now), timestamp)
 
     # Reading.
 
@@ -204,13 +193,13 @@ class ClassMachine(Engine[Operation]):
 
     def _answer(self, query: bytes) -> bytes:
         try:
-            asked = _COMMANDS.decode(query)
+            asked = COMMANDS.decode(query)
         except FrameInvalid as fault:
             return framed(Refused(fault.why))
         if not isinstance(asked, Call):
             return framed(Refused("a session is begun by a command, and not by a query"))
         try:
-            return self._outcome(asked, self._last_applied, is_command=False)
+            return framed(self._outcome(asked, self._last_applied, is_command=False))
         except BadRequest as misfit:
             return framed(Refused(misfit.why))
 
@@ -218,23 +207,52 @@ class ClassMachine(Engine[Operation]):
         """Likewise: nothing is ever on the disk alone."""
         return self._answer(query)
 
+    # Comparing it with other nodes.
+
+    def state_parts(self) -> dict[str, bytes]:
+        """Return the state in memory, in parts that other nodes compare by name.
+
+        A name changes with the structure of its part, so two versions of a class compare only what
+        they have in common. Raises StateNotSaved.
+        """
+        parts = {"time": TIME.pack(self._time) + TIME.pack(self._timestamp)}
+        if self._attributes is None:
+            return parts | {f"saved state#{self._fingerprint}": self._saved()}
+        return parts | self._attributes.parts(self._target)
+
+    def row_parts(self) -> dict[str, str]:
+        """Return the names under which stored rows are compared, by the prefix of their keys."""
+        return {}
+
+    async def digest(self, index: LogIndex | None = None) -> tuple[bytes, LogIndex]:
+        """Hash the state as this version of the class saves it, whichever version saved it last."""
+        if not (self._is_saved_by_this_class or self._restoring) and self._level >= STRICT_SINCE:
+            self._save()
+        return await super().digest(index)
+
     # Its state as rows.
 
     def _save(self) -> None:
+        if self._load_failed:  # the rows hold a snapshot that is newer than the object
+            raise StateNotSaved(self.name, "the snapshot that it was sent could not be loaded")
         state = TIME.pack(self._time) + self._saved()
         pieces = {
             f"{_PIECES}{begin:016x}": state[begin : begin + PIECE_BYTES]
             for begin in range(0, len(state), PIECE_BYTES)
         }
+        if self._timestamp:
+            pieces[_TIMESTAMP] = TIME.pack(self._timestamp)
         changed: dict[str, Row | None] = {
             key: Row(piece, 1, 1) for key, piece in pieces.items() if self._pieces.get(key) != piece
         }
         changed |= dict.fromkeys(self._pieces.keys() - pieces.keys())
-        self._pieces = pieces
+        self._pieces, self._is_saved_by_this_class = pieces, True
         self._memtable.save(changed)
 
     async def _load(self, index: LogIndex, members: Row | None) -> None:
-        del index, members
+        del index
+        self._load_failed = True
+        await self._check_rows(level_in(members))
         pieces: dict[str, bytes] = {}
         first, ended = _PIECES, False
         while not ended:
@@ -245,20 +263,26 @@ class ClassMachine(Engine[Operation]):
             ended = found.ended
             first = max(pieces, default="") + "\x00"
         state = b"".join(pieces.values())
-        target, time = self._made(), 0.0
+        target = self._made()
         if state:
-            time = TIME.unpack_from(state)[0]
             self._restore(target, state[TIME.size :])
-        self._target, self._time, self._pieces = target, time, pieces
+        pieces |= {key: row.value for key, row in (await self._rows.fetch((_TIMESTAMP,))).items()}
+        self._target, self._pieces, self._is_saved_by_this_class = target, pieces, not state
+        self._time = TIME.unpack_from(state)[0] if state else 0.0
+        self._timestamp = TIME.unpack(pieces[_TIMESTAMP])[0] if _TIMESTAMP in pieces else 0.0
+        self._load_failed = False
+
+    async def _check_rows(self, level: int) -> None:
+        """Raise ClassMismatch if other stored rows than those of the state do not fit the class."""
 
     def _made(self) -> Any:
         """A new object."""
         return self._kind() if self._attributes is None else self._attributes.new()
 
     def _saved(self) -> bytes:
+        if self._attributes is not None:
+            return self._attributes.save(self._target, self._level)
         try:
-            if self._attributes is not None:
-                return self._attributes.save(self._target)
             return bytes(self._target.save())
         except Exception as error:
             raise StateNotSaved(self.name, f"{type(error).__name__}: {error}") from error
@@ -266,8 +290,11 @@ class ClassMachine(Engine[Operation]):
     def _restore(self, target: Any, saved: bytes) -> None:
         if self._attributes is not None:
             self._attributes.load(target, saved)
-        else:
+            return
+        try:
             target.load(saved)
+        except Exception as error:
+            raise self._changes.unreadable("its saved state", error) from error
 
 
 class _LeaderTime:
@@ -291,7 +318,3 @@ def is_of_node(error: Exception) -> bool:
     """
     is_of_system = isinstance(error, OSError) and error.errno is not None
     return is_of_system or isinstance(error, MemoryError | RecursionError)
-
-
-def _as_replayed(answer: bytes) -> bytes:
-    return framed(replace(_KEPT.decode(answer), replayed=True))

@@ -21,13 +21,24 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, fields, is_dataclass
+from dataclasses import dataclass, field
+from functools import cached_property, partial
 from typing import Any, ClassVar, Final, TypeVar, get_origin, get_type_hints
 
 import msgspec
 
 from huffleraft.codec.fields import MACHINE_LENGTH_MAX, UNREADABLE
-from huffleraft.errors import BadRequest, ConfigurationInvalid
+from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
+from huffleraft.machine.class_encoding import (
+    STRICT_SINCE,
+    decode_dict_subclass,
+    decoder_for,
+    encode,
+    encode_at_level_4,
+    encode_canonical,
+)
+from huffleraft.machine.class_json import encode_json
+from huffleraft.machine.class_schema import Schema
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -42,7 +53,7 @@ _LATE: Final = (
 )
 """What a function may be whose result is there only later."""
 
-encode: Final = msgspec.msgpack.Encoder().encode
+_EACH: Final = msgspec.msgpack.Decoder(list[msgspec.Raw])
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,38 +63,32 @@ class At:
     index: int = 0
     """Its place in the log: it rises, with gaps, so it is an id that nobody else has."""
     time: float = 0.0
-    """The cluster's seconds: they never go back, and stand still while nobody leads."""
+    """Seconds since the first command. They never go back, but lag after each change of leader."""
+    _timestamp: float | msgspec.UnsetType = field(default=msgspec.UNSET, repr=False)
+    # msgspec omits an unset field, so below level 5 a stored `At` has the bytes it always had.
 
     FILLED_IN: ClassVar[At]
     """The default of a parameter that callers leave out, since it is filled in."""
+
+    @property
+    def timestamp(self) -> float:
+        """The Unix time by the leader's clock, to store or to show. It never goes back.
+
+        Raises AttributeError below cluster level 5, as it does on an older node.
+        """
+        if self._timestamp is msgspec.UNSET:
+            raise AttributeError(
+                f"At.timestamp needs cluster level {STRICT_SINCE}; run `huffleraft cluster upgrade`"
+            )
+        return self._timestamp
 
 
 At.FILLED_IN = At()
 
 
-def has_sets(hint: Any) -> bool:
-    """Whether values of the type *hint* may have sets in them."""
-    return "set[" in repr(hint) or hint in (set, frozenset)
-
-
 def is_constant(hint: Any) -> bool:
     """Whether an attribute of the type *hint* belongs to the class, and is no state."""
     return any(one in (ClassVar, Final) for one in (hint, get_origin(hint)))
-
-
-def ordered(value: Any) -> Any:
-    """*value* with lists for its sets: a set has another order on each node, and a dict has not."""
-    match value:
-        case set() | frozenset():
-            return [msgspec.Raw(one) for one in sorted(encode(ordered(one)) for one in value)]
-        case dict():
-            return {key: ordered(one) for key, one in value.items()}
-        case list() | tuple():
-            return [ordered(one) for one in value]
-        case _ if is_dataclass(value):
-            return {one.name: ordered(getattr(value, one.name)) for one in fields(value)}
-        case _:
-            return value
 
 
 def command(method: F) -> F:
@@ -129,12 +134,29 @@ class Method:
             else (one.name, self.parameters[one.name], one.default)
             for one in taken
         ]
-        self._by_place = msgspec.defstruct(self.name, members, array_like=True)
+        self._defaults = [one.default for one in taken]
+        self._by_place = msgspec.defstruct(
+            self.name, members, array_like=True, forbid_unknown_fields=True
+        )
         self._by_name = msgspec.defstruct(self.name, members, forbid_unknown_fields=True)
         self._arguments = msgspec.msgpack.Decoder(self._by_place)
         self._returns = hints.get("return", Any)
-        self._returns_sets = has_sets(self._returns)
-        self._result: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(self._returns)
+        self._result = decoder_for(self._returns)
+
+    @cached_property
+    def _schema(self) -> Schema:
+        return Schema(self._by_place)
+
+    @cached_property
+    def _packed_defaults(self) -> list[bytes | None]:
+        """Each parameter's default as `pack` encodes it, or None if it has no such default."""
+        packed: list[bytes | None] = []
+        for default in self._defaults:
+            try:
+                packed.append(encode(default))
+            except (TypeError, OverflowError):  # also `Parameter.empty`
+                packed.append(None)
+        return packed
 
     def in_order(self, arguments: Sequence[Any], named: Mapping[str, Any]) -> tuple[Any, ...]:
         """All arguments of a call, also those that are not given.  Raises TypeError."""
@@ -142,14 +164,27 @@ class Method:
         bound.apply_defaults()
         return tuple(bound.arguments.values())
 
+    def given(self, arguments: Sequence[Any], named: Mapping[str, Any]) -> tuple[Any, ...]:
+        """Return the arguments of a call up to the last one that is given. Raises TypeError."""
+        given = self._signature.bind(*arguments, **named).arguments
+        count = max((n for n, name in enumerate(self.parameters, 1) if name in given), default=0)
+        return self.in_order(arguments, named)[:count]
+
     def pack(self, arguments: tuple[Any, ...]) -> bytes:
         """*arguments* in order, as bytes.  Raises BadRequest, and TypeError for what is no data."""
         try:
             packed = encode(arguments)
         except OverflowError as error:  # an integer of more than 64 bits
             raise self._misfit(error) from None
-        self.unpack(packed)
+        unpacked = self.unpack(packed)
+        if self._schema.unknown_fields(packed):  # those of a subclass, which no node would see
+            return encode(tuple(unpacked.values()))
         return packed
+
+    def count_needed(self, packed: bytes) -> int:
+        """Count the arguments in *packed* up to the last one that is not at its default."""
+        pairs = enumerate(zip(_EACH.decode(packed), self._packed_defaults, strict=False), 1)
+        return max((n for n, (one, default) in pairs if bytes(one) != default), default=0)
 
     def pack_json(self, body: bytes) -> bytes:
         """The same of a JSON array of arguments, or an object with their names.
@@ -170,23 +205,60 @@ class Method:
         except UNREADABLE as error:
             raise self._misfit(error) from None
 
-    def _misfit(self, error: Exception) -> BadRequest:
+    def unpack_strictly(
+        self, packed: bytes, needed: int, removed: frozenset[str]
+    ) -> dict[str, Any]:
+        """Unpack arguments that another version of the class may have packed.
+
+        Arguments that this version lacks are dropped if they come after the first *needed*, and
+        fields if they are *removed*. Raises BadRequest if anything else would be lost.
+        """
+        try:
+            arguments = _EACH.decode(packed)
+        except UNREADABLE as error:
+            raise self._misfit(error) from None
+        if needed <= len(self.parameters) < len(arguments):
+            packed = encode(arguments[: len(self.parameters)])
+        unpacked = self.unpack(packed)
+        if unknown := self._schema.unknown_fields(packed) - removed:
+            raise self._misfit(f"there is no field {', '.join(sorted(unknown))}")
+        return unpacked
+
+    def _misfit(self, error: Exception | str) -> BadRequest:
         return BadRequest(f"{self.name} was asked with other arguments than it takes: {error}")
 
-    def run(self, target: object, arguments: dict[str, Any], at: At) -> bytes:
-        """Call it on *target*; its result as bytes."""
+    def run(self, target: object, arguments: dict[str, Any], at: At, level: int) -> bytes:
+        """Call it on *target*, and return its result in the encoding of the cluster's *level*."""
         if self._at is not None:
             arguments[self._at] = at
         result = self._function(target, **arguments)
-        return encode(ordered(result) if self._returns_sets else result)
+        try:
+            if level >= STRICT_SINCE:
+                return encode_canonical(result)
+            return encode_at_level_4(result, self._returns)
+        except RecursionError:  # it would stop every node, and again at each start
+            raise ValueError("the result contains itself, or is nested too deeply") from None
 
     def result(self, packed: bytes) -> Any:
-        """The result in *packed*."""
-        return self._result.decode(packed)
+        """Decode the result in *packed*. Raises MethodRaised if it does not fit its annotation."""
+        try:
+            return self._result.decode(packed)
+        except UNREADABLE as error:
+            why = f"the result does not fit the method's return annotation: {error}"
+            raise MethodRaised(self.name, "TypeError", why) from None
+
+    def result_as_json(self, packed: bytes) -> bytes:
+        """Convert the result in *packed* to JSON. Raises MethodRaised if that is impossible."""
+        try:
+            return encode_json(self.result(packed))
+        except (TypeError, ValueError) as error:
+            why = f"the result has no JSON form: {error}"
+            raise MethodRaised(self.name, type(error).__name__, why) from None
 
     def result_in_json(self, body: bytes) -> Any:
         """The result in a node's answer."""
-        return msgspec.json.decode(body, type=self._returns)
+        hook = partial(decode_dict_subclass, codec=msgspec.json)
+        return msgspec.json.decode(body, type=self._returns, dec_hook=hook)
 
 
 def name_of(kind: type | None) -> str:

@@ -15,14 +15,18 @@ it has run to its end.  So an object with tables has no other state, which could
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, MutableMapping
+from collections.abc import Iterator, MutableMapping
 from typing import Any, Final, Generic, TypeVar, get_args, get_origin, get_type_hints
 
 import msgspec
 
+from huffleraft.codec.fields import UNREADABLE
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.machine.methods import encode, has_sets, is_constant, ordered
-from huffleraft.machine.ranges import Range
+from huffleraft.machine.class_changes import Changes, ClassMismatch
+from huffleraft.machine.class_encoding import STRICT_SINCE, encode_at_level_4, encode_canonical
+from huffleraft.machine.class_schema import Schema
+from huffleraft.machine.methods import is_constant
+from huffleraft.machine.table_rows import TableRows
 from huffleraft.ports import Row
 
 V = TypeVar("V")
@@ -30,28 +34,57 @@ V = TypeVar("V")
 KEY_BYTES_MAX: Final = 4_096
 VALUE_BYTES_MAX: Final = 1 << 20
 
-_ROWS: Final = "table/"
+ROWS_PREFIX: Final = "table/"
+"""The start of the key of every row. The table's stored name, a slash and its own key follow."""
+
+_CHECKED: Final = 2
+"""The version of a row written from level 5 on, which was readable by the class that wrote it."""
 
 
-class RowsMissing(BaseException):  # so that no method catches it
-    """A method needs rows that are not in memory: that of a key, or those of a range."""
+class RowFormat:
+    """How the values of the table stored as *name*, with the annotation *hint*, become rows."""
 
-    def __init__(self, wanted: str | Range) -> None:
-        super().__init__(wanted)
-        self.wanted = wanted
+    def __init__(self, name: str, hint: Any, changes: Changes) -> None:
+        """Raises ConfigurationInvalid for an annotation that msgspec does not support."""
+        self.prefix = f"{ROWS_PREFIX}{name}/"
+        self._name, self._hint, self._changes = name, hint, changes
+        try:
+            self._decoder = msgspec.msgpack.Decoder(hint)
+            self.schema = Schema(hint)
+        except (TypeError, NameError) as error:
+            raise ConfigurationInvalid(f"the table {name} cannot be stored: {error}") from None
 
+    def encode(self, value: Any, index: int, level: int) -> Row:
+        """Return the row for *value*. Raises TypeError if it could not be read back whole."""
+        if level < STRICT_SINCE:
+            return Row(encode_at_level_4(value, self._hint), 1, index)
+        data = encode_canonical(value)
+        misfit = f"the value does not fit the annotation of the table {self._name}"
+        try:
+            self._decoder.decode(data)
+        except UNREADABLE as error:
+            raise TypeError(f"{misfit}: {error}") from None
+        if unknown := self.schema.unknown_fields(data):
+            raise TypeError(f"{misfit}: there is no field {', '.join(sorted(unknown))}")
+        return Row(data, _CHECKED, index)
 
-class Reached:
-    """The rows that one run of a method can reach, and what it has changed of them."""
+    def decode(self, row: Row) -> Any:
+        """Return the value of *row*. Raises ClassMismatch if it fits only another version."""
+        if row.version < _CHECKED:
+            return self._decoder.decode(row.value)
+        try:
+            value = self._decoder.decode(row.value)
+        except msgspec.ValidationError as error:
+            raise self._changes.unreadable(f"the table {self._name}", error) from error
+        dropped = self.schema.unknown_fields(row.value)
+        self._changes.report_unknown(dropped, f"the table {self._name}", refuse=True)
+        return value
 
-    def __init__(self) -> None:
-        self.row: Callable[[str], Row | None] = lambda _: None
-        """The row of a key as it was before.  Raises RowsMissing."""
-        self.within: Callable[[Range], dict[str, Row]] = lambda _: {}
-        """Likewise all of a range."""
-        self.changed: dict[str, Row | None] = {}
-        self.index: int | None = None
-        """Of the entry that runs; None while a query does."""
+    def require_readable(self, rows: list[Row]) -> None:
+        """Raise ClassMismatch if one of *rows* fits only another version of the class."""
+        for row in rows:
+            if row.version >= _CHECKED:
+                self.decode(row)
 
 
 class Table(MutableMapping[str, V], Generic[V]):
@@ -61,32 +94,35 @@ class Table(MutableMapping[str, V], Generic[V]):
     list that was changed has to be put back.
     """
 
-    def __init__(self, name: str, values: Any, reached: Reached) -> None:
-        self._prefix = f"{_ROWS}{name}/"
-        self._decode = msgspec.msgpack.Decoder(values).decode
-        self._has_sets = has_sets(values)
-        self._reached = reached
+    def __init__(self, row_format: RowFormat, rows: TableRows) -> None:
+        self._format = row_format
+        self._prefix = row_format.prefix
+        self._rows = rows
 
     def __getitem__(self, key: str) -> V:
-        row = self._row(self._prefix + key)
+        row = self._rows.get(self._prefix + key)
         if row is None:
             raise KeyError(key)
-        value: V = self._decode(row.value)
+        try:
+            value: V = self._format.decode(row)
+        except ClassMismatch as mismatch:
+            self._rows.mismatch = mismatch
+            raise
         return value
 
     def __setitem__(self, key: str, value: V) -> None:
-        packed = encode(ordered(value) if self._has_sets else value)
-        if len(key.encode()) > KEY_BYTES_MAX or len(packed) > VALUE_BYTES_MAX:
+        row = self._format.encode(value, self._rows.index or 0, self._rows.level)
+        if len(key.encode()) > KEY_BYTES_MAX or len(row.value) > VALUE_BYTES_MAX:
             raise ValueError(
                 f"a row of a table has a key of at most {KEY_BYTES_MAX} bytes and a value of at "
                 f"most {VALUE_BYTES_MAX}"
             )
-        self._write(self._prefix + key, Row(packed, 1, self._reached.index or 0))
+        self._rows.write(self._prefix + key, row)
 
     def __delitem__(self, key: str) -> None:
-        if self._row(self._prefix + key) is None:
+        if self._rows.get(self._prefix + key) is None:
             raise KeyError(key)
-        self._write(self._prefix + key, None)
+        self._rows.write(self._prefix + key, None)
 
     def __iter__(self) -> Iterator[str]:
         return self.keys_from("")
@@ -96,23 +132,13 @@ class Table(MutableMapping[str, V], Generic[V]):
 
     def keys_from(self, prefix: str) -> Iterator[str]:
         """The keys that begin with *prefix*, in order; all rows of them are read."""
-        keys = Range.of_prefix(self._prefix + prefix)
-        found: dict[str, Row | None] = {**self._reached.within(keys)}
-        if len(found) > keys.rows_max:
-            raise ValueError(f"more than {keys.rows_max} rows of a table are asked for at once")
-        found |= {key: row for key, row in self._reached.changed.items() if keys.holds(key)}
-        for key in sorted(found):
-            if found[key] is not None:
-                yield key.removeprefix(self._prefix)
+        for key in self._rows.keys_from(self._prefix + prefix):
+            yield key.removeprefix(self._prefix)
 
-    def _row(self, key: str) -> Row | None:
-        changed = self._reached.changed
-        return changed[key] if key in changed else self._reached.row(key)
-
-    def _write(self, key: str, row: Row | None) -> None:
-        if self._reached.index is None:
-            raise TypeError("a query changes nothing; mark the method as a command")
-        self._reached.changed[key] = row
+    def clear(self) -> None:
+        """Delete all rows. The inherited method would list the keys again for each row."""
+        for key in self._rows.keys_from(self._prefix):
+            self._rows.write(key, None)
 
 
 def tables_of(kind: type) -> dict[str, Any]:

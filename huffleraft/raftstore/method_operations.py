@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from huffleraft import errors
 from huffleraft.consistency import Consistency, consistency_of
 from huffleraft.http.position import ApiOutcome
 from huffleraft.machine import results
-from huffleraft.machine.class_machine import (
+from huffleraft.machine.class_encoding import STRICT_SINCE
+from huffleraft.machine.class_machine import ClassMachine
+from huffleraft.machine.class_messages import (
     Call,
-    ClassMachine,
     Raised,
+    RaisedWithMessage,
     Returned,
+    StrictCall,
     decode_result,
 )
 from huffleraft.machine.commands import SessionStamp
@@ -60,7 +61,11 @@ class MethodOperations:
     ) -> ApiOutcome[Returned]:
         """Run *method* with its packed *arguments*; *consistency* is for a query."""
         consistency_of(consistency)
-        call = encode(Call(method.name, arguments, session, owner if session else None))
+        fields = method.name, arguments, session, owner if session else None
+        if self._node.server.configuration.level >= STRICT_SINCE:
+            call = encode(StrictCall(*fields, method.count_needed(arguments)))
+        else:
+            call = encode(Call(*fields))
         api, forward = self._node.api, self._forward
         if method.is_command:
             answer = await self._retries.attempt(
@@ -74,6 +79,8 @@ class MethodOperations:
         match decode_result(answer.payload):
             case Returned() as returned:
                 return ApiOutcome(returned, answer.index, answer.term, answer.staleness)
+            case RaisedWithMessage(error=error, message=message):
+                raise errors.MethodRaised(method.name, error, message)
             case Raised(error=error):
                 raise errors.MethodRaised(method.name, error)
             case results.SessionUnknown() if session is not None:
@@ -105,5 +112,5 @@ class MethodOperations:
             owner=owner,
             consistency=consistency,
         )
-        value = msgspec.json.encode(method.result(outcome.result.value))
+        value = method.result_as_json(outcome.result.value)
         return ApiOutcome(value, outcome.index, outcome.term, outcome.staleness)

@@ -60,7 +60,7 @@ class RaftMachine(NodeOperations, Generic[Machine]):
     ) -> Result:
         """What *method* of the replicated object returns.
 
-        Raises MethodRaised with the name of what it raised, and as `KeyOperations` says.
+        Raises MethodRaised if the method raises, and otherwise as `KeyOperations` says.
         """
         return await self.call_once(None, method, *args, **kwargs)
 

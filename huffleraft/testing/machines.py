@@ -6,22 +6,15 @@ O1; `huffleraft.ports.StateMachine`.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
 from typing import Any, TypeVar, overload
 
 import anyio
-from hypothesis import given, reject
+from hypothesis import given
 from hypothesis import strategies as st
 
-from huffleraft.core import Configuration, Entry, LogIndex, Payload
-from huffleraft.errors import BadRequest, StateNotSaved
-from huffleraft.machine.class_machine import TIME, Call, ClassMachine
-from huffleraft.machine.format import encode
-from huffleraft.machine.methods import Method, methods_of, name_of
-from huffleraft.machine.table_machine import machine_of
+from huffleraft.core import Configuration, Entry, Payload
 from huffleraft.ports import PromptStateMachine, StateMachine
-from huffleraft.store.identity import Founding
-from huffleraft.store.memory import MemoryStore, open_memory
+from huffleraft.testing.replicated_classes import check_class
 from huffleraft.testing.verdict import drawn, require
 
 M = TypeVar("M", bound=StateMachine)
@@ -59,11 +52,10 @@ def check_machine(
     it may stand at an earlier entry, and is then given the rest again.  *state* is all that
     answers may depend on, sessions included, as a value that can be compared.
     """
-    name = ""
     if isinstance(new_machine, type):
-        name = name_of(new_machine)
-        new_machine, restart, state, commands = _parts_of(new_machine)
-    members = Configuration.of({"n1": "n1:1"}, machine=name)
+        check_class(new_machine, examples)
+        return
+    members = Configuration.of({"n1": "n1:1"})
     payloads = st.one_of(commands, commands, commands, st.none(), st.just(members))
     logs = st.lists(payloads, min_size=1, max_size=12)
 
@@ -91,57 +83,9 @@ def check_machine(
             _same(list(again), expected, "a restart changes no later result")
             _same(await state(third), await state(one), "a restart loses and repeats nothing")
 
-        try:
-            anyio.run(compare)
-        except StateNotSaved as error:
-            if isinstance(error.__cause__, OverflowError):  # numbers drawn so large add up to more
-                reject()
-            raise
+        anyio.run(compare)
 
     agree()
-
-
-def _parts_of(kind: type) -> tuple[Any, ...]:
-    """What `check_machine` needs, for a class whose methods are replicated."""
-    stores: dict[ClassMachine, MemoryStore] = {}
-
-    async def over(store: MemoryStore, last_applied: LogIndex) -> ClassMachine:
-        machine = await machine_of(kind).open(store, last_applied, kind=kind)
-        stores[machine] = store
-        return machine
-
-    async def new_machine() -> ClassMachine:
-        store, _ = await open_memory(found=Founding("n1", "check", None))
-        return await over(store, 0)
-
-    async def restart(machine: ClassMachine) -> ClassMachine:
-        await machine.flush()
-        return await over(stores[machine], machine.flushed_index)
-
-    methods = methods_of(kind).values()
-    questions = [
-        encode(Call(one.name, one.pack(())))
-        for one in methods
-        if not (one.is_command or one.parameters)
-    ]
-
-    async def state(machine: ClassMachine) -> object:
-        return await machine.digest(), [await machine.query(asked) for asked in questions]
-
-    def calls(method: Method) -> st.SearchStrategy[bytes]:
-        arguments = st.tuples(*map(st.from_type, method.parameters.values()))
-        return arguments.map(partial(_packed, method))
-
-    commands = st.one_of(*(calls(one) for one in methods if one.is_command))
-    times = st.floats(0, 1e9).map(TIME.pack)
-    return new_machine, restart, state, st.builds(bytes.__add__, commands, times)
-
-
-def _packed(method: Method, arguments: tuple[Any, ...]) -> bytes:
-    try:
-        return encode(Call(method.name, method.pack(arguments)))
-    except BadRequest:  # an integer of more than 64 bits
-        reject()
 
 
 async def _apply(machine: StateMachine, entries: Sequence[Entry]) -> Sequence[bytes]:

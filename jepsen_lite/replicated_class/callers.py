@@ -127,7 +127,7 @@ class Callers:
         """Whether it was answered."""
         begin, told = self._cluster.now(), None
         try:
-            told = Told(*await client.call(OBSERVED + method.name, arguments))
+            told = Told.of_result(*await client.call(OBSERVED + method.name, arguments))
         except MethodRaised as raised:
             told = Told.of_error(raised.error)
         except OperationFailed as failed:

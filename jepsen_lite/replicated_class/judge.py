@@ -9,13 +9,14 @@ from typing import Final
 import anyio
 import msgspec
 
+from huffleraft import levels
 from huffleraft.cli.class_option import class_named
-from huffleraft.core import Entry
+from huffleraft.core import Configuration, Entry
 from huffleraft.errors import ConfigurationInvalid
-from huffleraft.machine.class_machine import TIME, Call, Raised, Returned, decode_result
+from huffleraft.machine.class_encoding import encode as packed
+from huffleraft.machine.class_messages import Call, Raised, Returned, decode_result, encode_entry
 from huffleraft.machine.commands import Register
 from huffleraft.machine.format import encode
-from huffleraft.machine.methods import encode as packed
 from huffleraft.machine.table_machine import machine_of
 from huffleraft.store.identity import Founding
 from huffleraft.store.memory import open_memory
@@ -85,6 +86,8 @@ async def _against_class(kind: type, answered: Sequence[tuple[Called, Told]]) ->
     kind = observed(kind)
     store, _ = await open_memory(found=Founding("n1", "check", None))
     machine = await machine_of(kind).open(store, 0, kind=kind)
+    members = Configuration.of({"n1": "n1:1"}, level=levels.NEWEST, machine=machine.name)
+    await machine.apply([Entry(1, 1, members)])
     faults = []
     for one, told in sorted(answered, key=lambda call: (call[1].index, not call[0].is_command)):
         asked = encode(Call(OBSERVED + one.method, packed((one.arguments,))))
@@ -93,16 +96,16 @@ async def _against_class(kind: type, answered: Sequence[tuple[Called, Told]]) ->
             faults.append(f"{one} ran at {told.index}, where another command ran")
             continue
         others = range(machine.last_applied + 1, reached + 1)  # sessions began there, for example
-        other = encode(Register()) + TIME.pack(told.time)
+        other = encode_entry(encode(Register()), told.time, told.timestamp)
         await machine.apply([Entry(1, index, other) for index in others])
         if one.is_command:
-            entry = Entry(1, told.index, asked + TIME.pack(told.time))
+            entry = Entry(1, told.index, encode_entry(asked, told.time, told.timestamp))
             (result,) = await machine.apply([entry])
         else:
             result = await machine.query(asked)
         match decode_result(result):
             case Returned(value=value):
-                expected = Told(*msgspec.msgpack.decode(value))
+                expected = Told.of_result(*msgspec.msgpack.decode(value))
             case Raised(error=error):
                 expected = Told.of_error(error)
             case unfit:

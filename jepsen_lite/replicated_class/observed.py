@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
+from huffleraft import levels
 from huffleraft.cli.class_option import class_named
 from huffleraft.machine.class_machine import is_of_node
 from huffleraft.machine.methods import At, Method, command, methods_of, query
@@ -29,6 +30,7 @@ class Told(msgspec.Struct, frozen=True):
     time: float
     result: str = ""
     raised: str = ""
+    timestamp: float = 0.0
 
     def __str__(self) -> str:
         return f"{self.raised or self.result} at {self.time:.3f} s"
@@ -36,8 +38,13 @@ class Told(msgspec.Struct, frozen=True):
     @classmethod
     def of_error(cls, name: str) -> Told:
         """What the *name* of an exception tells, as `observed` methods raise them."""
-        raised, index, time = name.rsplit(" ", 2)
-        return cls(int(index), float(time), raised=raised)
+        raised, index, time, timestamp = name.rsplit(" ", 3)
+        return cls(int(index), float(time), raised=raised, timestamp=float(timestamp))
+
+    @classmethod
+    def of_result(cls, index: int, time: float, result: str, timestamp: float) -> Told:
+        """Build one from the values that an `observed` method returns."""
+        return cls(index, time, result, timestamp=timestamp)
 
 
 class Called(msgspec.Struct, frozen=True):
@@ -64,21 +71,30 @@ def observed(kind: type) -> type:
 
 
 def _observed(method: Method) -> Callable[..., Any]:
-    def call(self: object, arguments: str, at: At = At.FILLED_IN) -> tuple[int, float, str]:
+    def call(self: object, arguments: str, at: At = At.FILLED_IN) -> tuple[int, float, str, float]:
+        timestamp = getattr(at, "timestamp", 0.0)  # there is none below level 5
         taken = method.unpack(method.pack_json(arguments.encode()))
         try:
-            result = msgspec.msgpack.decode(method.run(self, taken, at))
+            result = _as_text(method.run(self, taken, at, levels.NEWEST))
         except Exception as error:
             if is_of_node(error):
                 raise
-            # Callers are told nothing of an exception but its name.
+            # A repeated answer has nothing of an exception but its name.
             raise type(
-                f"{type(error).__name__} {at.index} {at.time!r}", (Exception,), {}
+                f"{type(error).__name__} {at.index} {at.time!r} {timestamp!r}", (Exception,), {}
             ) from error
-        return at.index, at.time, msgspec.json.encode(result).decode()
+        return at.index, at.time, result, timestamp
 
     call.__name__ = OBSERVED + method.name
     return command(call) if method.is_command else query(call)
+
+
+def _as_text(packed: bytes) -> str:
+    result = msgspec.msgpack.decode(packed)
+    try:
+        return msgspec.json.encode(result).decode()
+    except TypeError:  # JSON has no tuples as keys, for example
+        return repr(result)
 
 
 def served_name(name: str) -> str:

@@ -23,7 +23,8 @@ from huffleraft.errors import (
     StateNotSaved,
     StorageFailed,
 )
-from huffleraft.machine.class_machine import PIECE_BYTES, TIME, Call, ClassMachine
+from huffleraft.machine.class_machine import PIECE_BYTES, ClassMachine
+from huffleraft.machine.class_messages import TIME, Call
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.format import encode
 from huffleraft.machine.methods import methods_of

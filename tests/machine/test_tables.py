@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from huffleraft import At, MemoryDisk, RaftMachine, Table, command, query
 from huffleraft.core.log import Entry
 from huffleraft.errors import ConfigurationInvalid, MethodRaised
-from huffleraft.machine.class_machine import TIME, Call, Raised, Returned, decode_result
+from huffleraft.machine.class_messages import TIME, Call, Raised, Returned, decode_result
 from huffleraft.machine.format import encode
 from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.methods import methods_of

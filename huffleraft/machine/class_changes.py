@@ -1,0 +1,88 @@
+"""How a class declares what it has renamed or removed: docs/changing-a-class.md."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+
+from huffleraft.errors import ConfigurationInvalid, MachineMismatch
+
+_log = logging.getLogger("huffleraft.node")
+
+
+@dataclass(eq=False)
+class ClassMismatch(MachineMismatch):
+    """This node's version of the class does not fit the stored state, or a command in the log."""
+
+    why: str
+
+    def __str__(self) -> str:
+        return f"{self.why}; see docs/changing-a-class.md"
+
+
+class Changes:
+    """The `__stored_as__` and `__removed__` of the class *kind*."""
+
+    def __init__(self, kind: type) -> None:
+        """Raises ConfigurationInvalid if they are malformed."""
+        self._name = kind.__name__
+        stored_as, removed = getattr(kind, "__stored_as__", {}), getattr(kind, "__removed__", ())
+        if not (isinstance(stored_as, Mapping) and _are_names([*stored_as, *stored_as.values()])):
+            raise ConfigurationInvalid(
+                f'{self._name}.__stored_as__ must be a dict such as {{"new_name": "old_name"}}'
+            )
+        is_collection = isinstance(removed, Collection) and not isinstance(removed, str)
+        if not (is_collection and _are_names(removed)):
+            raise ConfigurationInvalid(
+                f'{self._name}.__removed__ must be a set such as {{"attribute", "Order.field"}}'
+            )
+        self._stored_as: Mapping[str, str] = stored_as
+        self.removed: frozenset[str] = frozenset(removed)
+        """The stored names of attributes and tables, and fields as `Class.field`."""
+
+    def stored_names(self, attributes: Collection[str]) -> dict[str, str]:
+        """Map *attributes* to the names they are stored under. Raises ConfigurationInvalid."""
+        names = {one: self._stored_as.get(one, one) for one in attributes}
+        for attribute in self._stored_as.keys() - names.keys():
+            raise ConfigurationInvalid(
+                f"{self._name}.__stored_as__ names {attribute}, which is not an attribute; its "
+                "keys are the new names"
+            )
+        taken = set(self.removed)
+        for attribute, name in names.items():
+            if name in taken:
+                raise ConfigurationInvalid(
+                    f"{self._name}.{attribute} would be stored as {name}, which another attribute "
+                    "or __removed__ already uses"
+                )
+            taken.add(name)
+        return names
+
+    def mismatch(self, why: str) -> ClassMismatch:
+        """Return the error that stops a node whose class does not fit."""
+        return ClassMismatch(self._name, self._name, why)
+
+    def unreadable(self, what: str, error: Exception) -> ClassMismatch:
+        """Return the error for stored data, described by *what*, that raised *error*."""
+        return self.mismatch(
+            f"{self._name} cannot load {what}: {type(error).__name__}: {error}; start the node "
+            "with a class that can"
+        )
+
+    def report_unknown(self, names: Iterable[str], where: str, *, refuse: bool) -> None:
+        """Raise ClassMismatch, or log a warning, for stored *names* that the class lacks."""
+        unknown = sorted(set(names) - self.removed)
+        if not unknown:
+            return
+        error = self.mismatch(
+            f"{where} has {', '.join(unknown)}, which this version of {self._name} does not "
+            "declare; declare it, or list it in __stored_as__ or __removed__"
+        )
+        if refuse:
+            raise error
+        _log.warning("%s", error)
+
+
+def _are_names(names: Iterable[object]) -> bool:
+    return all(isinstance(one, str) and one.replace(".", "").isidentifier() for one in names)

@@ -1,0 +1,115 @@
+"""Encode the values of a replicated class so that every node produces the same bytes."""
+
+from __future__ import annotations
+
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Iterable
+from copy import copy
+from dataclasses import fields, is_dataclass
+from functools import partial
+from types import GenericAlias, ModuleType
+from typing import Any, Final, get_args, get_origin
+
+import msgspec
+
+from huffleraft.machine.class_columns import SETS, Column, group_by_type, join, pick, put, split
+
+STRICT_SINCE: Final = 5
+"""The cluster level that brings canonical encoding, exact restarts, messages and timestamps."""
+
+encode: Final = msgspec.msgpack.Encoder().encode
+
+_SCALARS: Final = frozenset({type(None), bool, int, float, str, bytes})
+
+
+def encode_canonical(value: Any) -> bytes:
+    """Encode *value* with its sets sorted, since their order differs between processes.
+
+    Raises TypeError or OverflowError for a value that msgspec cannot encode, and RecursionError for
+    one that contains itself.
+    """
+    encoded = encode(value)  # first, because the walk below does not notice a cycle
+    if type(value) in _SCALARS:
+        return encoded
+    ordered = _ordered([value])
+    return encoded if ordered is None else encode(ordered[0])
+
+
+def sort_set(items: Iterable[Any]) -> Column:
+    """Return the *items* of a set in the order in which they are encoded."""
+    are_scalars = _SCALARS.issuperset(map(type, items))
+    return sorted(items, key=encode if are_scalars else encode_canonical)
+
+
+def _ordered(column: Column) -> Column | None:
+    """Copy *column* with sorted tuples for its sets. Return None if it needs no change."""
+    result = None
+    for kind, positions in group_by_type(column):
+        if kind in _SCALARS:
+            continue
+        values = pick(column, positions)
+        if issubclass(kind, SETS):
+            values = list(map(sort_set, values))
+        # msgspec ignores `OrderedDict.move_to_end`, so these are always copied.
+        is_changed = issubclass(kind, (*SETS, OrderedDict))
+        parts = split(kind, values)
+        for label, part in parts.items():
+            if (ordered := _ordered(part)) is not None:
+                parts[label], is_changed = ordered, True
+        if not is_changed:
+            continue
+        if issubclass(kind, (list, tuple, *SETS)):
+            values = join(tuple, values, parts)
+        elif issubclass(kind, dict):
+            values = join(dict, list(map(dict, values)), parts)
+        else:
+            values = join(kind, list(map(copy, values)), parts)
+        result = result or column.copy()
+        put(result, positions, values)
+    return result
+
+
+def encode_at_level_4(value: Any, hint: Any) -> bytes:
+    """Encode *value* as older nodes do. They sort sets only if its annotation *hint* names one."""
+    return encode(_ordered_at_level_4(value) if _names_a_set(hint) else value)
+
+
+def _names_a_set(hint: Any) -> bool:
+    return "set[" in repr(hint) or hint in SETS
+
+
+def _ordered_at_level_4(value: Any) -> Any:
+    match value:
+        case set() | frozenset():
+            encoded = sorted(encode(_ordered_at_level_4(one)) for one in value)
+            return list(map(msgspec.Raw, encoded))
+        case dict():
+            return {key: _ordered_at_level_4(one) for key, one in value.items()}
+        case list() | tuple():
+            return [_ordered_at_level_4(one) for one in value]
+        case _ if is_dataclass(value):
+            named = ((one.name, getattr(value, one.name)) for one in fields(value))
+            return {
+                name: _ordered_at_level_4(one) for name, one in named if one is not msgspec.UNSET
+            }
+        case _:
+            return value
+
+
+def decode_dict_subclass(hint: Any, value: Any, codec: ModuleType = msgspec.msgpack) -> Any:
+    """Build a Counter, OrderedDict or defaultdict, which msgspec encodes but does not decode.
+
+    This is a `dec_hook` for *codec*.
+    """
+    kind = get_origin(hint) or hint
+    if kind not in (Counter, OrderedDict, defaultdict):
+        return value  # msgspec accepts it if it has that type, and otherwise reports the error
+    plain = GenericAlias(dict, (*get_args(hint), Any, Any)[:2])
+    hook = partial(decode_dict_subclass, codec=codec)
+    items = codec.decode(codec.encode(value), type=plain, dec_hook=hook)
+    return defaultdict(None, items) if kind is defaultdict else kind(items)
+
+
+def decoder_for(hint: Any) -> msgspec.msgpack.Decoder[Any]:
+    """Return a decoder for an attribute or a result with the annotation *hint*."""
+    return msgspec.msgpack.Decoder(hint, dec_hook=decode_dict_subclass)

@@ -1,0 +1,263 @@
+"""Record what is lost when a value is encoded and decoded, and restore it after a restart.
+
+Decoding builds each value from its annotation. So a tuple in a `list` attribute returns as a list,
+`0` in a `float` attribute as `0.0`, and an object that two containers share as two objects. A
+`RepairFinder` compares values with their decoded copies, and `apply_repair` makes such a copy equal
+to its original. Most states need no repair.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Mapping, Sequence
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from functools import cached_property
+from itertools import chain, compress, count
+from operator import attrgetter, ne
+from types import GenericAlias, NoneType
+from typing import Any, Final, TypeAlias
+from uuid import UUID
+
+import msgspec
+
+from huffleraft.machine.class_columns import (
+    COLLECTIONS,
+    SETS,
+    Column,
+    field_names,
+    group_by_type,
+    join,
+    pick,
+    put,
+    split,
+)
+from huffleraft.machine.class_encoding import decoder_for, encode, encode_canonical, sort_set
+
+Types: TypeAlias = Mapping[str, type]
+"""The types that a repair may name. Nothing is ever imported by a stored name."""
+
+_DICTS: Final = (dict, Counter, OrderedDict, defaultdict)
+_SEQUENCES: Final = (list, tuple)
+
+STANDARD_TYPES: Final[Types] = {
+    one.__name__: one
+    for one in (
+        *(NoneType, bool, int, float, str, bytes, bytearray, Decimal, UUID),
+        *(date, datetime, time, timedelta, *_DICTS, *_SEQUENCES, *SETS),
+    )
+}
+
+
+class Repair(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
+    """The changes to one column of decoded values, in the order in which they are made."""
+
+    converted: dict[str, list[int]] = {}
+    """For a type of collection, the positions of the values to convert to it."""
+    replaced: list[tuple[str, list[int], bytes]] = []
+    """A type, some positions, and the encoded values to put there."""
+    factories: dict[int, str | None] = {}
+    """For the position of a defaultdict, the type that is its factory."""
+    parts: dict[int, dict[str, Repair]] = {}
+    """For the number of a group of equally typed values, the repairs of its columns."""
+    shared: dict[int, int] = {}
+    """For a position, the number of the shared object that belongs there."""
+
+
+class NotRepairableError(ValueError):
+    """A restart would change a value, and no repair can prevent it."""
+
+
+class RepairFinder:
+    """Finds the repairs for all attributes of one object."""
+
+    def __init__(self, types: Types) -> None:
+        self._types = types
+        self._repairs: dict[str, Repair] = {}
+        self._mutable: list[tuple[str, Repair, Sequence[int], list[int]]] = []
+        """For each group of mutable values: its attribute, repair, positions and ids."""
+        self._attribute = ""
+        self.changes: dict[str, str] = {}
+        """By attribute, a difference that would change behaviour if it were not repaired.
+
+        A value that returns as an equal one, such as 0 as 0.0, is not listed.
+        """
+
+    def compare(self, attribute: str, value: Any, decoded: Any) -> None:
+        """Compare the *value* of *attribute* with its *decoded* copy. Raises NotRepairableError."""
+        self._attribute = attribute
+        self._repairs[attribute] = self._compare([value], [decoded])
+
+    def finish(self) -> dict[str, Repair]:
+        """Return the repairs of the attributes that need one."""
+        ids = list(chain.from_iterable(group[-1] for group in self._mutable))
+        if len(set(ids)) < len(ids):
+            repeated = (one for one, times in Counter(ids).items() if times > 1)
+            numbers = dict(zip(repeated, count()))
+            for attribute, repair, positions, own in self._mutable:
+                found = compress(zip(positions, own, strict=True), map(numbers.__contains__, own))
+                if shared := {position: numbers[one] for position, one in found}:
+                    repair.shared |= shared
+                    self.changes.setdefault(attribute, "a shared object would return as copies")
+        return {name: repair for name, repair in self._repairs.items() if _prune(repair)}
+
+    def _compare(self, column: Column, decoded: Column) -> Repair:
+        repair = Repair()
+        for number, (kind, positions) in enumerate(group_by_type(column)):
+            values = pick(column, positions)
+            copies = self._match(kind, values, pick(decoded, positions), positions, repair)
+            if kind is defaultdict:
+                self._match_factories(values, copies, positions, repair)
+            if _is_mutable(kind):
+                self._mutable.append((self._attribute, repair, positions, list(map(id, values))))
+            if field_names(kind) is not None:
+                _require_same_extras(kind, values, copies)
+            elif issubclass(kind, COLLECTIONS) and list(map(len, values)) != list(map(len, copies)):
+                raise NotRepairableError(f"a {kind.__name__} would return with other items")
+            copied = _split(kind, copies)
+            for label, part in _split(kind, values).items():
+                repair.parts.setdefault(number, {})[label] = self._compare(part, copied[label])
+        return repair
+
+    def _match(
+        self, kind: type, values: Column, copies: Column, positions: Sequence[int], repair: Repair
+    ) -> Column:
+        """Give *copies* the type *kind*, and, if that has no parts, the same values too."""
+        wrong = _differing(kind, values, copies)
+        if not wrong:
+            return copies
+        name, originals, before = kind.__name__, pick(values, wrong), pick(copies, wrong)
+        change = f"a {name} would return as a different {type(before[0]).__name__}"
+        types_before = set(map(type, before))
+        if self._types.get(name) is not kind or any(map(field_names, types_before)):
+            raise NotRepairableError(change)
+        if issubclass(kind, dict) or originals != before:
+            self.changes.setdefault(self._attribute, change)
+        at = [positions[one] for one in wrong]
+        family = _DICTS if kind in _DICTS else _SEQUENCES
+        if kind in family and all(issubclass(one, family) for one in types_before):
+            repair.converted[name] = at
+            after = _convert(kind, before)
+        else:
+            # As text, a datetime keeps its offset from UTC.
+            data = encode_canonical(
+                msgspec.to_builtins(originals) if kind is datetime else originals
+            )
+            repair.replaced.append((name, at, data))
+            after = _decode(kind, data)
+        if _differing(kind, originals, after):
+            raise NotRepairableError(change)
+        put(copies, wrong, after)
+        return copies
+
+    def _match_factories(
+        self, values: Column, copies: Column, positions: Sequence[int], repair: Repair
+    ) -> None:
+        for position, value, copy in zip(positions, values, copies, strict=True):
+            factory = value.default_factory
+            if _is_alike(factory, copy.default_factory):
+                continue
+            name = getattr(factory, "__name__", None)
+            change = "a defaultdict would return without its factory"
+            if self._types.get(name or "") is not factory:
+                raise NotRepairableError(change)
+            self.changes.setdefault(self._attribute, change)
+            repair.factories[position] = name
+
+
+def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int, Any]) -> None:
+    """Repair the column *decoded* in place. *shared* collects the shared objects by number."""
+    for name, positions in repair.converted.items():
+        put(decoded, positions, _convert(types[name], pick(decoded, positions)))
+    for name, positions, data in repair.replaced:
+        put(decoded, positions, _decode(types[name], data))
+    for position, factory in repair.factories.items():
+        decoded[position].default_factory = None if factory is None else types[factory]
+    for number, (kind, members) in enumerate(group_by_type(decoded) if repair.parts else ()):
+        if number in repair.parts:
+            values = pick(decoded, members)
+            parts = _split(kind, values)
+            for label in parts.keys() & repair.parts[number].keys():  # a field may have gone
+                apply_repair(parts[label], repair.parts[number][label], types, shared)
+            put(decoded, members, join(kind, values, parts))
+    for position, number in repair.shared.items():
+        decoded[position] = shared.setdefault(number, decoded[position])
+
+
+def _split(kind: type, values: Column) -> dict[str, Column]:
+    return split(kind, list(map(sort_set, values)) if issubclass(kind, SETS) else values)
+
+
+def _convert(kind: type, values: Column) -> Column:
+    return [defaultdict(None, one) if kind is defaultdict else kind(one) for one in values]
+
+
+def _decode(kind: type, data: bytes) -> Column:
+    return list(decoder_for(GenericAlias(list, kind)).decode(data))
+
+
+def _differing(kind: type, values: Column, copies: Column) -> list[int]:
+    """Return the positions at which a copy has another type or, lacking parts, another value."""
+    same_types = set(map(type, copies)) == {kind}
+    has_parts = issubclass(kind, COLLECTIONS) or field_names(kind) is not None
+    if kind is msgspec.UnsetType or has_parts:
+        return [] if same_types else [n for n, one in enumerate(copies) if type(one) is not kind]
+    zone = attrgetter("tzinfo", "fold")
+    has_zone = issubclass(kind, (datetime, time))
+    same_values = same_types and encode(values) == encode(copies)
+    if same_values and not (has_zone and any(map(ne, map(zone, values), map(zone, copies)))):
+        return []
+    return [
+        n
+        for n, (value, copy) in enumerate(zip(values, copies, strict=True))
+        if type(copy) is not kind
+        or encode(value) != encode(copy)
+        or (has_zone and zone(value) != zone(copy))
+    ]
+
+
+def _is_mutable(kind: Any) -> bool:
+    """Return whether a method can tell one object of this type from an equal one."""
+    if field_names(kind) is None:
+        return issubclass(kind, (dict, list, set, bytearray))
+    options = getattr(kind, "__struct_config__", None) or getattr(
+        kind, "__dataclass_params__", None
+    )
+    if options is None:  # an attrs class is hashable by value only if it is frozen
+        return kind.__hash__ in (None, object.__hash__)
+    return not (options.frozen and options.eq)
+
+
+def _require_same_extras(kind: type, values: Column, copies: Column) -> None:
+    """Check attributes that are not fields: they are not saved, so decoding has to set them."""
+    if not hasattr(values[0], "__dict__"):
+        return
+    names = set(chain.from_iterable(map(vars, values))).difference(field_names(kind) or ())
+    for name in names:
+        if isinstance(getattr(kind, name, None), cached_property):
+            continue
+        for value, copy in zip(values, copies, strict=True):
+            if not _is_alike(getattr(value, name, None), getattr(copy, name, None)):
+                raise NotRepairableError(f"{kind.__name__}.{name} is not a field, so it is lost")
+
+
+def _is_alike(value: Any, copy: Any) -> bool:
+    """Compare two values that are not saved but created again, as far as that is possible."""
+    if type(value) is not type(copy):
+        return False
+    if hasattr(value, "__code__"):
+        return value.__code__ is copy.__code__
+    if isinstance(value, type):
+        return value is copy
+    return type(value).__eq__ is object.__eq__ or bool(value == copy)
+
+
+def _prune(repair: Repair) -> bool:
+    """Remove the empty repairs inside *repair*, and return whether anything is left of it."""
+    kept: dict[int, dict[str, Repair]] = {}
+    for number, parts in repair.parts.items():
+        for label, part in parts.items():
+            if _prune(part):
+                kept.setdefault(number, {})[label] = part
+    repair.parts = kept
+    return any(msgspec.structs.astuple(repair))

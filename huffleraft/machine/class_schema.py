@@ -1,0 +1,115 @@
+"""The structure that an annotation describes, to notice when two versions of a class differ."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from typing import Any, Final, get_args
+
+import msgspec
+from msgspec import inspect as info
+
+from huffleraft.codec.fields import UNREADABLE
+
+_RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
+
+
+class Schema:
+    """The types and field names inside one annotation."""
+
+    def __init__(self, hint: Any) -> None:
+        self._type = info.type_info(hint)
+        described = list(_describe(self._type, []))
+        self._has_records = "record" in described
+        self.fingerprint = fingerprint(described)
+        """Equal for annotations of the same structure, whatever their classes are called."""
+
+    def unknown_fields(self, data: bytes) -> set[str]:
+        """Return the fields in *data* that decoding would silently drop, as `Class.field`."""
+        if not self._has_records:
+            return set()
+        try:
+            value = msgspec.msgpack.decode(data)
+        except UNREADABLE:  # a dict has records as keys, so it cannot be read without its type
+            return set()
+        return set(_unknown_fields(self._type, value))
+
+
+def fingerprint(words: list[str]) -> str:
+    """Return a short hash of *words*."""
+    return hashlib.sha256(" ".join(words).encode()).hexdigest()[:6]
+
+
+def _inner_types(node: info.Type) -> tuple[info.Type, ...]:
+    match node:
+        case info.Metadata():
+            return (node.type,)
+        case info.UnionType():
+            return node.types
+        case info.CollectionType():
+            return (node.item_type,)
+        case info.TupleType():
+            return node.item_types
+        case info.DictType():
+            return node.key_type, node.value_type
+        case info.CustomType():  # such as defaultdict[str, Order]
+            return tuple(map(info.type_info, get_args(node.cls)))
+        case _:
+            return ()
+
+
+def _describe(node: info.Type, seen: list[type]) -> Iterator[str]:
+    if not isinstance(node, _RECORDS):
+        yield type(node).__name__
+        for inner in _inner_types(node):
+            yield from _describe(inner, seen)
+    elif node.cls in seen:
+        yield f"record {seen.index(node.cls)}"
+    else:
+        seen.append(node.cls)
+        yield "record"
+        for field in node.fields:
+            yield field.encode_name
+            yield from _describe(field.type, seen)
+
+
+def _unknown_fields(node: info.Type, value: Any) -> Iterator[str]:
+    """Walk *value*, which was decoded without a type, beside the type *node*."""
+    if not isinstance(value, dict | list):
+        return
+    if isinstance(node, _RECORDS):
+        yield from _unknown_in_record(node, value)
+        return
+    inner = _inner_types(node)
+    if isinstance(node, info.Metadata | info.UnionType):
+        pairs = [(one, value) for one in inner]
+    elif isinstance(node, info.TupleType) and isinstance(value, list):
+        pairs = list(zip(inner, value, strict=False))
+    elif isinstance(node, info.CollectionType) and isinstance(value, list):
+        pairs = [(inner[0], one) for one in value]
+    elif isinstance(node, info.DictType | info.CustomType) and inner and isinstance(value, dict):
+        pairs = [(inner[-1], one) for one in value.values()]
+    else:
+        return
+    for one, part in pairs:
+        yield from _unknown_fields(one, part)
+
+
+def _unknown_in_record(node: Any, value: dict[Any, Any] | list[Any]) -> Iterator[str]:
+    by_position = isinstance(node, info.NamedTupleType) or getattr(node, "array_like", False)
+    if by_position is not isinstance(value, list):
+        return  # it belongs to another member of a union
+    types = {field.encode_name: field.type for field in node.fields}
+    tag = getattr(node, "tag", None)
+    if tag is not None:
+        types = {node.tag_field: info.AnyType(), **types}
+    if isinstance(value, list):
+        names = [*types, *map(str, range(len(types), len(value)))]
+        value = dict(zip(names, value, strict=False))
+    if tag is not None and value.get(node.tag_field, tag) != tag:
+        return  # likewise
+    for name, part in value.items():
+        if name in types:
+            yield from _unknown_fields(types[name], part)
+        else:
+            yield f"{node.cls.__name__}.{name}"

@@ -1,0 +1,128 @@
+"""The rows that one call of a method can see, wherever they are, and the changes it makes."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Final, NoReturn
+
+from huffleraft.machine.cache import UNKNOWN
+from huffleraft.machine.class_changes import ClassMismatch
+from huffleraft.machine.memtable import Memtable
+from huffleraft.machine.ranges import Range
+from huffleraft.machine.row_reader import RowReader
+from huffleraft.ports import Row
+
+ROWS_MAX: Final = 10_000
+"""The most keys that a method can list at once."""
+
+
+class RowsMissing(BaseException):  # so that `except Exception` in a method does not catch it
+    """Ends a run of a method that needs rows from the disk. It runs again once they are read."""
+
+
+@dataclass
+class _Listing:
+    """The keys with one prefix that have been read so far, in order, and the range that is left."""
+
+    rest: Range | None
+    keys: list[str] = field(default_factory=list)
+
+
+class Fetched:
+    """What has been read from the disk for one call. Rows in memory are newer than these."""
+
+    def __init__(self) -> None:
+        self.rows: dict[str, Row | None] = {}
+        self.listings: dict[str, _Listing] = {}
+        self.missing: str | _Listing | None = None
+        """The key or the listing for which the last run had to end."""
+
+    async def read_missing(
+        self,
+        reader: RowReader,
+        fetch: Callable[[Collection[str]], Awaitable[Mapping[str, Row | None]]],
+    ) -> None:
+        """Read what the last run lacked: rows with *fetch*, and listings with *reader*."""
+        missing = self.missing
+        if isinstance(missing, str):
+            keys = self._with_neighbours(missing)
+            found = await fetch(keys)
+            self.rows |= {key: found.get(key) for key in keys}
+        elif missing is not None:
+            enough = len(missing.keys) + ROWS_MAX
+            while missing.rest is not None and len(missing.keys) <= enough:
+                rows, missing.rest = await reader.page(missing.rest)
+                missing.keys += (key for key, _ in rows)
+
+    def _with_neighbours(self, key: str) -> list[str]:
+        """Return *key* and the keys listed around it, twice as many each time.
+
+        A method that reads all n rows of a listing then runs about log n times instead of n times.
+        """
+        keys, count = [key], len(self.rows)
+        for listing in self.listings.values():
+            at = bisect_left(listing.keys, key)
+            if listing.keys[at : at + 1] == [key]:
+                keys += listing.keys[max(0, at - count) : at + count]
+        return [one for one in dict.fromkeys(keys) if one not in self.rows]
+
+
+class TableRows:
+    """The rows behind all tables of an object, for the method that is running."""
+
+    def __init__(self) -> None:
+        self.index: int | None = None
+        """The log index of the command, or None for a query."""
+        self.level = 0
+        self.changed: dict[str, Row | None] = {}
+        self.mismatch: ClassMismatch | None = None
+        """Set if the method has met a row that this version of the class cannot read."""
+
+    def begin(self, memtable: Memtable, fetched: Fetched, index: int | None, level: int) -> None:
+        """Prepare for a run of a method."""
+        self._memtable, self._fetched = memtable, fetched
+        self.index, self.level, self.changed = index, level, {}
+        self.mismatch = fetched.missing = None
+
+    def get(self, key: str) -> Row | None:
+        """Return the row of *key*. Raises RowsMissing."""
+        if key in self.changed:
+            return self.changed[key]
+        known = self._memtable.get(key)
+        if known is not UNKNOWN:
+            return known
+        if key not in self._fetched.rows:
+            self._interrupt(key)
+        return self._fetched.rows[key]
+
+    def keys_from(self, prefix: str) -> list[str]:
+        """Return all keys with *prefix*, in order. Raises RowsMissing, or ValueError."""
+        wanted = Range.of_prefix(prefix)
+        listing = self._fetched.listings.setdefault(prefix, _Listing(wanted))
+        keys = set(listing.keys)
+        if self.index is None:  # commands may have run since a query's listing was read
+            keys = _updated(keys, self._memtable.changed(wanted.holds))
+        if len(keys) > ROWS_MAX:
+            raise ValueError(f"more than {ROWS_MAX} rows of a table are asked for at once")
+        if listing.rest is not None:
+            self._interrupt(listing)
+        own = {key: row for key, row in self.changed.items() if wanted.holds(key)}
+        return sorted(_updated(keys, own))
+
+    def write(self, key: str, row: Row | None) -> None:
+        """Set the row of *key*, or delete it."""
+        if self.index is None:
+            raise TypeError("a query changes nothing; mark the method as a command")
+        self.changed[key] = row
+
+    def _interrupt(self, missing: str | _Listing) -> NoReturn:
+        """End the run. The reason is recorded because a bare `except` can swallow the exception."""
+        if self._fetched.missing is None:
+            self._fetched.missing = missing
+        raise RowsMissing
+
+
+def _updated(keys: set[str], changed: Mapping[str, Row | None]) -> set[str]:
+    return (keys - changed.keys()) | {key for key, row in changed.items() if row is not None}

@@ -1,0 +1,170 @@
+"""`check_machine` for a replicated class: run generated calls on replicas with different lives.
+
+One replica never stops, one restarts after every command, and one gets all commands at once and
+is asked no query until the end. All three must give the same answers and end in the same state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Any, Final, NamedTuple, Self
+
+import anyio
+from hypothesis import given, reject
+from hypothesis import strategies as st
+from hypothesis.errors import Flaky
+
+from huffleraft import levels
+from huffleraft.core import Configuration, Entry
+from huffleraft.errors import BadRequest, MachineMismatch, MethodRaised, StateNotSaved
+from huffleraft.machine.class_machine import ClassMachine
+from huffleraft.machine.class_messages import (
+    Call,
+    Result,
+    Returned,
+    decode_result,
+    encode_entry,
+    without_message,
+)
+from huffleraft.machine.format import encode
+from huffleraft.machine.methods import Method, methods_of
+from huffleraft.machine.table_machine import machine_of
+from huffleraft.store.identity import Founding
+from huffleraft.store.memory import MemoryStore, open_memory
+from huffleraft.testing.verdict import NotConforming, drawn, require
+
+_NUMBERS: Final = st.integers(-1, 3)
+_NAMES: Final = st.sampled_from("abcdef")
+_SMALL: Final[dict[Any, st.SearchStrategy[Any]]] = {
+    int: _NUMBERS | st.integers(-(1 << 63), 1 << 63),
+    str: _NAMES | st.text(),
+    Any: _NUMBERS | _NAMES,
+}
+"""Few different values are drawn often, so that calls meet what earlier calls have stored."""
+
+_EPOCH: Final = 1_700_000_000.0
+
+
+class _Step(NamedTuple):
+    """One call, and the cluster's time at which it is made."""
+
+    name: str
+    arguments: tuple[Any, ...]
+    time: float
+
+
+class _Replica:
+    """A state machine of the class *kind* on a disk in memory."""
+
+    def __init__(self, kind: type, store: MemoryStore, machine: ClassMachine) -> None:
+        self._kind, self._store, self.machine = kind, store, machine
+
+    @classmethod
+    async def open(cls, kind: type) -> Self:
+        store, _ = await open_memory(found=Founding("n1", "check", None))
+        machine = await machine_of(kind).open(store, 0, kind=kind)
+        members = Configuration.of({"n1": "n1:1"}, level=levels.NEWEST, machine=machine.name)
+        await machine.apply([Entry(1, 1, members)])
+        return cls(kind, store, machine)
+
+    async def restart(self) -> None:
+        await self.machine.flush()
+        index = self.machine.flushed_index
+        self.machine = await machine_of(self._kind).open(self._store, index, kind=self._kind)
+
+    async def apply(self, steps: Sequence[_Step]) -> list[Result]:
+        entries = [
+            Entry(1, index, encode_entry(self._encode(step), step.time, _EPOCH + step.time))
+            for index, step in enumerate(steps, start=self.machine.last_applied + 1)
+        ]
+        return [without_message(decode_result(one)) for one in await self.machine.apply(entries)]
+
+    async def ask(self, step: _Step) -> Result:
+        before = self.machine.state_parts()
+        result = without_message(decode_result(await self.machine.query(self._encode(step))))
+        after = self.machine.state_parts()
+        changed = sorted(name.partition("#")[0] for name, _ in before.items() ^ after.items())
+        require(not changed, "a query changes nothing", f"{step.name} changed {changed[:1]}")
+        return result
+
+    def _encode(self, step: _Step) -> bytes:
+        try:
+            return encode(Call(step.name, self.machine.methods[step.name].pack(step.arguments)))
+        except BadRequest:  # an integer of more than 64 bits
+            reject()
+
+
+def check_class(kind: type, examples: int) -> None:
+    """Raise NotConforming unless replicas of *kind* agree in so many generated *examples*."""
+    methods = methods_of(kind)
+    commands = st.one_of(*(_steps(one) for one in methods.values() if one.is_command))
+    queries = [_steps(one) for one in methods.values() if not one.is_command]
+    steps = st.lists(st.one_of(commands, *queries), min_size=1, max_size=16)
+
+    @drawn(examples)
+    @given(steps, st.tuples(*queries))
+    def agree(calls: list[_Step], last_queries: tuple[_Step, ...]) -> None:
+        try:
+            anyio.run(partial(_compare, kind, methods, calls, last_queries))
+        except StateNotSaved as error:
+            if isinstance(error.__cause__, OverflowError):  # numbers drawn so large add up to more
+                reject()
+            raise NotConforming(f"every state can be saved: {error}") from error
+        except MachineMismatch as error:
+            raise NotConforming(f"every saved state can be loaded: {error}") from error
+
+    try:
+        agree()
+    except Flaky as error:
+        raise NotConforming("equal calls have equal results: a second run differed") from error
+
+
+def _steps(method: Method) -> st.SearchStrategy[_Step]:
+    hints = method.parameters.values()
+    arguments = st.tuples(
+        *(_SMALL[one] if one in tuple(_SMALL) else st.from_type(one) for one in hints)
+    )
+    return st.builds(_Step, st.just(method.name), arguments, st.floats(0, 1e9))
+
+
+async def _compare(
+    kind: type, methods: dict[str, Method], steps: list[_Step], last_queries: Sequence[_Step]
+) -> None:
+    steady, restarted, batched = [await _Replica.open(kind) for _ in range(3)]
+    commands, results = list[_Step](), list[Result]()
+    for step in [*steps, *last_queries]:
+        if methods[step.name].is_command:
+            (result,), (again,) = await steady.apply([step]), await restarted.apply([step])
+            await restarted.restart()
+            commands.append(step)
+            results.append(result)
+        else:
+            result, again = await steady.ask(step), await restarted.ask(step)
+        _same(again, result, f"{step.name} gives the same result on a node that has restarted")
+        _require_readable(methods[step.name], result)
+    _same(await batched.apply(commands), results, "equal commands have equal results")
+    for step in last_queries:
+        _same(
+            await batched.ask(step),
+            await steady.ask(step),
+            f"{step.name} depends on commands alone",
+        )
+    for other, promise in (
+        (batched, "equal commands make equal states"),
+        (restarted, "a restart loses and repeats nothing"),
+    ):
+        _same(other.machine.state_parts(), steady.machine.state_parts(), promise)
+        _same(await other.machine.digest(), await steady.machine.digest(), promise)
+
+
+def _require_readable(method: Method, result: Result) -> None:
+    if isinstance(result, Returned):
+        try:
+            method.result(result.value)
+        except MethodRaised as error:
+            raise NotConforming(f"a caller can read every result: {error}") from error
+
+
+def _same(found: object, expected: object, promise: str) -> None:
+    require(found == expected, promise, f"{found!r}, not {expected!r}")
