@@ -1,11 +1,12 @@
 """Save and load the attributes of an object, using the annotations of its class.
 
-Each save decodes what it has encoded and compares the two. So a state that a restart would refuse
+Each save checks that its bytes decode to the same state. So a state that a restart would refuse
 or change is never written, and the node keeps its log instead.
 """
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
@@ -28,6 +29,7 @@ from huffleraft.machine.class_encoding import (
 )
 from huffleraft.machine.class_repairs import (
     STANDARD_TYPES,
+    NotRepairableError,
     Repair,
     RepairFinder,
     Types,
@@ -49,6 +51,7 @@ class _Saved(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
 
 
 _SAVED: Final = msgspec.msgpack.Decoder(_Saved | dict[str, msgspec.Raw])
+_UNANNOTATED: Final = Schema(Any)
 
 
 def saved_names(saved: bytes) -> list[str]:
@@ -113,12 +116,7 @@ class Attributes:
         finder, values = RepairFinder(self._types), {}
         for name, (attribute, value) in sorted(state.items()) if is_strict else state.items():
             with self._saving(attribute):
-                if is_strict:
-                    data = encode_canonical(value)
-                else:
-                    data = encode_at_level_4(value, self._hints.get(attribute))
-                finder.compare(name, value, self._decode(attribute, data, self._initial))
-            values[name] = msgspec.Raw(data)
+                values[name] = msgspec.Raw(self._encode(name, attribute, value, finder, level))
         repairs = finder.finish()
         deleted = sorted(self._stored_names[it] for it in self._initial.keys() - vars(one).keys())
         if is_strict:
@@ -132,12 +130,29 @@ class Attributes:
             )
         return encode(values)
 
+    def _encode(
+        self, name: str, attribute: str, value: Any, finder: RepairFinder, level: int
+    ) -> bytes:
+        """Encode one attribute, and have *finder* look at it under its stored *name*."""
+        data = encode(value)  # first, because it notices a cycle
+        schema, initial = self._schemas.get(attribute, _UNANNOTATED), self._initial.get(attribute)
+        is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value)
+        if level < STRICT_SINCE:
+            data = encode_at_level_4(value, self._hints.get(attribute))
+        elif schema.has_sets or not is_exact:
+            data = encode_canonical(value)
+        if is_exact:
+            finder.trust(name, value)
+        else:
+            finder.compare(name, value, self._decode(attribute, data, self._initial))
+        return data
+
     def parts(self, one: object) -> dict[str, bytes]:
         """Return each declared attribute of *one*, labelled with its name and its structure."""
         parts = {}
         for name, (attribute, value) in self._state(one).items():
             if name in self._attribute_names:
-                schema = self._schemas.get(attribute) or Schema(Any)
+                schema = self._schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
                     parts[f"attribute {attribute}#{schema.fingerprint}"] = encode_canonical(value)
         return parts
@@ -158,13 +173,21 @@ class Attributes:
 
     @contextmanager
     def _saving(self, attribute: str) -> Iterator[None]:
+        """Name *attribute* in any error, and pause the garbage collector.
+
+        The copies made for checking would start it again and again, which triples the time.
+        """
+        was_collecting = gc.isenabled()
+        gc.disable()
         try:
             yield
         except Exception as error:
-            raise StateNotSaved(
-                self._kind.__name__,
-                f"{type(error).__name__}: {error}, in the attribute {attribute}",
-            ) from error
+            kind = "" if isinstance(error, NotRepairableError) else f"{type(error).__name__}: "
+            why = f"{kind}{error}, in the attribute {attribute}"
+            raise StateNotSaved(self._kind.__name__, why) from error
+        finally:
+            if was_collecting:
+                gc.enable()
 
     # Loading.
 
@@ -192,7 +215,7 @@ class Attributes:
                 raise self._changes.unreadable(f"the attribute {attribute}", error) from error
             attributes[attribute] = column[0]
             if attribute in self._schemas:
-                dropped = self._schemas[attribute].unknown_fields(bytes(data))
+                dropped = self._schemas[attribute].unknown_fields(bytes(data), column[0])
                 where = f"the stored attribute {attribute}"
                 self._changes.report_unknown(dropped, where, refuse=is_strict)
         for name in state.deleted:
@@ -213,9 +236,13 @@ class Attributes:
         return _like(initial.get(attribute), decoder.decode(data))
 
 
+def _is_dict_subclass(value: Any) -> bool:
+    return isinstance(value, dict) and type(value) is not dict
+
+
 def _like(initial: Any, value: Any) -> Any:
     """Give a decoded dict the type, and the factory, of the attribute's *initial* value."""
-    if type(initial) is dict or not (isinstance(initial, dict) and isinstance(value, dict)):
+    if not (_is_dict_subclass(initial) and isinstance(value, dict)):
         return value
     if isinstance(initial, defaultdict) and initial.default_factory is not None:
         is_nested = any(issubclass(kind, dict) for kind in set(map(type, value.values())))

@@ -24,15 +24,17 @@ COLLECTIONS: Final = (dict, list, tuple, *SETS)
 
 def group_by_type(column: Column) -> list[tuple[type, Sequence[int]]]:
     """Return each type in *column*, in order of appearance, with the positions of its values."""
+    if len(set(map(type, column))) == 1:
+        return [(type(column[0]), range(len(column)))]
     types = list(map(type, column))
     distinct = dict.fromkeys(types)
-    if len(distinct) == 1:
-        return [(types[0], range(len(column)))]
     return [(one, list(compress(count(), map(is_, types, repeat(one))))) for one in distinct]
 
 
 def pick(column: Column, positions: Sequence[int]) -> Column:
-    """Return the values at *positions*."""
+    """Return the values at *positions*, which are in ascending order."""
+    if len(positions) == len(column):
+        return column.copy()
     return list(map(column.__getitem__, positions))
 
 
@@ -83,6 +85,5 @@ def join(kind: type, values: Column, parts: Mapping[str, Column]) -> Column:
     is_struct = issubclass(kind, msgspec.Struct)
     set_field: Any = msgspec.structs.force_setattr if is_struct else object.__setattr__
     for name, column in parts.items():
-        for value, part in zip(values, column, strict=True):
-            set_field(value, name, part)
+        list(map(set_field, values, repeat(name), column))
     return values

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict
-from collections.abc import Iterable
 from copy import copy
 from dataclasses import fields, is_dataclass
 from functools import partial
+from itertools import chain
 from types import GenericAlias, ModuleType
 from typing import Any, Final, get_args, get_origin
 
@@ -18,6 +18,8 @@ STRICT_SINCE: Final = 5
 """The cluster level that brings canonical encoding, exact restarts, messages and timestamps."""
 
 encode: Final = msgspec.msgpack.Encoder().encode
+
+DICT_SUBCLASSES: Final = (Counter, OrderedDict, defaultdict)
 
 _SCALARS: Final = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -35,10 +37,10 @@ def encode_canonical(value: Any) -> bytes:
     return encoded if ordered is None else encode(ordered[0])
 
 
-def sort_set(items: Iterable[Any]) -> Column:
-    """Return the *items* of a set in the order in which they are encoded."""
-    are_scalars = _SCALARS.issuperset(map(type, items))
-    return sorted(items, key=encode if are_scalars else encode_canonical)
+def sort_sets(sets: Column) -> Column:
+    """Return the items of each of *sets* in the order in which they are encoded."""
+    are_scalars = _SCALARS.issuperset(map(type, chain.from_iterable(sets)))
+    return list(map(partial(sorted, key=encode if are_scalars else encode_canonical), sets))
 
 
 def _ordered(column: Column) -> Column | None:
@@ -49,7 +51,7 @@ def _ordered(column: Column) -> Column | None:
             continue
         values = pick(column, positions)
         if issubclass(kind, SETS):
-            values = list(map(sort_set, values))
+            values = sort_sets(values)
         # msgspec ignores `OrderedDict.move_to_end`, so these are always copied.
         is_changed = issubclass(kind, (*SETS, OrderedDict))
         parts = split(kind, values)
@@ -62,8 +64,10 @@ def _ordered(column: Column) -> Column | None:
             values = join(tuple, values, parts)
         elif issubclass(kind, dict):
             values = join(dict, list(map(dict, values)), parts)
-        else:
+        elif issubclass(kind, msgspec.Struct):
             values = join(kind, list(map(copy, values)), parts)
+        else:
+            values = join(kind, [object.__new__(kind) for _ in values], parts)
         result = result or column.copy()
         put(result, positions, values)
     return result
@@ -102,7 +106,7 @@ def decode_dict_subclass(hint: Any, value: Any, codec: ModuleType = msgspec.msgp
     This is a `dec_hook` for *codec*.
     """
     kind = get_origin(hint) or hint
-    if kind not in (Counter, OrderedDict, defaultdict):
+    if kind not in DICT_SUBCLASSES:
         return value  # msgspec accepts it if it has that type, and otherwise reports the error
     plain = GenericAlias(dict, (*get_args(hint), Any, Any)[:2])
     hook = partial(decode_dict_subclass, codec=codec)

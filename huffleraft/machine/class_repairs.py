@@ -8,7 +8,7 @@ to its original. Most states need no repair.
 
 from __future__ import annotations
 
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -32,12 +32,18 @@ from huffleraft.machine.class_columns import (
     put,
     split,
 )
-from huffleraft.machine.class_encoding import decoder_for, encode, encode_canonical, sort_set
+from huffleraft.machine.class_encoding import (
+    DICT_SUBCLASSES,
+    decoder_for,
+    encode,
+    encode_canonical,
+    sort_sets,
+)
 
 Types: TypeAlias = Mapping[str, type]
 """The types that a repair may name. Nothing is ever imported by a stored name."""
 
-_DICTS: Final = (dict, Counter, OrderedDict, defaultdict)
+_DICTS: Final = (dict, *DICT_SUBCLASSES)
 _SEQUENCES: Final = (list, tuple)
 
 STANDARD_TYPES: Final[Types] = {
@@ -88,6 +94,11 @@ class RepairFinder:
         self._attribute = attribute
         self._repairs[attribute] = self._compare([value], [decoded])
 
+    def trust(self, attribute: str, value: Any) -> None:
+        """Look only for shared objects in a *value* that is known to be decoded exactly."""
+        self._attribute = attribute
+        self._repairs[attribute] = self._visit([value])
+
     def finish(self) -> dict[str, Repair]:
         """Return the repairs of the attributes that need one."""
         ids = list(chain.from_iterable(group[-1] for group in self._mutable))
@@ -101,6 +112,25 @@ class RepairFinder:
                     self.changes.setdefault(attribute, "a shared object would return as copies")
         return {name: repair for name, repair in self._repairs.items() if _prune(repair)}
 
+    def _visit(self, column: Column) -> Repair:
+        repair = Repair()
+        for number, (kind, positions) in enumerate(group_by_type(column)):
+            values = pick(column, positions)
+            self._note_if_mutable(kind, values, positions, repair)
+            if kind in SETS:
+                if set(map(type, chain.from_iterable(values))) <= {int, str}:
+                    continue  # nothing in them is shared, and sorting takes time
+                values = sort_sets(values)
+            for label, part in split(kind, values).items():
+                repair.parts.setdefault(number, {})[label] = self._visit(part)
+        return repair
+
+    def _note_if_mutable(
+        self, kind: type, values: Column, positions: Sequence[int], repair: Repair
+    ) -> None:
+        if _is_mutable(kind):
+            self._mutable.append((self._attribute, repair, positions, list(map(id, values))))
+
     def _compare(self, column: Column, decoded: Column) -> Repair:
         repair = Repair()
         for number, (kind, positions) in enumerate(group_by_type(column)):
@@ -108,14 +138,16 @@ class RepairFinder:
             copies = self._match(kind, values, pick(decoded, positions), positions, repair)
             if kind is defaultdict:
                 self._match_factories(values, copies, positions, repair)
-            if _is_mutable(kind):
-                self._mutable.append((self._attribute, repair, positions, list(map(id, values))))
+            self._note_if_mutable(kind, values, positions, repair)
             if field_names(kind) is not None:
                 _require_same_extras(kind, values, copies)
             elif issubclass(kind, COLLECTIONS) and list(map(len, values)) != list(map(len, copies)):
                 raise NotRepairableError(f"a {kind.__name__} would return with other items")
-            copied = _split(kind, copies)
-            for label, part in _split(kind, values).items():
+            if issubclass(kind, SETS):
+                copies = sort_sets(copies)
+                values = list(map(_in_order_of, values, copies))
+            copied = split(kind, copies)
+            for label, part in split(kind, values).items():
                 repair.parts.setdefault(number, {})[label] = self._compare(part, copied[label])
         return repair
 
@@ -134,8 +166,8 @@ class RepairFinder:
         if issubclass(kind, dict) or originals != before:
             self.changes.setdefault(self._attribute, change)
         at = [positions[one] for one in wrong]
-        family = _DICTS if kind in _DICTS else _SEQUENCES
-        if kind in family and all(issubclass(one, family) for one in types_before):
+        family = next((one for one in (_DICTS, _SEQUENCES, SETS) if kind in one), ())
+        if all(issubclass(one, family) for one in types_before):
             repair.converted[name] = at
             after = _convert(kind, before)
         else:
@@ -176,7 +208,7 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
     for number, (kind, members) in enumerate(group_by_type(decoded) if repair.parts else ()):
         if number in repair.parts:
             values = pick(decoded, members)
-            parts = _split(kind, values)
+            parts = split(kind, sort_sets(values) if kind in SETS else values)
             for label in parts.keys() & repair.parts[number].keys():  # a field may have gone
                 apply_repair(parts[label], repair.parts[number][label], types, shared)
             put(decoded, members, join(kind, values, parts))
@@ -184,8 +216,11 @@ def apply_repair(decoded: Column, repair: Repair, types: Types, shared: dict[int
         decoded[position] = shared.setdefault(number, decoded[position])
 
 
-def _split(kind: type, values: Column) -> dict[str, Column]:
-    return split(kind, list(map(sort_set, values)) if issubclass(kind, SETS) else values)
+def _in_order_of(items: set[Any], copies: Column) -> Column:
+    """List the *items* of a set so that each is beside its equal among the sorted *copies*."""
+    if not items.issuperset(copies):
+        return list(sort_sets([items])[0])
+    return list(map(dict(zip(items, items, strict=True)).__getitem__, copies))
 
 
 def _convert(kind: type, values: Column) -> Column:

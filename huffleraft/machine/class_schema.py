@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator
-from typing import Any, Final, get_args
+from contextlib import suppress
+from typing import Any, Final, get_args, get_origin
 
 import msgspec
 from msgspec import inspect as info
 
 from huffleraft.codec.fields import UNREADABLE
+from huffleraft.machine.class_encoding import DICT_SUBCLASSES, encode
+from huffleraft.machine.class_exactness import decodes_exactly
 
 _RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
 
@@ -21,13 +24,21 @@ class Schema:
         self._type = info.type_info(hint)
         described = list(_describe(self._type, []))
         self._has_records = "record" in described
+        self.has_sets = not {"SetType", "FrozenSetType"}.isdisjoint(described)
         self.fingerprint = fingerprint(described)
         """Equal for annotations of the same structure, whatever their classes are called."""
 
-    def unknown_fields(self, data: bytes) -> set[str]:
-        """Return the fields in *data* that decoding would silently drop, as `Class.field`."""
+    def fits_exactly(self, value: Any) -> bool:
+        """Return True only if *value* is decoded as it is, apart from its shared objects."""
+        return decodes_exactly(self._type, [value])
+
+    def unknown_fields(self, data: bytes, decoded: Any) -> set[str]:
+        """Return the fields in *data* that its *decoded* value silently lacks, as `Class.field`."""
         if not self._has_records:
             return set()
+        with suppress(TypeError, OverflowError):  # a __post_init__ may have stored anything
+            if encode(decoded) == data:
+                return set()
         try:
             value = msgspec.msgpack.decode(data)
         except UNREADABLE:  # a dict has records as keys, so it cannot be read without its type
@@ -52,7 +63,7 @@ def _inner_types(node: info.Type) -> tuple[info.Type, ...]:
             return node.item_types
         case info.DictType():
             return node.key_type, node.value_type
-        case info.CustomType():  # such as defaultdict[str, Order]
+        case info.CustomType() if get_origin(node.cls) in DICT_SUBCLASSES:
             return tuple(map(info.type_info, get_args(node.cls)))
         case _:
             return ()

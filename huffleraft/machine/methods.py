@@ -23,6 +23,7 @@ import inspect
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
+from types import GenericAlias
 from typing import Any, ClassVar, Final, TypeVar, get_origin, get_type_hints
 
 import msgspec
@@ -145,7 +146,7 @@ class Method:
 
     @cached_property
     def _schema(self) -> Schema:
-        return Schema(self._by_place)
+        return Schema(GenericAlias(tuple, tuple(self.parameters.values())))
 
     @cached_property
     def _packed_defaults(self) -> list[bytes | None]:
@@ -176,9 +177,9 @@ class Method:
             packed = encode(arguments)
         except OverflowError as error:  # an integer of more than 64 bits
             raise self._misfit(error) from None
-        unpacked = self.unpack(packed)
-        if self._schema.unknown_fields(packed):  # those of a subclass, which no node would see
-            return encode(tuple(unpacked.values()))
+        unpacked = tuple(self.unpack(packed).values())
+        if self._schema.unknown_fields(packed, unpacked):  # of a subclass: no node would see them
+            return encode(unpacked)
         return packed
 
     def count_needed(self, packed: bytes) -> int:
@@ -220,7 +221,7 @@ class Method:
         if needed <= len(self.parameters) < len(arguments):
             packed = encode(arguments[: len(self.parameters)])
         unpacked = self.unpack(packed)
-        if unknown := self._schema.unknown_fields(packed) - removed:
+        if unknown := self._schema.unknown_fields(packed, tuple(unpacked.values())) - removed:
             raise self._misfit(f"there is no field {', '.join(sorted(unknown))}")
         return unpacked
 

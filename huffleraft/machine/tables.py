@@ -61,10 +61,10 @@ class RowFormat:
         data = encode_canonical(value)
         misfit = f"the value does not fit the annotation of the table {self._name}"
         try:
-            self._decoder.decode(data)
+            decoded = self._decoder.decode(data)
         except UNREADABLE as error:
             raise TypeError(f"{misfit}: {error}") from None
-        if unknown := self.schema.unknown_fields(data):
+        if unknown := self.schema.unknown_fields(data, decoded):
             raise TypeError(f"{misfit}: there is no field {', '.join(sorted(unknown))}")
         return Row(data, _CHECKED, index)
 
@@ -76,7 +76,7 @@ class RowFormat:
             value = self._decoder.decode(row.value)
         except msgspec.ValidationError as error:
             raise self._changes.unreadable(f"the table {self._name}", error) from error
-        dropped = self.schema.unknown_fields(row.value)
+        dropped = self.schema.unknown_fields(row.value, value)
         self._changes.report_unknown(dropped, f"the table {self._name}", refuse=True)
         return value
 

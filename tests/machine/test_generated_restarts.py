@@ -1,0 +1,197 @@
+"""For generated annotations and values, a machine that restarts equals one that does not."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from contextlib import suppress
+from random import Random
+from typing import Any
+
+import msgspec
+import pytest
+
+from huffleraft import At, Table, command, query
+from huffleraft.errors import MethodRaised, StateNotSaved
+from huffleraft.machine.class_messages import Raised, RaisedWithMessage, Returned
+from huffleraft.machine.methods import methods_of
+from tests.machine.generated import TYPES, Generator, describe, rebuilt
+from tests.machine.replica import Replica, for_many_seeds
+
+COUNTS = [40, pytest.param(400, marks=pytest.mark.deep)]
+STEPS = 3
+DELETE = object()
+
+
+def class_for(hints: dict[str, Any], steps: list[dict[str, Any]], random: Random) -> type:
+    """A class whose command `step(n)` sets the attributes in ``steps[n]``."""
+
+    def begin(self: Any) -> None:
+        self.spare, self.moment = 0, 0.0
+        self.counts = defaultdict(lambda: defaultdict(lambda: 1))
+
+    @command
+    def step(self: Any, number: int, at: At = At.FILLED_IN) -> None:
+        self.counts[str(number % 2)][str(number)] += 1
+        self.moment = getattr(at, "timestamp", at.time)
+        copies: dict[int, Any] = {}
+        for name, value in steps[number].items():
+            if value is DELETE:
+                vars(self).pop(name, None)
+            else:
+                setattr(self, name, rebuilt(value, random, copies))
+        if number == 1:  # what it has changed stays, and the message differs between nodes
+            raise ValueError(id(self))
+
+    annotations = {"counts": dict[str, dict[str, int]], **hints}
+    members = {"__init__": begin, "step": step, "__annotations__": annotations}
+    return type("Generated", (), members | {one.__name__: one for one in TYPES})
+
+
+def generated_class(random: Random, **how: bool) -> type:
+    generator = Generator(random, **how)
+    first = generator.shape()
+    shapes = {"first": first, "second": random.choice([first, generator.shape()])}
+    hints = {name: shape.hint for name, shape in shapes.items()}
+    steps: list[dict[str, Any]] = []
+    for _ in range(STEPS):
+        names = random.sample(sorted(shapes), random.randint(1, 2))
+        steps.append({name: shapes[name].draw() for name in names})
+        if not how.get("exact") and random.random() < 0.3:
+            steps[-1][random.choice(["spare", "undeclared"])] = random.choice(
+                [DELETE, 2.5, (1, [2]), {"a", "b", "cd", "é"}, Counter("aab")]
+            )
+    return class_for(hints, steps, random)
+
+
+async def run_both(kind: type, level: int) -> tuple[Replica, Replica, list[StateNotSaved]]:
+    """Run all steps on a replica that never stops and on one that always restarts."""
+    steady, restarted = await Replica.open(kind, level), await Replica.open(kind, level)
+    unsaved = []
+    for number in range(STEPS):
+        for replica in (steady, restarted):
+            await replica.call("step", number, sequence=number + 1)
+        try:
+            await restarted.machine.flush()
+        except StateNotSaved as error:
+            unsaved.append(error)
+        await restarted.start()
+        if level >= 5:
+            assert described(restarted) == described(steady), kind.__annotations__
+        else:  # where an equal value may have another type
+            assert restarted.state == steady.state or described(restarted) == described(steady)
+            assert sharing(restarted) == sharing(steady)
+    return steady, restarted, unsaved
+
+
+def described(replica: Replica) -> Any:
+    return describe(sorted(replica.state.items()))
+
+
+def sharing(replica: Replica) -> tuple[int, ...]:
+    """How many shared objects and subclasses of dict the state has."""
+    text = repr(described(replica))
+    return tuple(map(text.count, ("the same as", "defaultdict", "Counter", "OrderedDict")))
+
+
+async def require_same_hash(one: Replica, other: Replica) -> None:
+    assert await one.machine.digest() == await other.machine.digest(), one.kind.__annotations__
+    assert one.machine.state_parts() == other.machine.state_parts()
+
+
+@pytest.mark.parametrize("count", COUNTS)
+def test_a_restart_keeps_types_shared_objects_and_the_hash(
+    count: int, request: pytest.FixtureRequest
+) -> None:
+    async def check(random: Random) -> None:
+        steady, restarted, unsaved = await run_both(generated_class(random), 5)
+        assert unsaved == []
+        await require_same_hash(steady, restarted)
+
+    for_many_seeds(check, count, request.node.nodeid)
+
+
+@pytest.mark.parametrize("level", [4, 5])
+@pytest.mark.parametrize("count", COUNTS)
+def test_a_state_that_cannot_be_restored_is_named_and_kept_in_the_log(
+    count: int, level: int, request: pytest.FixtureRequest
+) -> None:
+    async def check(random: Random) -> None:
+        _, _, unsaved = await run_both(generated_class(random, wrong=True), level)
+        for error in unsaved:
+            names = ("first", "second", "spare", "undeclared")
+            assert any(f"in the attribute {name}" in str(error) for name in names), error
+
+    for_many_seeds(check, count, request.node.nodeid)
+
+
+@pytest.mark.parametrize("count", COUNTS)
+def test_level_4_saves_a_plain_state_as_a_map_of_its_attributes(
+    count: int, request: pytest.FixtureRequest
+) -> None:
+    async def check(random: Random) -> None:
+        kind = generated_class(random, exact=True)
+        _, replica, unsaved = await run_both(kind, 4)
+        assert unsaved == []
+        (saved,) = (row.value[8:] for key, row in replica.rows.rows.items() if key)
+        assert len(saved) == len(msgspec.msgpack.encode(replica.state))
+        if "set" not in repr(described(replica)):
+            assert saved == msgspec.msgpack.encode(replica.state)
+
+    for_many_seeds(check, count, request.node.nodeid)
+
+
+def table_class(hint: Any, values: list[Any], random: Random) -> type:
+    """A class whose command `put(n)` stores ``values[n]`` in a table, and returns it."""
+
+    def put(self: Any, number: int) -> Any:
+        self.rows[str(number)] = value = rebuilt(values[number], random, {})
+        return value
+
+    def get(self: Any, number: int) -> Any:
+        return self.rows[str(number)]
+
+    get.__annotations__["return"] = hint
+    members = {"put": command(put), "get": query(get), "__annotations__": {"rows": Table[hint]}}
+    return type("Generated", (), members)
+
+
+@pytest.mark.parametrize("count", COUNTS)
+def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
+    count: int, request: pytest.FixtureRequest
+) -> None:
+    async def check(random: Random) -> None:
+        exact = random.random() < 0.5
+        shape = Generator(random, exact=exact, wrong=not exact).shape()
+        values = [shape.draw() for _ in range(STEPS)]
+        kind = table_class(shape.hint, values, random)
+        steady, restarted = await Replica.open(kind), await Replica.open(kind)
+        for number, value in enumerate(values):
+            put = await steady.call("put", number, sequence=number + 1)
+            await restarted.call("put", number, sequence=number + 1)
+            await restarted.restart()
+            await require_same_hash(steady, restarted)
+            got = await restarted.call("get", number)
+            if isinstance(put, Raised):
+                assert isinstance(put, RaisedWithMessage)
+                assert not exact, put
+                assert got.error == "KeyError"
+            else:
+                assert isinstance(got, Returned), got
+                assert not exact or methods_of(kind)["get"].result(got.value) == value
+
+    for_many_seeds(check, count, request.node.nodeid)
+
+
+@pytest.mark.parametrize("count", COUNTS)
+def test_a_result_arrives_unchanged_as_json_or_is_refused(
+    count: int, request: pytest.FixtureRequest
+) -> None:
+    async def check(random: Random) -> None:
+        shape = Generator(random, exact=True).shape(2)
+        method = methods_of(table_class(shape.hint, [], random))["get"]
+        for value in (shape.draw() for _ in range(5)):
+            with suppress(MethodRaised):
+                body = method.result_as_json(msgspec.msgpack.encode(value))
+                assert method.result_in_json(body) == value, shape.hint
+
+    for_many_seeds(check, count * 3, request.node.nodeid)
