@@ -125,7 +125,7 @@ def test_a_cluster_is_used_as_the_pages_say(reader: Reader) -> None:
 
 @pytest.mark.deep
 def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/embedding.md")
+    reader.reads("docs/embedding.md", "docs/changing-a-class.md")
 
 
 @pytest.mark.deep
@@ -169,6 +169,7 @@ def test_each_page_with_commands_is_read_above() -> None:
     read = {
         "README.md",
         "access.md",
+        "changing-a-class.md",
         "coordination.md",
         "embedding.md",
         "etcd.md",

@@ -22,7 +22,6 @@ from huffleraft.machine.class_changes import Changes
 from huffleraft.machine.class_columns import COLLECTIONS
 from huffleraft.machine.class_encoding import (
     STRICT_SINCE,
-    decoder_for,
     encode,
     encode_at_level_4,
     encode_canonical,
@@ -70,7 +69,6 @@ class Attributes:
         try:
             annotated = get_type_hints(kind)
             self._hints = {it: hint for it, hint in annotated.items() if not is_constant(hint)}
-            self._decoders = {it: decoder_for(hint) for it, hint in self._hints.items()}
             self._schemas = {it: Schema(hint) for it, hint in self._hints.items()}
             self._defaults = {it: getattr(kind, it) for it in self._hints if hasattr(kind, it)}
             """What the class has for all: a list there would be shared, and nobody's state."""
@@ -139,7 +137,7 @@ class Attributes:
         is_exact = not _is_dict_subclass(initial) and schema.fits_exactly(value)
         if level < STRICT_SINCE:
             data = encode_at_level_4(value, self._hints.get(attribute))
-        elif schema.has_sets or not is_exact:
+        elif not (is_exact and schema.is_canonical):
             data = encode_canonical(value)
         if is_exact:
             finder.trust(name, value)
@@ -148,18 +146,24 @@ class Attributes:
         return data
 
     def parts(self, one: object) -> dict[str, bytes]:
-        """Return each declared attribute of *one*, labelled with its name and its structure."""
+        """Return each declared attribute of *one*, labelled with its name and its structure.
+
+        Values are converted by their annotations, as a restart below level 5 converts them.
+        """
         parts = {}
         for name, (attribute, value) in self._state(one).items():
             if name in self._attribute_names:
                 schema = self._schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
-                    parts[f"attribute {attribute}#{schema.fingerprint}"] = encode_canonical(value)
+                    data = encode_canonical(value)
+                    if not schema.fits_exactly(value):
+                        data = encode_canonical(schema.decode(data))
+                parts[f"attribute {attribute}#{schema.fingerprint}"] = data
         return parts
 
     def _state(self, one: object) -> dict[str, tuple[str, Any]]:
         """Map the stored name of each attribute of *one* to its name and value."""
-        state = {}
+        state: dict[str, tuple[str, Any]] = {}
         for attribute, value in vars(one).items():
             name = self._stored_names.get(attribute, attribute)
             if name in state:
@@ -232,8 +236,8 @@ class Attributes:
         self._changes.report_unknown(kept, "the stored state", refuse=False)
 
     def _decode(self, attribute: str, data: bytes | msgspec.Raw, initial: dict[str, Any]) -> Any:
-        decoder = self._decoders.get(attribute) or decoder_for(Any)
-        return _like(initial.get(attribute), decoder.decode(data))
+        schema = self._schemas.get(attribute, _UNANNOTATED)
+        return _like(initial.get(attribute), schema.decode(data))
 
 
 def _is_dict_subclass(value: Any) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, is_dataclass
-from functools import cache
 from itertools import chain, compress, count, islice, repeat
 from operator import is_
 from typing import Any, Final, TypeAlias
@@ -44,7 +43,6 @@ def put(column: Column, positions: Sequence[int], values: Column) -> None:
         column[position] = value
 
 
-@cache
 def field_names(kind: type) -> tuple[str, ...] | None:
     """Return the fields of a record (a dataclass, Struct or attrs class), or None."""
     if issubclass(kind, msgspec.Struct):

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict
 from copy import copy
-from dataclasses import fields, is_dataclass
+from dataclasses import MISSING, fields, is_dataclass
 from functools import partial
-from itertools import chain
+from itertools import chain, repeat
+from operator import contains
 from types import GenericAlias, ModuleType
 from typing import Any, Final, get_args, get_origin
 
@@ -25,7 +26,7 @@ _SCALARS: Final = frozenset({type(None), bool, int, float, str, bytes})
 
 
 def encode_canonical(value: Any) -> bytes:
-    """Encode *value* with its sets sorted, since their order differs between processes.
+    """Encode *value* so that equal values have equal bytes. Above all, sort its sets.
 
     Raises TypeError or OverflowError for a value that msgspec cannot encode, and RecursionError for
     one that contains itself.
@@ -53,7 +54,7 @@ def _ordered(column: Column) -> Column | None:
         if issubclass(kind, SETS):
             values = sort_sets(values)
         # msgspec ignores `OrderedDict.move_to_end`, so these are always copied.
-        is_changed = issubclass(kind, (*SETS, OrderedDict))
+        is_changed = issubclass(kind, (*SETS, OrderedDict)) or _omit_defaults(kind, values)
         parts = split(kind, values)
         for label, part in parts.items():
             if (ordered := _ordered(part)) is not None:
@@ -71,6 +72,17 @@ def _ordered(column: Column) -> Column | None:
         result = result or column.copy()
         put(result, positions, values)
     return result
+
+
+def _omit_defaults(kind: type, values: Column) -> bool:
+    """Return whether one of these records gets a field from its class instead of its `__dict__`.
+
+    msgspec decodes a missing field this way, and then leaves it out when it encodes the record.
+    """
+    if not is_dataclass(kind) or not hasattr(values[0], "__dict__"):
+        return False
+    inherited = (one.name for one in fields(kind) if one.default not in (MISSING, msgspec.UNSET))
+    return any(not all(map(contains, map(vars, values), repeat(name))) for name in inherited)
 
 
 def encode_at_level_4(value: Any, hint: Any) -> bytes:
@@ -112,8 +124,3 @@ def decode_dict_subclass(hint: Any, value: Any, codec: ModuleType = msgspec.msgp
     hook = partial(decode_dict_subclass, codec=codec)
     items = codec.decode(codec.encode(value), type=plain, dec_hook=hook)
     return defaultdict(None, items) if kind is defaultdict else kind(items)
-
-
-def decoder_for(hint: Any) -> msgspec.msgpack.Decoder[Any]:
-    """Return a decoder for an attribute or a result with the annotation *hint*."""
-    return msgspec.msgpack.Decoder(hint, dec_hook=decode_dict_subclass)

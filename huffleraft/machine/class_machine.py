@@ -68,6 +68,7 @@ class ClassMachine(Engine[Operation]):
     """One object of *kind* on one node; implements `ports.DurableStateMachine`."""
 
     _keeps_attributes = True
+    _compares_answers = False  # two versions of a class may encode one result differently
 
     def __init__(self, *arguments: Any, kind: type, **named: Any) -> None:
         """Raises ConfigurationInvalid for a class that cannot be replicated."""

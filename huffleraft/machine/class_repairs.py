@@ -34,11 +34,11 @@ from huffleraft.machine.class_columns import (
 )
 from huffleraft.machine.class_encoding import (
     DICT_SUBCLASSES,
-    decoder_for,
     encode,
     encode_canonical,
     sort_sets,
 )
+from huffleraft.machine.class_schema import Schema
 
 Types: TypeAlias = Mapping[str, type]
 """The types that a repair may name. Nothing is ever imported by a stored name."""
@@ -228,7 +228,7 @@ def _convert(kind: type, values: Column) -> Column:
 
 
 def _decode(kind: type, data: bytes) -> Column:
-    return list(decoder_for(GenericAlias(list, kind)).decode(data))
+    return list(Schema(GenericAlias(list, kind)).decode(data))
 
 
 def _differing(kind: type, values: Column, copies: Column) -> list[int]:
@@ -284,7 +284,8 @@ def _is_alike(value: Any, copy: Any) -> bool:
         return value.__code__ is copy.__code__
     if isinstance(value, type):
         return value is copy
-    return type(value).__eq__ is object.__eq__ or bool(value == copy)
+    kind: Any = type(value)
+    return kind.__eq__ is object.__eq__ or bool(value == copy)
 
 
 def _prune(repair: Repair) -> bool:

@@ -1,4 +1,4 @@
-"""The structure that an annotation describes, to notice when two versions of a class differ."""
+"""Decode values by an annotation, and notice when they come from another version of it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import msgspec
 from msgspec import inspect as info
 
 from huffleraft.codec.fields import UNREADABLE
-from huffleraft.machine.class_encoding import DICT_SUBCLASSES, encode
+from huffleraft.machine.class_encoding import DICT_SUBCLASSES, decode_dict_subclass, encode
 from huffleraft.machine.class_exactness import decodes_exactly
 
 _RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
@@ -21,10 +21,19 @@ class Schema:
     """The types and field names inside one annotation."""
 
     def __init__(self, hint: Any) -> None:
+        """Raises TypeError for an annotation that msgspec does not support."""
+        self.decode = msgspec.msgpack.Decoder(hint, dec_hook=decode_dict_subclass).decode
         self._type = info.type_info(hint)
         described = list(_describe(self._type, []))
+        # msgspec 0.23 does not recognize a field whose name is not ASCII until this process has
+        # encoded that name once.
+        encode(described)
         self._has_records = "record" in described
-        self.has_sets = not {"SetType", "FrozenSetType"}.isdisjoint(described)
+        has_sets = not {"SetType", "FrozenSetType"}.isdisjoint(described)
+        self.is_canonical = not has_sets and "with a default" not in described
+        """Whether a value that fits exactly has the same bytes without `encode_canonical`."""
+        self.may_hide_sets = "AnyType" in described or (has_sets and self._has_records)
+        """Whether `encode_at_level_4` may leave sets unsorted."""
         self.fingerprint = fingerprint(described)
         """Equal for annotations of the same structure, whatever their classes are called."""
 
@@ -81,6 +90,8 @@ def _describe(node: info.Type, seen: list[type]) -> Iterator[str]:
         yield "record"
         for field in node.fields:
             yield field.encode_name
+            if not field.required:
+                yield "with a default"
             yield from _describe(field.type, seen)
 
 

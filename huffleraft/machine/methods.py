@@ -33,7 +33,6 @@ from huffleraft.errors import BadRequest, ConfigurationInvalid, MethodRaised
 from huffleraft.machine.class_encoding import (
     STRICT_SINCE,
     decode_dict_subclass,
-    decoder_for,
     encode,
     encode_at_level_4,
     encode_canonical,
@@ -142,11 +141,8 @@ class Method:
         self._by_name = msgspec.defstruct(self.name, members, forbid_unknown_fields=True)
         self._arguments = msgspec.msgpack.Decoder(self._by_place)
         self._returns = hints.get("return", Any)
-        self._result = decoder_for(self._returns)
-
-    @cached_property
-    def _schema(self) -> Schema:
-        return Schema(GenericAlias(tuple, tuple(self.parameters.values())))
+        self._result = Schema(self._returns)
+        self._schema = Schema(GenericAlias(tuple, tuple(self.parameters.values())))
 
     @cached_property
     def _packed_defaults(self) -> list[bytes | None]:

@@ -104,6 +104,7 @@ class TableMachine(ClassMachine):
         return {
             one.prefix: f"table {attribute}#{one.schema.fingerprint}"
             for attribute, one in self._formats.items()
+            if not one.schema.may_hide_sets  # rows written at level 4 differ harmlessly, for good
         }
 
     # Applying.

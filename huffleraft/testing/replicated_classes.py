@@ -84,8 +84,8 @@ class _Replica:
         before = self.machine.state_parts()
         result = without_message(decode_result(await self.machine.query(self._encode(step))))
         after = self.machine.state_parts()
-        changed = sorted(name.partition("#")[0] for name, _ in before.items() ^ after.items())
-        require(not changed, "a query changes nothing", f"{step.name} changed {changed[:1]}")
+        changed = sorted({name.partition("#")[0] for name, _ in before.items() ^ after.items()})
+        require(not changed, "a query changes nothing", f"{step.name} changed {', '.join(changed)}")
         return result
 
     def _encode(self, step: _Step) -> bytes:

@@ -42,8 +42,8 @@ class Replica:
 
     def __init__(self, kind: type, level: int) -> None:
         self.kind, self.level, self.rows = kind, level, MemoryRows()
-        members = Configuration.of({"n1": "n1:1"}, level=level, machine=kind.__name__)
-        self._log = [Entry(1, 1, members), Entry(1, 2, encode_entry(encode(Register()), 0))]
+        self.members = Configuration.of({"n1": "n1:1"}, level=level, machine=kind.__name__)
+        self._log = [Entry(1, 1, self.members), Entry(1, 2, encode_entry(encode(Register()), 0))]
 
     @classmethod
     async def open(cls, kind: type, level: int = levels.NEWEST) -> Self:

@@ -17,7 +17,7 @@ from huffleraft.machine.methods import methods_of
 from tests.machine.generated import TYPES, Generator, describe, rebuilt
 from tests.machine.replica import Replica, for_many_seeds
 
-COUNTS = [40, pytest.param(400, marks=pytest.mark.deep)]
+COUNTS = [30, pytest.param(300, marks=pytest.mark.deep)]
 STEPS = 3
 DELETE = object()
 

@@ -1,0 +1,409 @@
+"""Every case of docs/changing-a-class.md, and generated changes that it does not allow."""
+
+from __future__ import annotations
+
+from dataclasses import make_dataclass
+from random import Random
+from typing import Any
+
+import msgspec
+import pytest
+
+from huffleraft import Table, command, query
+from huffleraft.core import Snapshot
+from huffleraft.errors import ConfigurationInvalid, MachineMismatch, StateNotSaved
+from huffleraft.machine.class_messages import Returned
+from tests.kv.memory_rows import Copied
+from tests.machine.replica import Replica, call, for_many_seeds
+
+pytestmark = pytest.mark.anyio
+
+FIRST = """
+@dataclass
+class Order:
+    what: str
+    size: int = 1
+
+class Shop:
+    orders: list[Order] = []
+    hits: int = 0
+
+    @command
+    def sell(self, what: str) -> int:
+        self.hits += 1
+        self.orders.append(Order(what))
+        return len(self.orders)
+
+    @command
+    def take(self, order: Order) -> str:
+        return order.what
+
+    @query
+    def sold(self) -> list[str]:
+        return [one.what for one in self.orders]
+"""
+WITH_TABLES = """
+@dataclass
+class Order:
+    what: str
+    size: int = 1
+
+class Shop:
+    orders: Table[Order]
+
+    @command
+    def sell(self, what: str) -> Order:
+        self.orders[what] = Order(what)
+        return self.orders[what]
+
+    @command
+    def take(self, order: Order) -> str:
+        return order.what
+
+    @query
+    def sold(self) -> list[str]:
+        return [one.what for one in self.orders.values()]
+"""
+SAVING_ITSELF = """
+class Shop:
+    def __init__(self):
+        self.orders = []
+
+    def save(self):
+        return ",".join(self.orders).encode()
+
+    def load(self, saved):
+        self.orders = [one for one in saved.decode().split(",") if one]
+
+    @command
+    def sell(self, what: str) -> None:
+        self.orders.append(what)
+
+    @command
+    def take(self, order: dict[str, str]) -> None: ...
+
+    @query
+    def sold(self) -> list[str]:
+        return self.orders
+"""
+HEADER = "from dataclasses import dataclass\nimport msgspec\n"
+CLASS, SIZE, HITS = "class Shop:", "    size: int = 1", "    hits: int = 0"
+SELL, SOLD = "def sell(self, what: str", "    @query\n    def sold"
+UNSET_FIELD = (SIZE, f"{SIZE}\n    note: str | msgspec.UnsetType = msgspec.UNSET")
+NEW_ARGUMENT = (SELL, f"{SELL}, paid: bool = False")
+NEW_COMMAND = (SOLD, f"    @command\n    def reset(self) -> None: ...\n{SOLD}")
+NEW_ATTRIBUTE = (HITS, f"{HITS}\n    refunds: list[str] = []")
+NEW_TABLE = (CLASS, f"{CLASS}\n    refunds: Table[int]")
+NO_HITS = [(HITS, ""), ("self.hits += 1", "")]
+RENAMED = ("orders", "sales")
+
+
+def declaring(line: str) -> tuple[str, str]:
+    return CLASS, f"{CLASS}\n    {line}"
+
+
+def version(source: str, *edits: tuple[str, str]) -> type:
+    """The class Shop of *source*, with each text replaced."""
+    for old, new in edits:
+        assert old in source
+        source = source.replace(old, new)
+    scope: dict[str, Any] = {"Table": Table, "command": command, "query": query}
+    exec(compile(HEADER + source, "shop.py", "exec", dont_inherit=True), scope)
+    return scope["Shop"]
+
+
+async def sold(replica: Replica) -> list[str]:
+    result = await replica.call("sold")
+    assert isinstance(result, Returned), result
+    return msgspec.msgpack.decode(result.value)
+
+
+ALLOWED = {
+    "add a command": (FIRST, NEW_COMMAND),
+    "add an argument": (FIRST, NEW_ARGUMENT),
+    "add an attribute": (FIRST, NEW_ATTRIBUTE),
+    "add a table": (WITH_TABLES, NEW_TABLE),
+    "add a field in an attribute": (
+        FIRST.replace("order: Order", "order: dict[str, str]").replace("order.what", "''"),
+        (SIZE, f"{SIZE}\n    note: str = ''"),
+    ),
+    "add a field in a table, an argument and a result": (WITH_TABLES, UNSET_FIELD),
+    "rename an attribute": (FIRST, RENAMED, declaring("__stored_as__ = {'sales': 'orders'}")),
+    "rename a table": (WITH_TABLES, RENAMED, declaring("__stored_as__ = {'sales': 'orders'}")),
+    "rename a command": (
+        FIRST,
+        (
+            SELL,
+            f"{SELL}) -> int: return self.vend(what)\n    @command\n    def vend(self, what: str",
+        ),
+    ),
+    "rename an argument": (FIRST, ("order: Order", "it: Order"), ("order.what", "it.what")),
+    "rename a dataclass": (FIRST, ("Order", "Purchase")),
+    "rename a field": (
+        WITH_TABLES,
+        ("@dataclass\nclass Order:", "class Order(msgspec.Struct):"),
+        (SIZE, "    amount: int = msgspec.field(name='size', default=1)"),
+    ),
+    "remove an attribute": (FIRST, *NO_HITS, declaring("__removed__ = {'hits'}")),
+    "remove a table": (
+        WITH_TABLES.replace(*NEW_TABLE),
+        ("refunds: Table[int]", "__removed__ = {'refunds'}"),
+    ),
+    "remove a field in an attribute": (
+        FIRST,
+        (SIZE, ""),
+        declaring("__removed__ = {'Order.size'}"),
+    ),
+    "remove a query": (
+        FIRST + "    @query\n    def spare(self): ...",
+        ("@query\n    def spare", "def spare"),
+    ),
+    "widen a type": (FIRST, ("hits: int", "hits: int | None")),
+    "save in a new format": (
+        SAVING_ITSELF,
+        ('",".join', '";".join'),
+        ('.split(",")', '.replace(";", ",").split(",")'),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", ALLOWED)
+async def test_a_change_is_rolled_out_node_by_node(case: str) -> None:
+    source, *edits = ALLOWED[case]
+    old, new = version(source), version(source, *edits)
+    nodes = [await Replica.open(old) for _ in range(3)]
+    joiner = await Replica.open(new)  # which replays the whole log
+    expected: list[str] = []
+
+    async def sell_through_each_node() -> None:
+        for proposer in nodes:
+            expected.append(f"item {len(expected):02}")
+            for proposed in (
+                call(proposer.kind, "take", {"what": "tea"}),
+                call(proposer.kind, "sell", expected[-1], sequence=len(expected)),
+            ):
+                results = [await node.apply(proposed) for node in (*nodes, joiner)]
+                assert isinstance(results[0], Returned)
+                assert results == [results[0]] * 4
+
+    for number, node in enumerate(nodes):
+        await sell_through_each_node()
+        await (node.start(new) if number == 1 else node.restart(new))  # one of them crashes
+        if source is not SAVING_ITSELF:
+            for other in nodes:
+                ours, theirs = node.machine.state_parts(), other.machine.state_parts()
+                assert all(ours[name] == theirs[name] for name in ours.keys() & theirs.keys())
+
+    for node in nodes:
+        assert await sold(node) == expected
+        assert await node.machine.digest() == await joiner.machine.digest()
+
+
+@pytest.mark.parametrize("source, added", [(FIRST, NEW_ATTRIBUTE), (WITH_TABLES, NEW_TABLE)])
+async def test_going_back_needs_the_addition_listed_as_removed(source: str, added: Any) -> None:
+    refund = "self.refunds['tea'] = 1" if added is NEW_TABLE else "self.refunds.append('tea')"
+    replica = await Replica.open(version(source, added, ("return order.what", refund)))
+    await replica.call("sell", "tea")
+    await replica.call("take", {"what": "tea"})
+    with pytest.raises(MachineMismatch, match="has refunds"):
+        await replica.restart(version(source))
+    await replica.start(version(source, declaring("__removed__ = {'refunds'}")))
+    assert await sold(replica) == ["tea"]
+
+
+REFUSED = {
+    "has orders, which this version of Shop does not declare": [
+        (FIRST, RENAMED),
+        (WITH_TABLES, RENAMED),
+    ],
+    "has hits": [(FIRST, *NO_HITS)],
+    "has Order.size": [(FIRST, ("size", "amount")), (WITH_TABLES, (SIZE, ""))],
+    "cannot load the attribute orders.*missing required field `price`": [
+        (FIRST, (SIZE, f"    price: int\n{SIZE}"))
+    ],
+    "cannot load the table orders.*missing required field `price`": [
+        (WITH_TABLES, (SIZE, f"    price: int\n{SIZE}"))
+    ],
+    "cannot load the attribute hits": [(FIRST, ("hits: int = 0", "hits: str = ''"))],
+    r"not in tables \(hits, orders\)": [(FIRST, (FIRST, WITH_TABLES))],
+    "was stored in tables": [(WITH_TABLES, (WITH_TABLES, FIRST))],
+    "cannot load its saved state: JSONDecodeError": [
+        (SAVING_ITSELF, ("saved.decode()", "__import__('json').loads(saved)"))
+    ],
+}
+
+
+@pytest.mark.parametrize(
+    "why, number", [(it, n) for it in REFUSED for n in range(len(REFUSED[it]))]
+)
+async def test_a_class_that_does_not_fit_is_refused_and_loses_nothing(
+    why: str, number: int
+) -> None:
+    source, *edits = REFUSED[why][number]
+    replica = await Replica.open(version(source))
+    await replica.call("sell", "tea")
+    with pytest.raises(MachineMismatch, match=why) as refused:
+        await replica.restart(version(source, *edits))
+    assert refused.value.exit_code == 23
+    await replica.start(version(source))
+    assert await sold(replica) == ["tea"]
+
+
+@pytest.mark.parametrize("source", [FIRST, WITH_TABLES])
+async def test_below_level_5_a_rename_causes_a_warning_and_keeps_the_data(
+    source: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    replica = await Replica.open(version(source), level=4)
+    await replica.call("sell", "tea")
+    await replica.restart(version(source, RENAMED))
+    assert "has orders, which this version of Shop does not declare" in caplog.text
+    await replica.call("sell", "milk")
+    stored_as = "__stored_as__ = {'sales': 'orders'}; __removed__ = {'sales'}"
+    await replica.restart(version(source, RENAMED, declaring(stored_as)))
+    assert await sold(replica) == ["tea"]
+
+
+@pytest.mark.parametrize(
+    "edit, level, arguments, why",
+    [
+        (NEW_COMMAND, 5, ("reset",), "has no command 'reset'"),
+        (NEW_ARGUMENT, 5, ("sell", "tea", True), "Shop with 'sell'"),
+        (NEW_ARGUMENT, 4, ("sell", "tea"), "Shop with 'sell'"),
+        (UNSET_FIELD, 5, ("take", {"what": "tea", "note": "hot"}), "no field Order.note"),
+    ],
+)
+async def test_an_old_node_stops_at_what_is_new_and_goes_on_with_the_new_class(
+    edit: tuple[str, str], level: int, arguments: tuple[Any, ...], why: str
+) -> None:
+    new = version(FIRST, edit)
+    replica = await Replica.open(version(FIRST), level)
+    with pytest.raises(MachineMismatch, match=why):
+        await replica.apply(call(new, *arguments, level=level))
+    await replica.start(new)
+    assert replica.machine.last_applied == 3
+
+
+async def test_an_old_node_that_cannot_load_a_snapshot_writes_nothing_over_it() -> None:
+    new = version(FIRST, NEW_ATTRIBUTE)
+    leader, lagging = await Replica.open(new), await Replica.open(version(FIRST))
+    await leader.call("sell", "tea")
+    await leader.machine.flush()
+    lagging.rows.staged = Copied(leader.rows.rows, leader.rows.session_rows)
+    with pytest.raises(MachineMismatch, match="has refunds"):
+        await lagging.machine.restore(Snapshot(3, 1, leader.members))
+    with pytest.raises(StateNotSaved):
+        await lagging.machine.flush()
+    await lagging.start(new)
+    assert await sold(lagging) == ["tea"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "__stored_as__ = ['orders']",
+        "__stored_as__ = {'former': 'orders'}",
+        "__stored_as__ = {'orders': 'a/b'}",
+        "__removed__ = 'spare'",
+        "__removed__ = {'orders'}",
+    ],
+)
+@pytest.mark.parametrize("source", [FIRST, WITH_TABLES])
+async def test_a_wrong_declaration_is_refused(source: str, line: str) -> None:
+    with pytest.raises(ConfigurationInvalid, match=line.split(maxsplit=1)[0]):
+        await Replica.open(version(source, declaring(line)))
+
+
+# Generated changes.
+
+
+def with_names(names: list[str], kind: str, seen: list[Any]) -> type:
+    """A class that has *names* as its *kind* of thing, and appends what it reads to *seen*."""
+    record = make_dataclass("Record", [(name, int, 0) for name in names])
+    hints: dict[str, Any] = {
+        "attributes": dict.fromkeys(names, int),
+        "tables": dict.fromkeys(names, Table[int]),
+        "fields": {"records": dict[str, list[record | None]]},
+        "fields in a table": {"records": Table[list[record | None]]},
+    }.get(kind, {})
+
+    def write(self: Any, values: dict[str, int]) -> None:
+        if "records" in hints:
+            records = getattr(self, "records", {})
+            records[str(len(records))] = [None, record(**values)]
+            vars(self)["records"] = records
+        for name in hints.keys() & values.keys():
+            if kind == "tables":
+                getattr(self, name)["key"] = values[name]
+            else:
+                setattr(self, name, values[name])
+
+    def read(self: Any) -> None:
+        if "records" in hints:
+            seen.append(vars(self.records[max(self.records)][1]))
+        elif kind == "tables":
+            seen.append({name: getattr(self, name).get("key", 0) for name in names})
+        else:
+            seen.append({name: getattr(self, name, 0) for name in names})
+
+    def give(self: Any, value: Any) -> None:
+        seen.append(vars(value))
+
+    give.__annotations__["value"] = record
+    scope = {"seen": seen}
+    parameters = "".join(f", {name}: int = 0" for name in names)
+    arguments = "".join(f"{name}={name}, " for name in names)
+    exec(f"def take(self{parameters}): seen.append(dict({arguments}))", scope)
+    methods = {one.__name__: command(one) for one in (write, read, give, scope["take"])}
+    return type("Generated", (), {"__annotations__": hints, **methods})
+
+
+def used(values: dict[str, int]) -> dict[str, int]:
+    return {name: value for name, value in values.items() if value}
+
+
+def test_stored_data_is_all_there_after_any_change_or_the_node_names_it(
+    request: pytest.FixtureRequest,
+) -> None:
+    async def check(random: Random) -> None:
+        kind = random.choice(["attributes", "tables", "fields", "fields in a table"])
+        before, after = (random.sample(["a", "a0", "b", "ab"], random.randint(1, 4)) for _ in "12")
+        seen: list[dict[str, int]] = []
+        replica = await Replica.open(with_names(before, kind, seen))
+        values = {name: random.randint(1, 9) for name in before}
+        await replica.call("write", values)
+        lost = sorted(set(before) - set(after))
+        if lost:
+            with pytest.raises(MachineMismatch, match=rf"has (Record\.)?{lost[0]}\b"):
+                await replica.restart(with_names(after, kind, seen))
+        else:
+            await replica.restart(with_names(after, kind, seen))
+            await replica.call("read")
+            assert used(seen[-1]) == values
+
+    for_many_seeds(check, 60, request.node.nodeid)
+
+
+def test_a_node_gets_all_arguments_of_any_other_version_or_stops(
+    request: pytest.FixtureRequest,
+) -> None:
+    async def check(random: Random) -> None:
+        ours, theirs = (["a", "b", "c"][: random.randint(1, 3)] for _ in range(2))
+        seen: list[dict[str, int]] = []
+        replica = await Replica.open(with_names(ours, "arguments", seen))
+        proposer = with_names(theirs, "arguments", [])
+        values = {name: random.randint(0, 1) for name in theirs}
+        if random.random() < 0.5:
+            proposed, fits = (
+                call(proposer, "take", *values.values()),
+                used(values).keys() <= set(ours),
+            )
+        else:
+            proposed, fits = call(proposer, "give", values), values.keys() <= set(ours)
+        if fits:
+            await replica.apply(proposed)
+            assert used(seen[-1]) == used(values)
+        else:
+            with pytest.raises(MachineMismatch):
+                await replica.apply(proposed)
+
+    for_many_seeds(check, 60, request.node.nodeid)
