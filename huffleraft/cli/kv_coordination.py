@@ -14,6 +14,7 @@ from huffleraft.cli.exits import end
 from huffleraft.cli.kv_requests import client_for, printable, shown, value_of
 from huffleraft.cli.output import Output, notice_if_slow
 from huffleraft.client import Change, Delete, Put, Transaction
+from huffleraft.codec.json_values import check_value_count
 from huffleraft.errors import BadRequest, HistoryGone, TransactionRefused
 
 _READ_MAX: Final = 4 << 20
@@ -44,11 +45,13 @@ def transact(endpoints: str, timeout: float) -> None:
     """Run the transaction on standard input, and write what it came to."""
     try:
         with open(0, "rb", closefd=False) as given:
-            asked = msgspec.json.decode(given.read(_READ_MAX), type=Transaction)
-    except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
+            text = given.read(_READ_MAX)
+        check_value_count(text)
+        asked = msgspec.json.decode(text, type=Transaction)
+    except (OSError, BadRequest, msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise typer.BadParameter(
             f'standard input has no transaction such as {{"then": [{{"do": "add", "key": "n"}}]}}: '
-            f"{error}"
+            f"{str(error)[:500]}"
         ) from None
     with client_for(endpoints, timeout) as client, _refusals(), notice_if_slow(endpoints, timeout):
         done = client.transact(*asked.then, when=asked.when, otherwise=asked.otherwise)

@@ -48,6 +48,7 @@ CAS_BODY_BYTES_MAX: Final = 2 * (4 * math.ceil(VALUE_BYTES_MAX / 3)) + 4096
 BACKUP_PIECE_BYTES: Final = 256 << 10
 """What one answer holds of a backup: a slow line has to carry it in the time of one request."""
 
+CALL_PATH: Final = b"/v1/call/"
 CAS_PATH: Final = b"/v1/cas/"
 KV_PATH: Final = b"/v1/kv/"
 LOCK_WAIT_PATH: Final = b"/v1/locks/wait"
@@ -65,6 +66,11 @@ _ETCD_OPEN_BYTES_MAX: Final = 4 << 10
 def is_for_etcd(path: bytes) -> bool:
     """Whether *path* is one of etcd's API, which is spoken here as well."""
     return path.startswith(b"/v3/") or path == b"/version"
+
+
+def resolve_alias(path: bytes) -> bytes:
+    """Return *path* with `/v3beta/` replaced by `/v3/`, since etcd 3.4 serves both."""
+    return b"/v3/" + path.removeprefix(b"/v3beta/") if path.startswith(b"/v3beta/") else path
 
 
 def body_bytes_max(path: bytes) -> int:

@@ -29,7 +29,7 @@ class Request(msgspec.Struct, frozen=True, gc=False):
 
     method: str
     path: bytes
-    """As it was sent: still percent-encoded."""
+    """As it was sent, still percent-encoded, except that `/v3beta/` has become `/v3/`."""
     query: bytes
     """What follows the first question mark; empty where there is none."""
     headers: Headers

@@ -24,6 +24,8 @@ RETRY_MS = 100
 _CALL_BACK_MS = 500
 """The pause advised before a newcomer that did not answer is called again."""
 
+_DETAIL_LENGTH_MAX = 1_000
+
 
 @dataclass(frozen=True, slots=True)
 class Problem:
@@ -61,6 +63,12 @@ class Problem:
 def malformed(why: str) -> Problem:
     """Bytes that are no request."""
     return Problem(400, "bad-request", f"the request cannot be understood: {why}")
+
+
+def shorten(detail: str) -> str:
+    """Cut the middle out of a long message: a decoder quotes bad input, whatever its length."""
+    half = _DETAIL_LENGTH_MAX // 2
+    return detail if len(detail) <= _DETAIL_LENGTH_MAX else f"{detail[:half]}...{detail[-half:]}"
 
 
 def refused(status: int, code: str, detail: str) -> Problem:
@@ -239,7 +247,7 @@ def problem_of(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
         case errors.OutcomeUnknown() | errors.TransferUndecided():
             return Problem(504, error.code, str(error), definite=False)
         case errors.InvalidKey() | errors.BadRequest() | errors.LeaseDisabled():
-            return Problem(400, error.code, str(error))
+            return Problem(400, error.code, shorten(str(error)))
         case errors.ValueTooLarge():
             return Problem(413, error.code, str(error))
         case errors.MethodRaised():

@@ -25,7 +25,37 @@ _TOLD_BYTES: Final = 256 << 10
 """Of changes that are told at once; all of one entry always are."""
 
 _SCANNED_KEYS: Final = 1_000
-"""Changed keys that a watch looks through before it lets other tasks run."""
+"""Changed keys that all watches of a node together look through before other tasks may run."""
+
+
+class ScanBudget:
+    """Spreads the work of a node's watches over iterations of the event loop.
+
+    One large entry wakes all its watches at once. If they all read it in the same iteration, they
+    would delay heartbeats until the leader is deposed.
+    """
+
+    def __init__(self) -> None:
+        self.scanned = 0
+        """Keys looked through since the last pause."""
+        self._pause: anyio.Event | None = None
+
+    async def wait(self) -> None:
+        """Return once a watch may read.
+
+        This is shielded, or a poll with a short timeout might never catch up.
+        """
+        while self.scanned >= _SCANNED_KEYS:
+            with anyio.CancelScope(shield=True):
+                await (self._take_pause() if self._pause is None else self._pause.wait())
+
+    async def _take_pause(self) -> None:
+        self._pause = pause = anyio.Event()
+        try:
+            await anyio.lowlevel.checkpoint()
+        finally:
+            self.scanned, self._pause = 0, None
+            pause.set()
 
 
 class Watch:
@@ -59,17 +89,15 @@ class Watch:
 
     async def next(self) -> tuple[Change, ...]:
         """The next changes, once there are any.  Raises HistoryGone where some are lost."""
-        while not (changes := self._read()):
-            if self._has_more:  # shielded, or a poll with a short timeout might never catch up
-                await anyio.lowlevel.cancel_shielded_checkpoint()
-            else:
-                self._wakeup = anyio.Event()
-                await self._wakeup.wait()
-        return changes
+        while True:
+            while self._has_more:
+                await self._watches.budget.wait()
+                if changes := self._read():
+                    return changes
+            self._wakeup = anyio.Event()
+            await self._wakeup.wait()
 
     def _read(self) -> tuple[Change, ...]:
-        if not self._has_more:
-            return ()
         history, applied = self._watches.history, self._watches.applied
         if self._after + 1 < history.first:
             raise HistoryGone(self._after + 1, history.first)
@@ -81,6 +109,7 @@ class Watch:
                 found.append(Replaced(index, told, before) if before else Change(index, told))
                 size += sum(len(one.key) + len(one.value or b"") for one in told + before)
             scanned += len(changed)
+            self._watches.budget.scanned += len(changed)
             if size >= _TOLD_BYTES or scanned >= _SCANNED_KEYS:
                 self._after = index
                 return tuple(found)
@@ -107,6 +136,7 @@ class Watches:
 
     def __init__(self, history: History, applied: Callable[[], LogIndex]) -> None:
         self.history = history
+        self.budget = ScanBudget()
         self._applied = applied
         self._by_prefix: dict[str, dict[Watch, None]] = {}
         """By what all their keys begin with; a single key begins with itself."""

@@ -197,6 +197,18 @@ def test_a_value_that_is_too_large_is_a_usage_error() -> None:
     assert "more than 1048576 bytes" in told
 
 
+@pytest.mark.parametrize(
+    "given, words",
+    [
+        (b'{"when":[' + b"{}," * 1_000_000 + b"{}]}", "more than 8,192 JSON values"),
+        (b'{"do":"transaction","then":[' * 2_000 + b"]}" * 2_000, "transaction"),
+    ],
+    ids=["long", "deep"],
+)
+def test_an_oversized_transaction_is_a_usage_error(given: bytes, words: str) -> None:
+    assert words in Shell("127.0.0.1:1").sentence("transact", code=2, given=given)
+
+
 def test_a_cluster_that_is_not_there_is_told_with_what_to_do() -> None:
     (address,) = free_addresses(1)
     told = Shell(address).sentence("put", "a", "1", "--timeout", "0.5", code=3)

@@ -13,6 +13,8 @@ from urllib.parse import unquote
 
 from starlette.responses import Response as AsgiResponse
 
+from huffleraft.codec.json_values import check_value_count
+from huffleraft.http.limits import CALL_PATH
 from huffleraft.http.messages import BodyAwaited, Headers, Request, Response
 from huffleraft.http.problems import PROBLEM_TYPE, Problem
 
@@ -42,6 +44,8 @@ async def run(app: AsgiApp, request: Request) -> Response:
     async def receive() -> Message:
         if request.body is None:
             raise BodyAwaited
+        if not request.path.startswith(CALL_PATH):  # a method may take a long list
+            check_value_count(request.body)
         # Once the body is read there is nothing to wait for: the client is heard again only
         # after its answer.
         return events.pop() if events else {"type": "http.disconnect"}

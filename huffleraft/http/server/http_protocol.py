@@ -50,7 +50,6 @@ class HttpProtocol:
     __slots__ = (
         "_bodiless",
         "_body",
-        "_body_bytes",
         "_body_max",
         "_check_caller",
         "_continue_due",
@@ -85,8 +84,7 @@ class HttpProtocol:
         self._continue_due = False
         # The request that is coming in; its body is not in it yet.
         self._head: Request | None = None
-        self._body: list[bytes] = []
-        self._body_bytes = 0
+        self._body = bytearray()  # not a list: a body may come in millions of tiny chunks
         self._body_max = 0
 
     # For the connection.
@@ -138,7 +136,7 @@ class HttpProtocol:
     @property
     def body_bytes(self) -> tuple[int, int]:
         """Of the body that is coming in: how many bytes are here, and how many there may be."""
-        return self._body_bytes, self._body_max
+        return len(self._body), self._body_max
 
     @property
     def expects_continue(self) -> bool:
@@ -219,12 +217,11 @@ class HttpProtocol:
             return
         self._unmarked = 0
         self._continue_due = False
-        self._body_bytes += len(body)
-        if self._body_bytes > self._body_max:
+        if len(self._body) + len(body) > self._body_max:
             self._body.clear()
             self._refuse(body_too_large(None, self._body_max), self._head.path)
             return
-        self._body.append(body)
+        self._body += body
 
     def on_message_complete(self) -> None:
         """A request is whole."""
@@ -233,9 +230,8 @@ class HttpProtocol:
         if head is None or self._refusal is not None:
             return
         if self._body:
-            pieces, self._body, self._body_bytes = self._body, [], 0
-            body = pieces[0] if len(pieces) == 1 else b"".join(pieces)
-            head = msgspec.structs.replace(head, body=body)
+            head = msgspec.structs.replace(head, body=bytes(self._body))
+            self._body.clear()
         self.phase = Phase.IDLE
         self._continue_due = False
         self._last = not head.keep_alive

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from huffleraft.http.limits import HEAD_BYTES_MAX, HEADERS_MAX
+from huffleraft.http.limits import HEAD_BYTES_MAX, HEADERS_MAX, resolve_alias
 from huffleraft.http.messages import Request
 from huffleraft.http.problems import Problem, body_too_large, head_too_large, malformed, refused
 
@@ -55,6 +55,7 @@ def head_of(
     if connection:
         tokens = {token.strip() for token in connection.split(b",")}
         keep_alive = b"close" not in tokens and (http_1_1 or b"keep-alive" in tokens)
+    path = resolve_alias(path)  # here, so that access rules, limits and routes see the same path
     return Request(method.decode("ascii"), path, query, tuple(lowered), b"", keep_alive, http_1_1)
 
 

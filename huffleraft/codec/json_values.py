@@ -1,0 +1,34 @@
+"""Count the values in a JSON request before it is decoded.
+
+Decoding takes time and memory for each value, and a few megabytes can hold a million. A node
+decodes on its event loop, so one such request could delay heartbeats until the leader is deposed.
+Counting uses only methods of `bytes`, and creates no object per value.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from huffleraft.errors import BadRequest
+
+JSON_VALUES_MAX: Final = 8_192
+"""Values in one request. The largest valid transaction or membership change has fewer."""
+
+
+def check_value_count(text: bytes) -> None:
+    """Raise BadRequest if *text* has more than `JSON_VALUES_MAX` JSON values.
+
+    Nested values are counted, and an empty array or object counts twice. Malformed JSON may pass,
+    but a decoder then fails before it has built more values than the limit.
+    """
+    if len(text) < JSON_VALUES_MAX:
+        return
+    # Without these two escapes, every quote that is left starts or ends a string.
+    unescaped = text.replace(b"\\\\", b"").replace(b'\\"', b"")
+    # Each value has at most two strings, its name and itself, and so at most four quotes.
+    quotes_max = 4 * JSON_VALUES_MAX
+    parts = unescaped.split(b'"', quotes_max + 1)
+    outside_strings = b"".join(parts[::2])
+    values = 1 + sum(outside_strings.count(mark) for mark in (b",", b"[", b"{"))
+    if values > JSON_VALUES_MAX or len(parts) > quotes_max + 1:
+        raise BadRequest(f"it has more than {JSON_VALUES_MAX:,} JSON values; send less at a time")
