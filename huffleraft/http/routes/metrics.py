@@ -9,7 +9,7 @@ or an address.  `docs/metrics.md` lists them all, in these words.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import accumulate
 from typing import Final
 
@@ -20,14 +20,6 @@ from prometheus_client.registry import Collector
 from huffleraft.http.api import Facts
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
-
-OPERATIONS: Final[Mapping[str, str]] = {
-    "GET": "get",
-    "HEAD": "get",
-    "PUT": "set",
-    "DELETE": "delete",
-}
-"""What the methods do to a key; anything else, and any other path, counts as `other`."""
 
 TIMED: Final = ("get", "set")
 """The operations whose latency is kept."""

@@ -28,7 +28,8 @@ from huffleraft.http.routes.conditions import on_condition
 from huffleraft.http.routes.coordination import WatchRoute
 from huffleraft.http.routes.keys import KeyRoutes
 from huffleraft.http.routes.locks import LockWaitRoute
-from huffleraft.http.routes.metrics import OPERATIONS, RequestCounts
+from huffleraft.http.routes.metrics import RequestCounts
+from huffleraft.http.routes.operations import KEY_OPERATIONS, classify
 
 _log = logging.getLogger("huffleraft.http")
 
@@ -53,15 +54,16 @@ class Router:
 
         What it asks of one key is under way when this returns.
         """
-        begin, operation = perf_counter(), "other"
+        begin = perf_counter()
         answering: Awaitable[Response]
         if request.path.startswith(KV_PATH):
-            operation = OPERATIONS.get(request.method, operation)
+            operation = KEY_OPERATIONS.get(request.method, "other")
             try:
                 answering = self._keys.answer(request)
             except Exception as error:  # noqa: BLE001  # whatever it is, the client gets an answer
                 answering = at_once(self._failed(request, error))
-        elif is_for_etcd(request.path):
+            return self._completed(request, answering, operation, begin)
+        if is_for_etcd(request.path):
             answering = self._etcd.answer(request)
         elif request.path == WATCH_PATH:
             answering = self._watch.answer(request)
@@ -69,7 +71,7 @@ class Router:
             answering = self._lock_wait.answer(request)
         else:
             answering = run(self._app, request)
-        return self._completed(request, answering, operation, begin)
+        return self._completed(request, answering, classify(request), begin)
 
     async def _completed(
         self, request: Request, answering: Awaitable[Response], operation: str, begin: float
