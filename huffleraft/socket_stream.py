@@ -33,6 +33,8 @@ _READ_BYTES = 256 << 10
 _FIRST_BYTES = 16 << 10
 """The same before anybody has said how many are wanted."""
 
+_KEEPALIVE_IDLE_SECONDS = 60
+
 
 class _Buffer(threading.local):
     """What all streams of a thread are read into: its loop reads and hands over in one go."""
@@ -63,12 +65,20 @@ def _is_ip(host: str) -> bool:
     return True
 
 
+def _enable_keepalive(connection: socket.socket) -> None:
+    """Have the system notice a client that vanished: a quiet watch would otherwise stay forever."""
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    if hasattr(socket, "TCP_KEEPIDLE"):  # elsewhere the system's default holds, often two hours
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, _KEEPALIVE_IDLE_SECONDS)
+
+
 async def stream_over(connection: socket.socket) -> ByteStream:
     """An accepted *connection* as a stream; closed if it cannot be one."""
     close_after_forks(connection)
     try:
         connection.setblocking(False)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        _enable_keepalive(connection)
         loop = running_loop()
         if loop is None:
             return await SocketStream.from_socket(connection)

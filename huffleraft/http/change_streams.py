@@ -67,22 +67,25 @@ class ChangeStreams:
         after: LogIndex,
         told: Callable[[tuple[Change, ...], LogIndex], bytes],
         ended: Callable[[HuffleraftError], bytes],
-        *,
-        previous: bool = False,
     ) -> Pieces:
         """The changes of *keys* behind *after*, without end.
 
         *told* makes bytes of changes, or of none and the index up to which there were none; *ended*
-        of why there is no more.  With *previous* they also have what was before them.
+        of why there is no more.
         """
         try:
-            with self._counted(), self._api.watching(keys, after) as watch:
-                watch.tells_previous = previous
+            with self.watching(keys, after) as watch:
                 while True:
                     changes = await self._next(watch, MARK_SECONDS)
-                    yield Piece(_size_of(changes), partial(told, changes, watch.told))
+                    yield Piece(size_of(changes), partial(told, changes, watch.told))
         except HuffleraftError as error:
             yield Piece(0, partial(ended, error))
+
+    @contextmanager
+    def watching(self, keys: Range, after: LogIndex) -> Iterator[Watch]:
+        """Watch *keys* after the index *after*; this counts as a stream while the block runs."""
+        with self._counted(), self._api.watching(keys, after) as watch:
+            yield watch
 
     def require_room(self, seconds: float | None = None) -> None:
         """Raise TooManyWatches if no further watch may wait for *seconds*; None is for ever."""
@@ -103,7 +106,7 @@ class ChangeStreams:
             self._count -= 1
 
 
-def _size_of(changes: tuple[Change, ...]) -> int:
+def size_of(changes: tuple[Change, ...]) -> int:
     """About how many bytes *changes* are in JSON."""
     return sum(
         _CHANGE_BYTES + len(one.key) + 4 * len(one.value or b"") // 3

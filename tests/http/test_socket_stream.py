@@ -40,6 +40,12 @@ async def both_ends() -> AsyncIterator[tuple[ByteStream, SocketStream]]:
                 await anyio.aclose_forcefully(stream)
 
 
+async def test_the_system_probes_an_idle_connection() -> None:
+    async with both_ends() as (stream, _):
+        raw = stream.extra(SocketAttribute.raw_socket)
+        assert raw.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+
+
 def reset(caller: SocketStream) -> None:
     """Have the caller's end reset the connection when it is closed."""
     raw = caller.extra(SocketAttribute.raw_socket)

@@ -11,25 +11,27 @@ import anyio
 from huffleraft.core.types import LogIndex
 from huffleraft.http.change_streams import require_within
 from huffleraft.http.etcd import ranges
+from huffleraft.http.etcd.decoding import decode
 from huffleraft.http.etcd.messages import (
     DeleteRangeRequest,
     Message,
     PutRequest,
     RangeRequest,
     TxnRequest,
-    parsed,
 )
-from huffleraft.http.etcd.node import SECONDS, EtcdNode
-from huffleraft.http.etcd.refusals import Code, Refusal
+from huffleraft.http.etcd.node import Deadline, EtcdNode
+from huffleraft.http.etcd.refusals import TOO_LARGE, Code, Refusal
 from huffleraft.http.etcd.transactions import (
+    TxnResponse,
     delete_of,
     delete_told,
+    find_earlier_reads,
     put_of,
     put_told,
     transaction_of,
-    txn_told,
 )
 from huffleraft.http.messages import Request
+from huffleraft.kv.limits import READ_BYTES_MAX
 from huffleraft.machine.ranges import Range
 
 
@@ -41,46 +43,58 @@ class EtcdKeys:
 
     async def range(self, request: Request) -> Message:
         """Read some, from the state at one index."""
-        asked = parsed(RangeRequest, request)
-        first, end = ranges.bounds(asked.key, asked.range_end)
-        keys = Range.between(first, end)
-        require_within(keys, request.prefix)
-        if asked.serializable:
-            await self._node.require_caught_up()
-        limit = 0 if ranges.needs_all(asked) or asked.limit <= 0 else asked.limit + 1
-        outcome = await self._node.api.patient.select(
-            first,
-            end,
-            limit=1 if asked.count_only else limit,
-            values=ranges.needs_values(asked),
-            timeout=SECONDS,
-            consistency="stale" if asked.serializable else "linearizable",
-        )
-        found = outcome.result
-        if asked.revision:
-            await self._require_unchanged(keys, asked.revision, outcome.index)
-        return {
-            "header": self._node.header(outcome.index),
-            **ranges.told(asked, found.keys, found.count),
-        }
+        asked = decode(RangeRequest, request)
+        revision, chosen = await self._read(asked, request.prefix, Deadline())
+        return {"header": self._node.header(revision), **await ranges.render(asked, chosen)}
 
     async def put(self, request: Request) -> Message:
         """Change one."""
-        done = await self._node.do(request, put_of(parsed(PutRequest, request)))
+        done = await self._node.do(request, put_of(decode(PutRequest, request)))
         return {"header": self._node.header(done.index), **put_told(done.steps[0])}
 
     async def delete(self, request: Request) -> Message:
         """Remove some."""
-        asked = parsed(DeleteRangeRequest, request)
+        asked = decode(DeleteRangeRequest, request)
         done = await self._node.do(request, delete_of(asked))
         return {"header": self._node.header(done.index), **delete_told(done.steps[0])}
 
     async def txn(self, request: Request) -> Message:
         """Do several things at once."""
-        asked = parsed(TxnRequest, request)
-        done = await self._node.run(request, transaction_of(asked))
-        told = txn_told(asked, done.succeeded, done.steps, done.index)
-        return {"header": self._node.header(done.index), **told}
+        asked, deadline = decode(TxnRequest, request), Deadline()
+        transaction = transaction_of(asked, self._node.api.members().level)
+        earlier: dict[RangeRequest, ranges.Chosen] = {}
+        size = 0
+        for read in find_earlier_reads(asked):
+            _, earlier[read] = await self._read(read, request.prefix, deadline)
+            size += sum(len(one.key) + len(one.value or b"") for one in earlier[read].keys)
+            if size > READ_BYTES_MAX:
+                detail = f"the reads that name a revision exceed {READ_BYTES_MAX >> 20} MiB"
+                raise Refusal(Code.INVALID_ARGUMENT, TOO_LARGE, detail)
+        done = await self._node.run(request, transaction, deadline)
+        response = await TxnResponse(done.index, earlier).build(asked, done.succeeded, done.steps)
+        return {"header": self._node.header(done.index), **response}
+
+    async def _read(
+        self, asked: RangeRequest, prefix: str, deadline: Deadline
+    ) -> tuple[LogIndex, ranges.Chosen]:
+        """Read a range for a caller limited to *prefix*. Return the index read at, and the keys."""
+        first, end = ranges.bounds(asked.key, asked.range_end)
+        ranges.check_sorting(asked)
+        keys = Range.between(first, end)
+        require_within(keys, prefix)
+        if asked.serializable:
+            await self._node.require_caught_up()
+        outcome = await self._node.api.patient.select(
+            first,
+            end,
+            limit=ranges.limit_in_key_order(asked),
+            values=ranges.needs_values(asked),
+            timeout=deadline.seconds_left(),
+            consistency="stale" if asked.serializable else "linearizable",
+        )
+        if asked.revision > 0:
+            await self._require_unchanged(keys, asked.revision, outcome.index)
+        return outcome.index, ranges.choose(asked, outcome.result.keys, outcome.result.count)
 
     async def _require_unchanged(self, keys: Range, revision: LogIndex, now: LogIndex) -> None:
         """Raise Refusal or HistoryGone unless *keys* were at *revision* as they are *now*."""
@@ -88,6 +102,6 @@ class EtcdKeys:
             why = "etcdserver: mvcc: required revision is a future revision"
             raise Refusal(Code.OUT_OF_RANGE, why)
         with self._node.api.watching(keys, revision) as watch, anyio.move_on_after(0):
-            await watch.next()
-            why = "etcdserver: mvcc: required revision has been compacted"
-            raise Refusal(Code.OUT_OF_RANGE, why)
+            if (await watch.next())[0].index <= now:
+                why = "etcdserver: mvcc: required revision has been compacted"
+                raise Refusal(Code.OUT_OF_RANGE, why)

@@ -6,8 +6,9 @@ from typing import Final
 
 from huffleraft.http.access_leases import require_leases_within
 from huffleraft.http.change_streams import require_within
-from huffleraft.http.etcd.messages import LeaseRequest, Message, message, parsed
-from huffleraft.http.etcd.node import SECONDS, EtcdNode
+from huffleraft.http.etcd.decoding import decode, decode_all
+from huffleraft.http.etcd.messages import LeaseRequest, Message, message
+from huffleraft.http.etcd.node import SECONDS, Deadline, EtcdNode
 from huffleraft.http.etcd.refusals import Code, Refusal
 from huffleraft.http.messages import Request
 from huffleraft.kv.limits import LEASE_SECONDS_MAX
@@ -15,6 +16,9 @@ from huffleraft.kv.transactions import End, Grant
 
 _SECONDS_MIN: Final = 2
 """As etcd has it: who asks for less gets so much."""
+
+_ETCD_SECONDS_MAX: Final = 9_000_000_000
+"""etcd refuses a longer TTL."""
 
 
 class EtcdLeases:
@@ -25,37 +29,49 @@ class EtcdLeases:
 
     async def grant(self, request: Request) -> Message:
         """Begin one."""
-        asked = parsed(LeaseRequest, request)
-        if asked.TTL > LEASE_SECONDS_MAX:
+        asked = decode(LeaseRequest, request)
+        if asked.TTL > _ETCD_SECONDS_MAX:
             raise Refusal(Code.OUT_OF_RANGE, "etcdserver: too large lease TTL")
-        seconds = max(asked.TTL, _SECONDS_MIN)
+        # The requested TTL is advisory in etcd's API; the response has the one that holds.
+        seconds = min(max(asked.TTL, _SECONDS_MIN), LEASE_SECONDS_MAX)
         done = await self._node.do(request, Grant(seconds, asked.ID))
         return message(header=self._node.header(done.index), ID=done.steps[0].lease, TTL=seconds)
 
     async def revoke(self, request: Request) -> Message:
         """End one, with its keys."""
-        done = await self._node.do(request, End(_named(request).ID))
-        if done.steps[0].succeeded is False:
-            raise _not_found()
-        return {"header": self._node.header(done.index)}
+        if lease := decode(LeaseRequest, request).ID:
+            done = await self._node.do(request, End(lease))
+            if done.steps[0].succeeded is not False:
+                return {"header": self._node.header(done.index)}
+        raise Refusal(Code.NOT_FOUND, "etcdserver: requested lease not found")
 
-    async def keep_alive(self, request: Request) -> Message:
-        """Give one its full term again; without a `TTL` it is over."""
-        lease = _named(request).ID
-        await require_leases_within(self._node.api.patient, lease, request.prefix, SECONDS)
-        renewed = await self._node.api.patient.renew_lease(lease, timeout=SECONDS)
+    async def keep_alive(self, request: Request) -> list[Message]:
+        """Renew the lease of each message. A result without a `TTL` means that it has expired."""
+        deadline = Deadline()
+        return [
+            {"result": await self._renew(asked.ID, request.prefix, deadline)}
+            for asked in decode_all(LeaseRequest, request)
+        ]
+
+    async def _renew(self, lease: int, prefix: str, deadline: Deadline) -> Message:
+        if not lease:
+            return message(header=self._node.header(self._node.api.applied))
+        await require_leases_within(self._node.api.patient, lease, prefix, deadline.seconds_left())
+        renewed = await self._node.api.patient.renew_lease(lease, timeout=deadline.seconds_left())
         header = self._node.header(renewed.index)
-        return {"result": message(header=header, ID=lease, TTL=int(renewed.result or 0))}
+        return message(header=header, ID=lease, TTL=int(renewed.result or 0))
 
     async def time_to_live(self, request: Request) -> Message:
         """How long one still runs, and its keys."""
-        asked = _named(request)
-        await require_leases_within(self._node.api.patient, asked.ID, request.prefix, SECONDS)
-        left = await self._node.api.patient.lease_time_left(asked.ID, timeout=SECONDS)
+        asked, api, deadline = decode(LeaseRequest, request), self._node.api, Deadline()
+        if not asked.ID:
+            return message(header=self._node.header(api.applied), TTL=-1)
+        await require_leases_within(api.patient, asked.ID, request.prefix, deadline.seconds_left())
+        left = await api.patient.lease_time_left(asked.ID, timeout=deadline.seconds_left())
         header = self._node.header(left.index)
         if left.result is None:
             return message(header=header, ID=asked.ID, TTL=-1)
-        held = (await self._node.api.patient.lease_keys(asked.ID, timeout=SECONDS)).result
+        held = (await api.patient.lease_keys(asked.ID, timeout=deadline.seconds_left())).result
         keys = held.keys if asked.keys else ()
         for key in keys:
             require_within(key, request.prefix)
@@ -71,17 +87,5 @@ class EtcdLeases:
         """All that there are."""
         require_within("", request.prefix)
         found = await self._node.api.patient.leases(timeout=SECONDS)
-        leases = [message(ID=lease) for lease in found.result]
+        leases = [{"ID": str(lease)} for lease in found.result]
         return message(header=self._node.header(found.index), leases=leases)
-
-
-def _named(request: Request) -> LeaseRequest:
-    """What *request* asks of a lease.  Raises Refusal where it names none."""
-    asked = parsed(LeaseRequest, request)
-    if not asked.ID:
-        raise _not_found()
-    return asked
-
-
-def _not_found() -> Refusal:
-    return Refusal(Code.NOT_FOUND, "etcdserver: requested lease not found")

@@ -1,24 +1,22 @@
 """Requests and answers of etcd in JSON, as its gateway has them.
 
-Bytes are in base64.  Numbers of 64 bits are texts in answers, and either in requests; names are
-taken as `range_end` and as `rangeEnd`.  What an answer leaves out is zero, false or empty.
+In a response, bytes are in base64, 64-bit integers are strings, and a field that is zero, false or
+empty is left out. `decoding` describes how requests may be spelled.
 """
 
 from __future__ import annotations
 
-import re
-from typing import Annotated, Final, TypeAlias, TypeVar
+from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
 from huffleraft.http.etcd.refusals import Code, Refusal
-from huffleraft.http.messages import Request
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.limits import Value
 from huffleraft.machine.limits import INTEGER_MAX
 
-Natural: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=INTEGER_MAX)]
-Named: TypeAlias = int | str
+Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-INTEGER_MAX - 1, le=INTEGER_MAX)]
+Named: TypeAlias = Int64 | str
 """One of several names, or its number among them."""
 
 Message: TypeAlias = dict[str, object]
@@ -29,17 +27,17 @@ class RangeRequest(msgspec.Struct, frozen=True):
 
     key: bytes = b""
     range_end: bytes = b""
-    limit: int = 0
-    revision: Natural = 0
+    limit: Int64 = 0
+    revision: Int64 = 0
     sort_order: Named = 0
     sort_target: Named = 0
     serializable: bool = False
     keys_only: bool = False
     count_only: bool = False
-    min_mod_revision: int = 0
-    max_mod_revision: int = 0
-    min_create_revision: int = 0
-    max_create_revision: int = 0
+    min_mod_revision: Int64 = 0
+    max_mod_revision: Int64 = 0
+    min_create_revision: Int64 = 0
+    max_create_revision: Int64 = 0
 
 
 class PutRequest(msgspec.Struct, frozen=True):
@@ -47,7 +45,7 @@ class PutRequest(msgspec.Struct, frozen=True):
 
     key: bytes = b""
     value: bytes = b""
-    lease: Natural = 0
+    lease: Int64 = 0
     prev_kv: bool = False
     ignore_value: bool = False
     ignore_lease: bool = False
@@ -68,11 +66,11 @@ class Comparison(msgspec.Struct, frozen=True):
     range_end: bytes = b""
     result: Named = 0
     target: Named = 0
-    version: Natural = 0
-    create_revision: Natural = 0
-    mod_revision: Natural = 0
+    version: Int64 = 0
+    create_revision: Int64 = 0
+    mod_revision: Int64 = 0
     value: Value = b""
-    lease: Natural = 0
+    lease: Int64 = 0
 
 
 class TxnRequest(msgspec.Struct, frozen=True):
@@ -95,8 +93,8 @@ class Operation(msgspec.Struct, frozen=True):
 class LeaseRequest(msgspec.Struct, frozen=True):
     """All that is asked of leases."""
 
-    ID: Natural = 0
-    TTL: int = 0
+    ID: Int64 = 0
+    TTL: Int64 = 0
     keys: bool = False
 
 
@@ -112,52 +110,38 @@ class WatchCreate(msgspec.Struct, frozen=True):
 
     key: bytes = b""
     range_end: bytes = b""
-    start_revision: int = 0
+    start_revision: Int64 = 0
     filters: tuple[Named, ...] = ()
     prev_kv: bool = False
-    watch_id: int = 0
+    progress_notify: bool = False
+    watch_id: Int64 = 0
+
+
+class WatchCancel(msgspec.Struct, frozen=True):
+    """Cancels a watch of the same stream."""
+
+    watch_id: Int64 = 0
+
+
+class WatchProgress(msgspec.Struct, frozen=True):
+    """Requests one progress message."""
 
 
 class WatchRequest(msgspec.Struct, frozen=True):
-    """The first message of a stream."""
+    """A message to a watch stream. One field is set."""
 
-    create_request: WatchCreate
-
-
-Asked = TypeVar("Asked", bound=msgspec.Struct)
-
-
-def parsed(kind: type[Asked], request: Request) -> Asked:
-    """What the body of *request* asks.  Raises Refusal."""
-    try:
-        document = msgspec.json.decode(request.body or b"{}")
-        return msgspec.convert(_normal(document), kind, strict=False)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Refusal(
-            Code.INVALID_ARGUMENT, f"the request is not as etcd has it: {error}"
-        ) from None
-
-
-def _normal(found: object) -> object:
-    """*found* with names like `range_end` throughout, and without what is null."""
-    if isinstance(found, dict):
-        return {_snake(name): _normal(one) for name, one in found.items() if one is not None}
-    return [_normal(one) for one in found] if isinstance(found, list) else found
-
-
-def _snake(name: str) -> str:
-    return name if name.isupper() else re.sub("[A-Z]", lambda one: "_" + one[0].lower(), name)
+    create_request: WatchCreate | None = None
+    cancel_request: WatchCancel | None = None
+    progress_request: WatchProgress | None = None
 
 
 def one_of(names: tuple[str, ...], asked: Named) -> str:
     """Which of *names* is asked for.  Raises Refusal."""
-    if asked in names:
-        return str(asked)
-    try:
-        return names[int(asked)]
-    except (ValueError, IndexError):
-        why = f"{asked!r} is none of {', '.join(names)}"
-        raise Refusal(Code.INVALID_ARGUMENT, why) from None
+    if isinstance(asked, str) and asked in names:
+        return asked
+    if isinstance(asked, int) and 0 <= asked < len(names):
+        return names[asked]
+    raise Refusal(Code.INVALID_ARGUMENT, f"{str(asked)[:40]!r} is not one of {', '.join(names)}")
 
 
 def key_of(key: bytes) -> str:
@@ -183,13 +167,24 @@ def message(**fields: object) -> Message:
     }
 
 
-def key_value(one: KeyValue) -> Message:
+class EtcdKeyValue(msgspec.Struct, omit_defaults=True, gc=False):
+    """A key in a response. A struct is much faster than `message`, and there may be 100,000."""
+
+    key: bytes
+    create_revision: str | None = None
+    mod_revision: str | None = None
+    version: str | None = None
+    value: bytes | None = None
+    lease: str | None = None
+
+
+def key_value(one: KeyValue, *, with_value: bool = True) -> EtcdKeyValue:
     """A key, as it is."""
-    return message(
-        key=one.key.encode(),
-        create_revision=one.created,
-        mod_revision=one.index,
-        version=one.version,
-        value=one.value,
-        lease=one.lease,
+    return EtcdKeyValue(
+        one.key.encode(),
+        str(one.created),
+        str(one.index),
+        str(one.version),
+        one.value if with_value and one.value else None,
+        str(one.lease) if one.lease else None,
     )

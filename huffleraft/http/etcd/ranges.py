@@ -3,55 +3,132 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from operator import attrgetter
+from typing import Final, Literal, NamedTuple, TypeAlias
 
-from huffleraft.http.etcd.messages import Message, RangeRequest, key_of, key_value, message, one_of
+import anyio.lowlevel
+import msgspec
+
+from huffleraft.errors import InvalidKey
+from huffleraft.http.etcd.messages import (
+    EtcdKeyValue,
+    Message,
+    RangeRequest,
+    key_of,
+    key_value,
+    message,
+    one_of,
+)
 from huffleraft.kv.changes import KeyValue
+from huffleraft.kv.limits import BOUND_BYTES_MAX
+from huffleraft.kv.transactions import Get
+from huffleraft.machine.limits import INTEGER_MAX
+
+_Field: TypeAlias = Literal["key", "version", "created", "index", "value"]
 
 _ORDERS: Final = ("NONE", "ASCEND", "DESCEND")
-_TARGETS: Final = ("KEY", "VERSION", "CREATE", "MOD", "VALUE")
-_ATTRIBUTES: Final = {"VERSION": "version", "CREATE": "created", "MOD": "index", "VALUE": "value"}
+_FIELDS: Final[dict[str, _Field]] = {
+    "KEY": "key",
+    "VERSION": "version",
+    "CREATE": "created",
+    "MOD": "index",
+    "VALUE": "value",
+}
+"""The field of a `KeyValue` for each sort target."""
+
+_RENDERED_AT_ONCE: Final = 1_000
+"""Keys that are put into a response before other tasks may run."""
 
 
 def bounds(key: bytes, range_end: bytes) -> tuple[bytes, bytes]:
-    """Where a range begins and ends; an empty end is that of all keys.  Raises Refusal."""
+    """Where a range begins and ends; an empty end is that of all keys.
+
+    Raises Refusal and InvalidKey.
+    """
+    if max(len(key), len(range_end)) > BOUND_BYTES_MAX:
+        raise InvalidKey(f"a key or range_end has more than {BOUND_BYTES_MAX} bytes")
     if not range_end or not key:
         first = key_of(key).encode()
         return first, first + b"\0"
     return key, b"" if range_end == b"\0" else range_end
 
 
-def needs_all(asked: RangeRequest) -> bool:
-    """Whether a limit is for what is told, and not, as without an order, for what is looked at."""
-    order, target = one_of(_ORDERS, asked.sort_order), one_of(_TARGETS, asked.sort_target)
-    return order == "DESCEND" or (order == "ASCEND" and target != "KEY") or _is_filtered(asked)
-
-
 def needs_values(asked: RangeRequest) -> bool:
     """Whether values are told, or decide the order."""
-    return one_of(_TARGETS, asked.sort_target) == "VALUE" or not (
-        asked.keys_only or asked.count_only
+    return not asked.count_only and (_sort_field(asked) == "value" or not asked.keys_only)
+
+
+def limit_in_key_order(asked: RangeRequest) -> int:
+    """Return how many of the range's first keys are needed for the response; 0 means all."""
+    if asked.count_only:
+        return 1
+    if asked.limit <= 0 or _is_filtered(asked) or _sorts_whole_range(asked):
+        return 0
+    # With a sort target but no order, etcd takes one key more than the limit and sorts only those.
+    return asked.limit if _sort_field(asked) == "key" else min(asked.limit + 1, INTEGER_MAX)
+
+
+def limit_get(get: Get, asked: RangeRequest) -> Get:
+    """Return *get* limited to the keys that are needed for the response. This needs level 5."""
+    limit = limit_in_key_order(asked)
+    if limit or asked.limit <= 0 or _is_filtered(asked):
+        return msgspec.structs.replace(get, limit=limit)
+    return msgspec.structs.replace(
+        get, limit=asked.limit, order=_sort_field(asked), descending=_is_descending(asked)
     )
 
 
-def told(asked: RangeRequest, found: Sequence[KeyValue], count: int) -> Message:
-    """The answer, where these were *found*, of so many that there are."""
+class Chosen(NamedTuple):
+    """The keys that a response has, whether the limit cut any off, and the size of the range."""
+
+    keys: Sequence[KeyValue]
+    more: bool
+    total: int
+
+
+def choose(asked: RangeRequest, found: Sequence[KeyValue], total: int) -> Chosen:
+    """Filter, sort and limit the keys *found* in a range that has *total* keys."""
     if asked.count_only:
-        return message(count=count)
-    target = one_of(_TARGETS, asked.sort_target)
+        return Chosen((), more=False, total=total)
+    matching = total
     if _is_filtered(asked):
         found = [one for one in found if _is_wanted(asked, one)]
-    if asked.limit > 0 and not needs_all(asked):
-        found = found[: asked.limit + 1]
-    if target != "KEY":
-        found = sorted(found, key=lambda one: getattr(one, _ATTRIBUTES[target]))
-    if one_of(_ORDERS, asked.sort_order) == "DESCEND":
-        found = found[::-1]
-    limit = asked.limit if asked.limit > 0 else len(found)
-    kvs = [key_value(one) for one in found[:limit]]
-    if asked.keys_only:
-        kvs = [{name: value for name, value in one.items() if name != "value"} for one in kvs]
-    return message(kvs=kvs, more=len(found) > limit, count=count)
+        matching = len(found)
+    elif needed := limit_in_key_order(asked):
+        found = found[:needed]
+    found = sorted(found, key=attrgetter(_sort_field(asked)), reverse=_is_descending(asked))
+    limit = asked.limit if asked.limit > 0 else matching
+    return Chosen(found[:limit], more=matching > limit, total=total)
+
+
+async def render(asked: RangeRequest, chosen: Chosen) -> Message:
+    """Return the response, without its header."""
+    kvs: list[EtcdKeyValue] = []
+    for start in range(0, len(chosen.keys), _RENDERED_AT_ONCE):
+        if len(chosen.keys) > _RENDERED_AT_ONCE:
+            await anyio.lowlevel.checkpoint()
+        part = chosen.keys[start : start + _RENDERED_AT_ONCE]
+        kvs += [key_value(one, with_value=not asked.keys_only) for one in part]
+    return message(kvs=kvs, more=chosen.more, count=chosen.total)
+
+
+def check_sorting(asked: RangeRequest) -> None:
+    """Raise Refusal if the sort order or the sort target is unknown."""
+    one_of(_ORDERS, asked.sort_order)
+    one_of(tuple(_FIELDS), asked.sort_target)
+
+
+def _sort_field(asked: RangeRequest) -> _Field:
+    return _FIELDS[one_of(tuple(_FIELDS), asked.sort_target)]
+
+
+def _is_descending(asked: RangeRequest) -> bool:
+    return one_of(_ORDERS, asked.sort_order) == "DESCEND"
+
+
+def _sorts_whole_range(asked: RangeRequest) -> bool:
+    order = one_of(_ORDERS, asked.sort_order)
+    return order == "DESCEND" or (order == "ASCEND" and _sort_field(asked) != "key")
 
 
 def _is_filtered(asked: RangeRequest) -> bool:

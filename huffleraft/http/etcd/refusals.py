@@ -6,6 +6,7 @@ They decide by the code, and some by the sentence; so wherever etcd has one it i
 from __future__ import annotations
 
 from enum import IntEnum
+from http import HTTPStatus
 from typing import Final
 
 import msgspec
@@ -16,6 +17,12 @@ from huffleraft.http.messages import Response
 from huffleraft.http.problems import Problem
 
 JSON: Final = (b"Content-Type", b"application/json")
+
+TIMED_OUT: Final = "etcdserver: request timed out"
+TOO_LARGE: Final = "etcdserver: request is too large"
+TOO_MANY_OPERATIONS: Final = "etcdserver: too many operations in txn request"
+
+_STRING_TYPE: Final = "type.googleapis.com/google.protobuf.StringValue"
 
 
 class Code(IntEnum):
@@ -48,21 +55,38 @@ _STATUS: Final = {
 
 
 class Refusal(Exception):  # noqa: N818  # a fact is named for what happened
-    """A request that is not done, and why."""
+    """A request that is not done, and why.
 
-    def __init__(self, code: Code, why: str) -> None:
+    Clients compare *why* with etcd's sentences, so anything more to say goes into *detail*.
+    """
+
+    def __init__(self, code: Code, why: str, detail: str = "") -> None:
         super().__init__(why)
         self.code = code
         self.status = _STATUS[code]
         self.why = why
+        self.detail = detail
 
     def response(self) -> Response:
         """The answer that says so."""
-        return Response(self.status, (JSON,), _document(self.code, self.why))
+        return Response(self.status, (JSON,), _document(self.code, self.why, self.detail))
+
+    def encode_for_stream(self) -> bytes:
+        """Return the last message of a stream that ends for this reason."""
+        document = {
+            "grpc_code": self.code,
+            "http_code": self.status,
+            "message": self.why,
+            "http_status": HTTPStatus(self.status).phrase,
+        }
+        return msgspec.json.encode({"error": document}) + b"\n"
 
 
-def _document(code: Code, why: str) -> bytes:
-    return msgspec.json.encode({"error": why, "message": why, "code": code}) + b"\n"
+def _document(code: Code, why: str, detail: str = "") -> bytes:
+    document: dict[str, object] = {"error": why, "message": why, "code": code}
+    if detail:
+        document["details"] = [{"@type": _STRING_TYPE, "value": detail}]
+    return msgspec.json.encode(document) + b"\n"
 
 
 _CODES: Final = {
@@ -96,7 +120,6 @@ _FAULTS: Final = {
     "lease-unknown": (Code.NOT_FOUND, "etcdserver: requested lease not found"),
     "lease-taken": (Code.FAILED_PRECONDITION, "etcdserver: lease already exists"),
     "key-missing": (Code.INVALID_ARGUMENT, "etcdserver: key not found"),
-    "too-much": (Code.INVALID_ARGUMENT, "etcdserver: request is too large"),
 }
 """Why a transaction is refused."""
 
@@ -104,14 +127,16 @@ _FAULTS: Final = {
 def refusal_of(error: errors.HuffleraftError) -> Refusal:
     """*error* as etcd's clients know it."""
     match error:
+        case errors.TransactionRefused("too-much", why):
+            return Refusal(Code.INVALID_ARGUMENT, TOO_LARGE, f"{why}; use smaller ranges")
         case errors.TransactionRefused(fault) if fault in _FAULTS:
             return Refusal(*_FAULTS[fault])
         case errors.NoLeader() | errors.NotLeader():
             return Refusal(Code.UNAVAILABLE, "etcdserver: no leader")
         case errors.OutcomeUnknown() | errors.ReadTimedOut():
-            return Refusal(Code.UNAVAILABLE, "etcdserver: request timed out")
+            return Refusal(Code.UNAVAILABLE, TIMED_OUT)
         case errors.ValueTooLarge():
-            return Refusal(Code.INVALID_ARGUMENT, "etcdserver: request is too large")
+            return Refusal(Code.INVALID_ARGUMENT, TOO_LARGE, str(error))
         case errors.HistoryGone():
             why = "etcdserver: mvcc: required revision has been compacted"
             return Refusal(Code.OUT_OF_RANGE, why)

@@ -12,9 +12,10 @@ from huffleraft.errors import HuffleraftError
 from huffleraft.http.access import Access
 from huffleraft.http.api import StoreApi
 from huffleraft.http.change_streams import ChangeStreams
+from huffleraft.http.etcd.decoding import decode
 from huffleraft.http.etcd.keys import EtcdKeys
 from huffleraft.http.etcd.leases import EtcdLeases
-from huffleraft.http.etcd.messages import Login, Message, message, parsed
+from huffleraft.http.etcd.messages import Login, Message, message
 from huffleraft.http.etcd.node import EtcdNode, id_of
 from huffleraft.http.etcd.refusals import JSON, Code, Refusal, refusal_of
 from huffleraft.http.etcd.watches import EtcdWatches
@@ -24,7 +25,8 @@ from huffleraft.http.messages import BodyAwaited, Request, Response
 VERSION: Final = "3.4.0"
 """The API that is spoken."""
 
-Answer: TypeAlias = Callable[[Request], Awaitable[Message]]
+Answer: TypeAlias = Callable[[Request], Awaitable[Message | list[Message]]]
+"""A route. The streaming call `keepalive` returns a list, with a message for each one it got."""
 
 
 class EtcdRoutes:
@@ -63,8 +65,7 @@ class EtcdRoutes:
                     return _response({"etcdserver": VERSION, "etcdcluster": VERSION})
                 case "POST", _ if request.path == ETCD_WATCH_PATH:
                     await self._node.require_caught_up()
-                    pieces = await self._watches.begin(request)
-                    return Response(200, (JSON,), pieces=pieces)
+                    return await self._watches.begin(request)
                 case "POST", path if path in self._routes:
                     return _response(await self._routes[path](request))
                 case _:
@@ -103,15 +104,17 @@ class EtcdRoutes:
         )
 
     async def _authenticate(self, request: Request) -> Message:
-        asked = parsed(Login, request)
+        asked = decode(Login, request)
         if self._access is None:
             why = "etcdserver: authentication is not enabled"
             raise Refusal(Code.FAILED_PRECONDITION, why)
-        if not self._access.is_token_of(asked.name, asked.password):
+        # A token is ASCII. Other text may have a lone surrogate, which cannot be encoded.
+        if not (asked.password.isascii() and self._access.is_token_of(asked.name, asked.password)):
             why = "etcdserver: authentication failed, invalid user ID or password"
             raise Refusal(Code.INVALID_ARGUMENT, why)
         return {"header": self._node.header(), "token": asked.password}
 
 
-def _response(document: Message) -> Response:
-    return Response(200, (JSON,), msgspec.json.encode(document) + b"\n")
+def _response(answer: Message | list[Message]) -> Response:
+    messages = answer if isinstance(answer, list) else [answer]
+    return Response(200, (JSON,), msgspec.json.Encoder().encode_lines(messages))

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Literal
+
+import msgspec
 
 from huffleraft.http.etcd import ranges
 from huffleraft.http.etcd.messages import (
@@ -19,9 +21,10 @@ from huffleraft.http.etcd.messages import (
     message,
     one_of,
 )
-from huffleraft.http.etcd.refusals import Code, Refusal
+from huffleraft.http.etcd.refusals import TOO_MANY_OPERATIONS, Code, Refusal
 from huffleraft.kv.limits import STEPS_MAX
 from huffleraft.kv.transactions import (
+    LOCK_QUEUES_SINCE,
     Compare,
     Delete,
     Done,
@@ -29,8 +32,8 @@ from huffleraft.kv.transactions import (
     Put,
     Step,
     Transaction,
-    parts_of,
 )
+from huffleraft.machine.limits import INTEGER_MAX
 from huffleraft.machine.ranges import Range
 
 _RESULTS: Final[dict[str, Literal["=", "!=", "<", ">"]]] = {
@@ -42,22 +45,53 @@ _RESULTS: Final[dict[str, Literal["=", "!=", "<", ">"]]] = {
 _TARGETS: Final = ("VERSION", "CREATE", "MOD", "VALUE", "LEASE")
 
 
-def transaction_of(asked: TxnRequest) -> Transaction:
-    """*asked* in our terms.  Raises Refusal."""
-    made = _transaction(asked)
-    if sum(1 for _ in parts_of(made)) > STEPS_MAX:
-        raise Refusal(Code.INVALID_ARGUMENT, "etcdserver: too many operations in txn request")
+def transaction_of(asked: TxnRequest, level: int) -> Transaction:
+    """*asked* in our terms, for a cluster at *level*.  Raises Refusal.
+
+    Reads of an earlier revision are left out: see `find_earlier_reads`.
+    """
+    if sum(1 for _ in _walk(asked)) > STEPS_MAX:
+        raise Refusal(Code.INVALID_ARGUMENT, TOO_MANY_OPERATIONS)
+    made = _transaction(asked, level)
     _require_apart(made.then)
     _require_apart(made.otherwise)
     return made
 
 
-def _transaction(asked: TxnRequest) -> Transaction:
-    return Transaction(
-        tuple(map(_compare, asked.compare)),
-        tuple(map(_step, asked.success)),
-        tuple(map(_step, asked.failure)),
+def find_earlier_reads(asked: TxnRequest) -> list[RangeRequest]:
+    """Return the reads in *asked* that name a revision.
+
+    The past does not change, so they can be done before the transaction. They must be, since they
+    may fail, and then the transaction must have no effect.
+    """
+    reads = (_as_earlier_read(one) for one in _walk(asked) if isinstance(one, Operation))
+    return [read for read in reads if read is not None]
+
+
+def _as_earlier_read(asked: Operation) -> RangeRequest | None:
+    read = asked.request_range
+    return read if read is not None and read.revision > 0 else None
+
+
+def _walk(asked: TxnRequest) -> Iterator[Comparison | Operation]:
+    """Yield all conditions and operations, including nested ones."""
+    yield from asked.compare
+    for operation in (*asked.success, *asked.failure):
+        yield operation
+        if operation.request_txn is not None:
+            yield from _walk(operation.request_txn)
+
+
+def _transaction(asked: TxnRequest, level: int) -> Transaction:
+    for operation in (*asked.success, *asked.failure):
+        if sum(one is not None for one in msgspec.structs.astuple(operation)) > 1:
+            why = "an operation has several requests; give each its own operation"
+            raise Refusal(Code.INVALID_ARGUMENT, why)
+    then, otherwise = (
+        tuple(_step(one, level) for one in branch if _as_earlier_read(one) is None)
+        for branch in (asked.success, asked.failure)
     )
+    return Transaction(tuple(map(_compare, asked.compare)), then, otherwise)
 
 
 def _compare(asked: Comparison) -> Compare:
@@ -65,15 +99,21 @@ def _compare(asked: Comparison) -> Compare:
     key, keys = _keys(asked)
     match one_of(_TARGETS, asked.target):
         case "VERSION":
-            return Compare(key, range=keys, of="version", is_=is_, to=asked.version)
+            compare = Compare(key, range=keys, of="version", is_=is_, to=asked.version)
         case "CREATE":
-            return Compare(key, range=keys, of="created", is_=is_, to=asked.create_revision)
+            compare = Compare(key, range=keys, of="created", is_=is_, to=asked.create_revision)
         case "MOD":
-            return Compare(key, range=keys, of="index", is_=is_, to=asked.mod_revision)
+            compare = Compare(key, range=keys, of="index", is_=is_, to=asked.mod_revision)
         case "LEASE":
             return Compare(key, range=keys, of="lease", is_=is_, to=asked.lease)
         case _:
             return Compare(key, range=keys, of="value", is_=is_, to=asked.value)
+    if isinstance(compare.to, int) and compare.to < 0:
+        # The store takes no negative bound here. Versions and revisions are never negative, so the
+        # condition holds always or never, as these two do.
+        holds = is_ in (">", "!=")
+        return msgspec.structs.replace(compare, is_="<", to=INTEGER_MAX if holds else 0)
+    return compare
 
 
 def _keys(
@@ -85,20 +125,19 @@ def _keys(
     return key_of(asked.key), None
 
 
-def _step(asked: Operation) -> Step:
+def _step(asked: Operation, level: int) -> Step:
     match asked:
         case Operation(request_range=RangeRequest() as read):
-            if read.revision:
-                why = "a transaction reads the present alone; leave out the revision"
-                raise Refusal(Code.INVALID_ARGUMENT, why)
+            ranges.check_sorting(read)  # afterwards would be too late to refuse the writes
             key, keys = _keys(read)
-            return Get(key, range=keys, values=ranges.needs_values(read))
+            get = Get(key, range=keys, values=ranges.needs_values(read))
+            return ranges.limit_get(get, read) if level >= LOCK_QUEUES_SINCE else get
         case Operation(request_put=PutRequest() as put):
             return put_of(put)
         case Operation(request_delete_range=DeleteRangeRequest() as delete):
             return delete_of(delete)
         case Operation(request_txn=TxnRequest() as inside):
-            return _transaction(inside)
+            return _transaction(inside, level)
         case _:
             raise Refusal(Code.INVALID_ARGUMENT, "etcdserver: key not found")
 
@@ -164,32 +203,42 @@ def _deleted_by(step: Step) -> list[Range]:
 # Answers.
 
 
-def responses(asked: Sequence[Operation], done: Sequence[Done], revision: int) -> list[Message]:
-    """What came of each operation, at this *revision*."""
-    return [_response(*one, revision) for one in zip(asked, done, strict=True)]
+class TxnResponse:
+    """Builds the response to a transaction that ran at *revision*.
 
+    *earlier* has the results of its reads of earlier revisions.
+    """
 
-def _response(asked: Operation, done: Done, revision: int) -> Message:
-    header = message(revision=revision)
-    match asked:
-        case Operation(request_range=RangeRequest() as read):
-            return {
-                "response_range": {"header": header, **ranges.told(read, done.keys, done.count)}
-            }
-        case Operation(request_put=PutRequest()):
-            return {"response_put": {"header": header, **put_told(done)}}
-        case Operation(request_delete_range=DeleteRangeRequest()):
-            return {"response_delete_range": {"header": header, **delete_told(done)}}
-        case _:
-            assert asked.request_txn is not None, "else it was refused"
-            inside = txn_told(asked.request_txn, done.succeeded is True, done.steps, revision)
-            return {"response_txn": {"header": {}, **inside}}
+    def __init__(self, revision: int, earlier: Mapping[RangeRequest, ranges.Chosen]) -> None:
+        self._header = message(revision=revision)
+        self._earlier = earlier
 
+    async def build(self, asked: TxnRequest, succeeded: bool, done: Sequence[Done]) -> Message:
+        """Return the response to *asked*, without its header."""
+        results = iter(done)
+        operations = asked.success if succeeded else asked.failure
+        responses = [await self._build_one(operation, results) for operation in operations]
+        return message(succeeded=succeeded, responses=responses)
 
-def txn_told(asked: TxnRequest, succeeded: bool, done: Sequence[Done], revision: int) -> Message:
-    """What came of *asked*, at this *revision*."""
-    operations = asked.success if succeeded else asked.failure
-    return message(succeeded=succeeded, responses=responses(operations, done, revision))
+    async def _build_one(self, asked: Operation, results: Iterator[Done]) -> Message:
+        if (read := _as_earlier_read(asked)) is not None:
+            return self._wrap("response_range", await ranges.render(read, self._earlier[read]))
+        done = next(results)
+        match asked:
+            case Operation(request_range=RangeRequest() as read):
+                chosen = ranges.choose(read, done.keys, done.count)
+                return self._wrap("response_range", await ranges.render(read, chosen))
+            case Operation(request_put=PutRequest()):
+                return self._wrap("response_put", put_told(done))
+            case Operation(request_delete_range=DeleteRangeRequest()):
+                return self._wrap("response_delete_range", delete_told(done))
+            case _:
+                assert asked.request_txn is not None, "else it was refused"
+                inside = await self.build(asked.request_txn, done.succeeded is True, done.steps)
+                return {"response_txn": {"header": {}, **inside}}
+
+    def _wrap(self, name: str, fields: Message) -> Message:
+        return {name: {"header": self._header, **fields}}
 
 
 def put_told(done: Done) -> Message:

@@ -2,38 +2,43 @@
 
 Clients take a chunk for a message.  All changes of an entry are in one, so a client that goes on
 behind its last message has missed none.
+
+One request may create several watches. Their stream reads the changes of the smallest range that
+covers them all, and gives each watch its share.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import aclosing, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import aclosing
 from functools import partial
-from http import HTTPStatus
+from itertools import count
 from typing import Final
 
+import anyio
+import anyio.lowlevel
 import msgspec
 
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import HistoryGone, HuffleraftError
-from huffleraft.http.change_streams import ChangeStreams, require_within
-from huffleraft.http.etcd import ranges
-from huffleraft.http.etcd.messages import (
-    Message,
-    WatchCreate,
-    WatchRequest,
-    key_value,
-    message,
-    one_of,
-    parsed,
-)
+from huffleraft.errors import HistoryGone, NoLeader
+from huffleraft.http.change_streams import ChangeStreams, require_within, size_of
+from huffleraft.http.etcd.decoding import decode_all
+from huffleraft.http.etcd.messages import Message, WatchRequest, message
 from huffleraft.http.etcd.node import SECONDS, EtcdNode
-from huffleraft.http.etcd.refusals import refusal_of
-from huffleraft.http.messages import Piece, Pieces, Request
-from huffleraft.kv.changes import Change, previous_of
-from huffleraft.machine.ranges import Range
+from huffleraft.http.etcd.refusals import JSON, Code, Refusal, refusal_of
+from huffleraft.http.etcd.watchers import Watcher, build_events, cover, parse_keys
+from huffleraft.http.messages import Piece, Pieces, Request, Response
+from huffleraft.http.problems import RETRY_MS
+from huffleraft.kv.changes import Change
+from huffleraft.kv.watching import Watch
 
-_FILTERS: Final = ("NOPUT", "NODELETE")
+TICK_SECONDS: Final = 10.0
+"""How often a stream sends progress and checks for a leader, if its client asked for either."""
+
+_NO_ID: Final = -1
+"""The `watch_id` of a message that belongs to no watch."""
+
+_REQUIRE_LEADER: Final = (b"grpc-metadata-hasleader", b"true")
 
 
 class EtcdWatches:
@@ -43,64 +48,132 @@ class EtcdWatches:
         self._node = node
         self._streams = streams
 
-    async def begin(self, request: Request) -> Pieces:
+    async def begin(self, request: Request) -> Response:
         """The stream that *request* asks for.  Raises Refusal, and what the store raises."""
-        asked = parsed(WatchRequest, request).create_request
-        keys = Range.between(*ranges.bounds(asked.key or b"\0", asked.range_end))
-        require_within(keys, request.prefix)
-        told = partial(self._told, asked, {one_of(_FILTERS, one) for one in asked.filters})
+        requests = decode_all(WatchRequest, request)
+        if not requests or WatchRequest() in requests:
+            why = "the body needs a create_request, a cancel_request or a progress_request"
+            raise Refusal(Code.INVALID_ARGUMENT, why)
+        creates = [one.create_request for one in requests if one.create_request is not None]
+        for create in creates:
+            require_within(parse_keys(create), request.prefix)
         self._streams.require_room()
-        after = asked.start_revision - 1 if asked.start_revision > 0 else None
-        with suppress(HistoryGone):  # the stream itself says so
-            after = await self._node.api.patient.watch_from(after, timeout=SECONDS)
-        changes = self._streams.pieces(keys, after or 0, told, self._ended, previous=asked.prev_kv)
-        return self._pieces(asked, changes, after)
-
-    async def _pieces(self, asked: WatchCreate, changes: Pieces, after: LogIndex | None) -> Pieces:
-        now = self._node.api.applied if asked.start_revision > 0 or after is None else after
-        created = message(header=self._node.header(now), watch_id=asked.watch_id, created=True)
-        yield Piece(0, partial(_result, created))
-        async with aclosing(changes):
-            async for piece in changes:
-                yield piece
-
-    def _told(
-        self, asked: WatchCreate, filters: set[str], changes: tuple[Change, ...], told: LogIndex
-    ) -> bytes:
-        """The message of *changes*; without any it says up to where there are none."""
-        events = [
-            event
-            for change in changes
-            for event in _events(change)
-            if ("NODELETE" if "type" in event else "NOPUT") not in filters
-        ]
-        now = min(told, self._node.api.applied)  # it may begin in the future
-        header = self._node.header(now)
-        return _result(message(header=header, watch_id=asked.watch_id, events=events))
-
-    def _ended(self, error: HuffleraftError) -> bytes:
-        if isinstance(error, HistoryGone):
-            header = self._node.header(0)
-            return _result(message(header=header, canceled=True, compact_revision=error.first))
-        refusal = refusal_of(error)
-        document = {
-            "grpc_code": refusal.code,
-            "http_code": refusal.status,
-            "message": refusal.why,
-            "http_status": HTTPStatus(refusal.status).phrase,
-        }
-        return msgspec.json.encode({"error": document}) + b"\n"
+        api = self._node.api
+        # A watch from a revision needs no leader. One from now must learn what is committed.
+        from_now = any(create.start_revision <= 0 for create in creates)
+        now = await api.patient.watch_from(None if from_now else api.applied, timeout=SECONDS)
+        stream = _Stream(self._node, now, needs_leader=_REQUIRE_LEADER in request.headers)
+        for one in requests:
+            stream.handle(one)
+        if stream.lacks_leader():
+            raise NoLeader(RETRY_MS)
+        return Response(200, (JSON,), pieces=stream.run(self._streams), prefix=stream.find_prefix())
 
 
-def _events(change: Change) -> Iterator[Message]:
-    before = {one.key: key_value(one) for one in previous_of(change)}
-    for one in change.keys:
-        if one.value is None:
-            gone = message(key=one.key.encode(), mod_revision=change.index)
-            yield message(type="DELETE", kv=gone, prev_kv=before.get(one.key))
+class _Stream:
+    """The watches of one request, which arrived when the state was at the index *now*."""
+
+    def __init__(self, node: EtcdNode, now: LogIndex, *, needs_leader: bool) -> None:
+        self._node = node
+        self._now = now
+        self._needs_leader = needs_leader
+        self._watchers: dict[int, Watcher] = {}
+        self._replies: list[Piece] = []
+        self._unused_ids = (number for number in count() if number not in self._watchers)
+        self._owes_progress = False
+
+    def handle(self, request: WatchRequest) -> None:
+        """Apply one message of the request's body. Raises Refusal."""
+        if (create := request.create_request) is not None:
+            watcher = Watcher(create, self._now)
+            if create.range_end not in (b"", b"\0") and create.range_end <= (create.key or b"\0"):
+                self._reject("mvcc: watcher range is empty")
+            elif create.watch_id and create.watch_id in self._watchers:
+                self._reject("mvcc: duplicate watch ID provided on the WatchStream")
+            else:
+                watch_id = create.watch_id or next(self._unused_ids)
+                self._watchers[watch_id] = watcher
+                self._replies.append(self._notice(self._now, watch_id, created=True))
+        elif (cancel := request.cancel_request) is not None:
+            if self._watchers.pop(cancel.watch_id, None) is not None:
+                self._replies.append(self._notice(self._now, cancel.watch_id, canceled=True))
         else:
-            yield message(kv=key_value(one), prev_kv=before.get(one.key))
+            self._owes_progress = True
 
+    def _reject(self, reason: str) -> None:
+        reply = self._notice(self._now, _NO_ID, created=True, canceled=True, cancel_reason=reason)
+        self._replies.append(reply)
 
-def _result(document: Message) -> bytes:
-    return msgspec.json.encode({"result": document}) + b"\n"
+    def find_prefix(self) -> str | None:
+        """Return the prefix that all watched keys have, or None if there is no watch."""
+        return cover(self._watchers.values()).prefix if self._watchers else None
+
+    def lacks_leader(self) -> bool:
+        """Whether the client requires a leader and this node knows none."""
+        return self._needs_leader and self._node.api.members().leader is None
+
+    async def run(self, streams: ChangeStreams) -> Pieces:
+        """Yield the stream's messages until no watch is left."""
+        for reply in self._replies:
+            yield reply
+        while watchers := self._watchers.values():
+            with streams.watching(cover(watchers), min(one.after for one in watchers)) as watch:
+                watch.tells_previous = any(one.wants_previous for one in watchers)
+                try:
+                    async with aclosing(self._follow(watch)) as pieces:
+                        async for piece in pieces:
+                            yield piece
+                except HistoryGone as gone:
+                    for piece in self._cancel_compacted(watch.told, gone.first):
+                        yield piece
+                except NoLeader as error:
+                    yield Piece(0, refusal_of(error).encode_for_stream)
+                    return
+        if self._owes_progress:
+            yield self._notice(self._now, _NO_ID)
+
+    async def _follow(self, watch: Watch) -> Pieces:
+        """Yield events and progress. Raises HistoryGone, and NoLeader if the client asked."""
+        tick = anyio.current_time() + TICK_SECONDS
+        while True:
+            changes: tuple[Change, ...] = ()
+            with anyio.move_on_after(0 if self._owes_progress else tick - anyio.current_time()):
+                changes = await watch.next()
+            revision = min(watch.told, self._node.api.applied)  # a watch may start in the future
+            for watch_id, watcher in self._watchers.items():
+                if selected := watcher.select(changes):
+                    yield Piece(
+                        size_of(selected), partial(self._render, revision, watch_id, selected)
+                    )
+                await anyio.lowlevel.checkpoint()
+            if self._owes_progress and revision >= self._now:
+                self._owes_progress = False
+                yield self._notice(revision, _NO_ID)
+            if anyio.current_time() >= tick:
+                if self.lacks_leader():
+                    raise NoLeader(RETRY_MS)
+                for watch_id, watcher in self._watchers.items():
+                    if watcher.take_progress(revision):
+                        yield self._notice(revision, watch_id)
+                tick = anyio.current_time() + TICK_SECONDS
+
+    def _cancel_compacted(self, sent: LogIndex, first: LogIndex) -> Iterator[Piece]:
+        """Cancel the watches that need a change before the index *first*.
+
+        All changes up to the index *sent* have been sent.
+        """
+        for watch_id, watcher in list(self._watchers.items()):
+            if max(watcher.after, sent) + 1 < first:
+                del self._watchers[watch_id]
+                yield self._notice(0, watch_id, canceled=True, compact_revision=first)
+
+    def _notice(self, revision: LogIndex, watch_id: int, **fields: object) -> Piece:
+        """Build a message without events."""
+        return Piece(0, partial(self._encode, revision, watch_id, fields))
+
+    def _render(self, revision: LogIndex, watch_id: int, changes: Sequence[Change]) -> bytes:
+        return self._encode(revision, watch_id, {"events": build_events(changes)})
+
+    def _encode(self, revision: LogIndex, watch_id: int, fields: Message) -> bytes:
+        result = message(header=self._node.header(revision), watch_id=watch_id, **fields)
+        return msgspec.json.encode({"result": result}) + b"\n"

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import aclosing, contextmanager
 from functools import partial
-from http import HTTPStatus
 
 import anyio
 import msgspec
 
 from huffleraft.http.access import Access
-from huffleraft.http.etcd.refusals import Code
+from huffleraft.http.etcd.refusals import Code, Refusal
 from huffleraft.http.limits import is_for_etcd
 from huffleraft.http.messages import Piece, Pieces, Request, Response
 from huffleraft.http.problems import Problem
@@ -74,11 +73,5 @@ def _error_line(problem: Problem, path: bytes) -> bytes:
     """Return the last line of a stream, in the format of the API that *path* belongs to."""
     if is_for_etcd(path):
         code = Code.UNAUTHENTICATED if problem.status == 401 else Code.PERMISSION_DENIED
-        error = {
-            "grpc_code": code,
-            "http_code": problem.status,
-            "message": problem.detail,
-            "http_status": HTTPStatus(problem.status).phrase,
-        }
-        return msgspec.json.encode({"error": error}) + b"\n"
+        return Refusal(code, problem.detail).encode_for_stream()
     return b'{"error":%s}\n' % problem.document().strip()

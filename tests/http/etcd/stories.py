@@ -39,11 +39,12 @@ class Teller:
     """Asks one server, and remembers what it is told."""
 
     http: httpx2.AsyncClient
+    root: str = "/v3"
     asked: list[str] = field(default_factory=list)
     told: list[tuple[str, int, Document]] = field(default_factory=list)
 
     async def __call__(self, path: str, **asked: Any) -> Document:
-        answer = await self.http.post(f"/v3/{path}", content=json.dumps(asked))
+        answer = await self.http.post(f"{self.root}/{path}", content=json.dumps(asked))
         document: Document = answer.json()
         self.tell(path, json.dumps(asked), answer.status_code, document)
         return document
@@ -53,21 +54,27 @@ class Teller:
         self.told.append((path, status, document))
 
     @asynccontextmanager
-    async def watching(self, **create: Any) -> AsyncIterator[Messages]:
-        """What a watch is told, message by message, from the second on."""
-        asked = json.dumps({"create_request": create}).encode()
+    async def streaming(self, *requests: Document, headers: str = "") -> AsyncIterator[Messages]:
+        """Send *requests* to the watch route in one body, and yield the stream of messages."""
+        body = "".join(map(json.dumps, requests))
         url = self.http.base_url
         async with await anyio.connect_tcp(url.host, url.port or 80) as stream:
-            head = b"POST /v3/watch HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n"
-            await stream.send(head % len(asked) + asked)
+            head = f"POST {self.root}/watch HTTP/1.1\r\nHost: a\r\n{headers}"
+            await stream.send(f"{head}Content-Length: {len(body)}\r\n\r\n{body}".encode())
             buffered = BufferedByteReceiveStream(stream)
             said = await buffered.receive_until(b"\r\n\r\n", 4_096)
+            assert said.startswith(b"HTTP/1.1 200")
             assert b"Connection: close" not in said  # else Patroni cannot end the stream
-            messages = Messages(buffered)
+            yield Messages(buffered)
+
+    @asynccontextmanager
+    async def watching(self, **create: Any) -> AsyncIterator[Messages]:
+        """What a watch is told, message by message, from the second on."""
+        async with self.streaming({"create_request": create}) as messages:
             created = await messages.next()
             if "start_revision" in create:  # a follower may not have come to the last one yet
                 del created["result"]["header"]["revision"]
-            self.tell("watch", asked.decode(), int(said.split()[1]), created)
+            self.tell("watch", json.dumps(create), 200, created)
             yield messages
 
     async def watch(self, until: str, **create: Any) -> None:
@@ -281,4 +288,31 @@ async def watches(ask: Teller) -> None:
         await ask("kv/put", key=b("k"))
 
 
-STORIES: tuple[Story, ...] = (keys, ranges, transactions, leases, watches)
+async def unusual_requests(ask: Teller) -> None:
+    ask.root = "/v3beta"
+    await ask("lease/grant", ID=-5, TTL=60)
+    put = await ask("kv/put", key=b("k"), value="dm\r\nFs\ndWU=", lease=-5)
+    await ask("kv/range", key=b("k"), revision=-1)
+    await ask("lease/leases")
+    for lease in (-5, -6, 0):
+        await ask("lease/keepalive", ID=lease)
+    await ask("lease/timetolive", ID=0)
+    for result in ("EQUAL", "GREATER", "LESS", "NOT_EQUAL"):
+        for target in ({"target": "MOD", "mod_revision": -1}, {"target": "LEASE", "lease": -5}):
+            await ask("kv/txn", compare=[{"key": b("k"), "result": result, **target}])
+    earlier = {"request_range": {"key": b("k"), "revision": put["header"]["revision"]}}
+    present = {"request_range": {"key": b("k")}}
+    await ask("kv/txn", success=[{"request_put": {"key": b("k")}}, earlier, present])
+    await ask("kv/range", key=b("k"))
+
+    creates: list[Document] = [{"watch_id": 1}, {"watch_id": 1}, {"range_end": b("a")}, {}, {}]
+    requests = [{"create_request": {"key": b("k"), **create}} for create in creates]
+    cancels = [{"cancel_request": {"watch_id": watch_id}} for watch_id in (0, 9, 1)]
+    async with ask.streaming(*requests, *cancels, {"progress_request": {}}) as messages:
+        for _ in range(8):
+            ask.tell("message", "", 200, await messages.next())
+        await ask("kv/put", key=b("k"))
+        ask.tell("message", "", 200, await messages.next())
+
+
+STORIES: tuple[Story, ...] = (keys, ranges, transactions, leases, watches, unusual_requests)

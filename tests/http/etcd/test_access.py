@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -123,6 +124,18 @@ async def test_a_prefix_bounds_all_keys_that_are_named(
     ask = await logged_in(http, callers, "app")
     assert refused(await ask("lease/revoke", ID=lease)) == 7
     assert refused(await ask("lease/timetolive", ID=lease, keys=True)) == 7
+
+
+async def test_v3beta_has_the_same_rules(http: httpx2.AsyncClient, callers: Callers) -> None:
+    ask = Teller(http, "/v3beta")
+    assert refused(await ask("kv/range", key=b("app/a"))) == 16
+    assert refused(await ask("auth/authenticate", name="app", password="\ud800")) == 3
+    login = await ask("auth/authenticate", name="app", password=callers.tokens["app"])
+    http.headers["Authorization"] = login["token"]
+    assert "header" in await ask("kv/put", key=b("app/a"))
+    assert refused(await ask("kv/put", key=b("other"))) == 7
+    body = "".join(json.dumps({"create_request": {"key": b(key)}}) for key in ("app/a", "other"))
+    assert (await http.post("/v3beta/watch", content=body)).status_code == 403
 
 
 async def test_who_comes_by_tls_with_a_certificate_is_sent_on_by_tls(callers: Callers) -> None:

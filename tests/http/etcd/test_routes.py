@@ -191,7 +191,7 @@ async def test_what_cannot_be_done_is_said_in_etcds_form() -> None:
             ("kv/put", 413, 3, {"key": b("k"), "value": b(bytes(3 * VALUE_BYTES_MAX))}),
             ("kv/range", 400, 3, {"key": b("k"), "sort_order": "UPWARDS"}),
             ("kv/range", 400, 3, {"key": b("k"), "range_end": b("k" * 5_000)}),
-            ("kv/txn", 400, 3, {"compare": [{"key": b("k"), "version": -1}]}),
+            ("kv/txn", 400, 3, {"compare": [{"key": b("k"), "version": 2**63}]}),
             ("watch", 400, 3, {}),
             ("watch", 400, 3, {"create_request": {"key": b("k"), "filters": ["ALL"]}}),
             ("kv/compaction", 404, 5, {}),

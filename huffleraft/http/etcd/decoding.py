@@ -1,0 +1,132 @@
+"""Decode request bodies as etcd's JSON gateway does.
+
+A name may be `range_end` or `rangeEnd`. A 64-bit integer may be a number or a string. Bytes are in
+base64, which may have line breaks. Unknown names and null values are ignored.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator
+from functools import cache, partial
+from typing import Final, TypeAlias, TypeVar
+
+import msgspec
+import msgspec.inspect
+
+from huffleraft.codec.json_values import check_value_count
+from huffleraft.errors import BadRequest
+from huffleraft.http.etcd.messages import TxnRequest
+from huffleraft.http.etcd.refusals import TOO_MANY_OPERATIONS, Code, Refusal
+from huffleraft.http.messages import Request
+from huffleraft.http.problems import shorten
+
+MESSAGES_MAX: Final = 128
+"""Messages in the body of one watch or keepalive request."""
+
+_DECODER: Final = json.JSONDecoder()  # unlike msgspec's, it can stop at the end of a document
+_SPACE: Final = re.compile(r"[ \t\r\n]*")
+_INTEGER: Final = re.compile(r"-?[0-9]{1,19}")
+
+T = TypeVar("T", bound=msgspec.Struct)
+_Normalizer: TypeAlias = Callable[[object], object]
+
+
+def decode(kind: type[T], request: Request) -> T:
+    """Return the one message in the body of *request*, which may be empty. Raises Refusal."""
+    messages = _decode(kind, request, 1)
+    return messages[0] if messages else kind()
+
+
+def decode_all(kind: type[T], request: Request) -> list[T]:
+    """Return the messages that follow each other in the body of *request*. Raises Refusal."""
+    return _decode(kind, request, MESSAGES_MAX)
+
+
+def _decode(kind: type[T], request: Request, most: int) -> list[T]:
+    body = request.body or b""
+    try:
+        check_value_count(body)
+    except BadRequest as error:
+        why = TOO_MANY_OPERATIONS if kind is TxnRequest else str(error)
+        raise Refusal(Code.INVALID_ARGUMENT, why) from None
+    try:
+        return [
+            msgspec.convert(_normalize_message(kind, document), kind)
+            for document in _split_documents(body.decode(), most)
+        ]
+    except (ValueError, msgspec.ValidationError, RecursionError) as error:
+        why = shorten(f"the body is not a valid etcd request: {error}")
+        raise Refusal(Code.INVALID_ARGUMENT, why) from None
+
+
+def _split_documents(text: str, most: int) -> Iterator[object]:
+    """Yield the JSON documents in *text*. Raises ValueError if there are more than *most*."""
+    position = _skip_space(text, 0)
+    for _ in range(most):
+        if position == len(text):
+            return
+        document, end = _DECODER.raw_decode(text, position)
+        yield document
+        position = _skip_space(text, end)
+    if position < len(text):
+        raise ValueError(f"there is more text after message {most}, which is the last allowed")
+
+
+def _skip_space(text: str, position: int) -> int:
+    space = _SPACE.match(text, position)
+    assert space is not None, "the pattern matches the empty string"
+    return space.end()
+
+
+# Normalizers turn the gateway's spellings into the one that msgspec reads. They return a value of
+# the wrong type unchanged, so that msgspec reports it with its path.
+
+
+def _normalize_message(kind: type[msgspec.Struct], value: object) -> object:
+    if not isinstance(value, dict):
+        return value
+    fields = _index_fields(kind)
+    known = [(fields[key], one) for key, one in value.items() if key in fields and one is not None]
+    return {name: normalize(one) for (name, normalize), one in known}
+
+
+def _normalize_list(normalize: _Normalizer, value: object) -> object:
+    return [normalize(one) for one in value] if isinstance(value, list) else value
+
+
+def _normalize_integer(value: object) -> object:
+    return int(value) if isinstance(value, str) and _INTEGER.fullmatch(value) else value
+
+
+def _normalize_base64(value: object) -> object:
+    return value.replace("\n", "").replace("\r", "") if isinstance(value, str) else value
+
+
+@cache
+def _index_fields(kind: type[msgspec.Struct]) -> dict[str, tuple[str, _Normalizer]]:
+    """Map both spellings of each field of *kind* to its name and its normalizer."""
+    struct = msgspec.inspect.type_info(kind)
+    assert isinstance(struct, msgspec.inspect.StructType), "every message is a struct"
+    return {
+        spelling: (field.name, _choose_normalizer(field.type))
+        for field in struct.fields
+        for spelling in (field.name, re.sub("_(.)", lambda one: one[1].upper(), field.name))
+    }
+
+
+def _choose_normalizer(kind: msgspec.inspect.Type) -> _Normalizer:
+    match kind:
+        case msgspec.inspect.IntType():
+            return _normalize_integer
+        case msgspec.inspect.BytesType():
+            return _normalize_base64
+        case msgspec.inspect.StructType(cls=struct):
+            return partial(_normalize_message, struct)
+        case msgspec.inspect.VarTupleType(item_type=item):
+            return partial(_normalize_list, _choose_normalizer(item))
+        case msgspec.inspect.UnionType(types=(optional, msgspec.inspect.NoneType())):
+            return _choose_normalizer(optional)
+        case _:
+            return lambda value: value

@@ -1,0 +1,87 @@
+"""One watch of an etcd client: which changes it wants, and how they look as events."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import Final
+
+import msgspec
+
+from huffleraft.core.types import LogIndex
+from huffleraft.http.etcd import ranges
+from huffleraft.http.etcd.messages import EtcdKeyValue, WatchCreate, key_value, one_of
+from huffleraft.kv.changes import Change, KeyValue, Replaced, previous_of
+from huffleraft.machine.ranges import Range
+
+_FILTERS: Final = ("NOPUT", "NODELETE")
+
+
+class Event(msgspec.Struct, kw_only=True, omit_defaults=True, gc=False):
+    """A change of one key. A put has no `type`."""
+
+    type: str | None = None
+    kv: EtcdKeyValue
+    prev_kv: EtcdKeyValue | None = None
+
+
+def parse_keys(create: WatchCreate) -> Range:
+    """Return the keys that *create* watches. Raises Refusal and InvalidKey."""
+    return Range.between(*ranges.bounds(create.key or b"\0", create.range_end))
+
+
+class Watcher:
+    """The watch that *create* requests when the state is at the index *now*. Raises Refusal."""
+
+    def __init__(self, create: WatchCreate, now: LogIndex) -> None:
+        self.keys = parse_keys(create)
+        self.after = create.start_revision - 1 if create.start_revision > 0 else now
+        """The watch wants the changes after this index."""
+        self.wants_previous = create.prev_kv
+        self._wants_progress = create.progress_notify
+        self._filters = {one_of(_FILTERS, one) for one in create.filters}
+        self._was_quiet = True
+
+    def select(self, changes: Iterable[Change]) -> tuple[Change, ...]:
+        """Return the part of *changes* that this watch wants, and move past it."""
+        selected = []
+        for change in changes:
+            if change.index > self.after and (keys := tuple(filter(self._wants, change.keys))):
+                previous = previous_of(change) if self.wants_previous else ()
+                previous = tuple(one for one in previous if self.keys.holds(one.key))
+                selected.append(Replaced(change.index, keys, previous))
+                self.after, self._was_quiet = change.index, False
+        return tuple(selected)
+
+    def _wants(self, one: KeyValue) -> bool:
+        dropped_by = "NODELETE" if one.value is None else "NOPUT"
+        return dropped_by not in self._filters and self.keys.holds(one.key)
+
+    def take_progress(self, revision: LogIndex) -> bool:
+        """Return whether to report progress up to *revision*, and start the next interval.
+
+        A node that is behind the start of the watch reports none. A client would take the lower
+        revision for a store that has lost data, or resume from it and see changes twice.
+        """
+        was_quiet, self._was_quiet = self._was_quiet, True
+        return self._wants_progress and was_quiet and revision >= self.after
+
+
+def cover(watchers: Collection[Watcher]) -> Range:
+    """Return the smallest range that has the keys of all *watchers*."""
+    return Range.between(
+        min(one.keys.first for one in watchers), max(one.keys.end for one in watchers)
+    )
+
+
+def build_events(changes: Iterable[Change]) -> list[Event]:
+    """Return an event for each key in *changes*."""
+    events = []
+    for change in changes:
+        previous = {one.key: key_value(one) for one in previous_of(change)}
+        for one in change.keys:
+            if one.value is None:
+                gone = EtcdKeyValue(one.key.encode(), mod_revision=str(change.index))
+                events.append(Event(type="DELETE", kv=gone, prev_kv=previous.get(one.key)))
+            else:
+                events.append(Event(kv=key_value(one), prev_kv=previous.get(one.key)))
+    return events
