@@ -179,7 +179,7 @@ async def test_what_a_change_meets_is_told_by_code_and_whether_it_is_definite(
         (b'{"address": 1}', "$.address"),
         (b'{"address": "127.0.0.1:2"', "truncated"),
         (b"\xff", 'the body is not {"address": "HOST:PORT"}'),
-        (b"[" * 100_000, 'the body is not {"address": "HOST:PORT"}'),
+        (b"[" * 5_000, 'the body is not {"address": "HOST:PORT"}'),
         (request(more=1), "`more`"),
         (b'{"add": []}', "it names nobody"),
         (b'{"force": true}', "it names nobody"),

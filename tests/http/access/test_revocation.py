@@ -75,7 +75,7 @@ async def test_a_quiet_watch_ends_with_the_reason(file, call, text, status):
         await until_waiting(node, 0)
 
 
-@pytest.mark.parametrize("call", [STREAM, POLL], ids=["stream", "poll"])
+@pytest.mark.parametrize("call", [STREAM, POLL, ETCD_STREAM], ids=["stream", "poll", "etcd"])
 async def test_a_watch_that_is_still_allowed_goes_on(file, call):
     async with open_node(file) as node, exchange(node, call, TOKEN) as watch:
         await until_waiting(node, 1)
