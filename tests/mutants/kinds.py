@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from jepsen_lite.planted_bugs.patching import Patch
-from tests.mutants.layers import ABOVE_CORE, OF_CORE
+from tests.mutants.layers import OF_CORE
 
 
 class Breaks(Enum):
@@ -106,4 +106,4 @@ def harmless(row: str, about: str, why: str, *patches: Patch) -> Mutant:
 def _looking_at(patches: tuple[Patch, ...]) -> tuple[str, ...]:
     """The layers that run what is patched: a machine alone has no runtime."""
     is_of_runtime = patches[0].module.startswith("huffleraft.runtime.")
-    return tuple(name for name in ABOVE_CORE if name != "alone" or not is_of_runtime)
+    return ("nodes",) if is_of_runtime else ("alone", "nodes")

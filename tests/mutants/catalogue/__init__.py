@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.mutants.catalogue.classes import CLASSES
 from tests.mutants.catalogue.commit import COMMIT
 from tests.mutants.catalogue.controls import CONTROLS
 from tests.mutants.catalogue.elections import ELECTIONS
@@ -20,7 +21,7 @@ from tests.mutants.kinds import LeftOut, Mutant
 
 _ALL = (
     *ELECTIONS, *REPLICATION, *COMMIT, *MEMBERSHIP, *SNAPSHOTS, *READS, *STORAGE, *TRANSFER,
-    *SESSIONS, *CONTROLS, *RUNTIME, *REQUESTS, *STORE, *MACHINE,
+    *SESSIONS, *CONTROLS, *RUNTIME, *REQUESTS, *STORE, *MACHINE, *CLASSES,
 )  # fmt: skip
 
 MUTANTS = {one.row: one for one in _ALL if isinstance(one, Mutant)}

@@ -63,8 +63,13 @@ LAYERS = {  # what notices soonest comes first
         " was written when, what clients were told, what is left when nobody asks",
         _AROUND,
     ),
+    "classes": Layer(
+        "replicated classes with generated annotations, values and changes, beside a replica that"
+        " never stops or a plain dict",
+        ("tests/machine", "tests/mutants/layers/rules.py"),
+    ),
 }
-ABOVE_CORE = ("alone", "nodes")
+ABOVE_CORE = ("alone", "nodes", "classes")
 """Those that look at what is around the core."""
 OF_CORE = tuple(name for name in LAYERS if name not in ABOVE_CORE)
 SEARCHING = tuple(name for name in LAYERS if name != "rules")

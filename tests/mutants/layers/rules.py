@@ -45,10 +45,14 @@ def _one_of(error: BaseException) -> BaseException:
 
 def look(row: str, budget: Budget) -> Outcome:
     """The core's own tests, as far as the first that fails; their number stands for steps."""
+    return run_tests(["--ignore", str(CORE_TESTS / "test_patches.py"), str(CORE_TESTS)], budget)
+
+
+def run_tests(chosen: list[str], budget: Budget) -> Outcome:
+    """Run the tests that the arguments *chosen* select, until one fails."""
     listener = _Listener()
     arguments = ["-x", "-q", "--assert=plain", "-p", "no:cacheprovider"]
-    slow = ["--ignore", str(CORE_TESTS / "test_patches.py")]
-    code = pytest.main([*arguments, *slow, str(CORE_TESTS)], plugins=[listener])
+    code = pytest.main([*arguments, *chosen], plugins=[listener])
     if listener.failed is not None:
         return Outcome(*listener.failed, listener.ran, budget.spent())
     ran_through = code == pytest.ExitCode.OK

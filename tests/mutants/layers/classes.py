@@ -1,0 +1,18 @@
+"""The property tests of replicated classes, without their example tests."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from tests.mutants.layers.budget import Budget
+from tests.mutants.layers.rules import run_tests
+from tests.mutants.outcome import Outcome
+
+TESTS = Path(__file__).parents[2] / "machine"
+
+
+def look(row: str, budget: Budget) -> Outcome:
+    """Run them with a fixed seed, the deep ones too, until one fails."""
+    os.environ["HUFFLERAFT_SEED"] = "1"
+    return run_tests(["-m", "", *map(str, sorted(TESTS.glob("test_generated_*.py")))], budget)
