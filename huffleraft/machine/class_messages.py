@@ -31,7 +31,7 @@ class Call(Record, frozen=True, tag=0):
 
 
 class StrictCall(Call, frozen=True, tag=1):
-    """A call from level 5 on, which tells other versions of the class what they may ignore."""
+    """A call from level 5 on, which marks the arguments that other versions may ignore."""
 
     needed: Index = 0
     """The arguments after this many have their default values."""

@@ -84,9 +84,9 @@ class RepairFinder:
         """For each group of mutable values: its attribute, repair, positions and ids."""
         self._attribute = ""
         self.changes: dict[str, str] = {}
-        """By attribute, a difference that would change behaviour if it were not repaired.
+        """By attribute, a difference that is likely to change behaviour unless it is repaired.
 
-        A value that returns as an equal one, such as 0 as 0.0, is not listed.
+        A tuple that returns as a list is not listed, nor a value that returns as an equal one.
         """
 
     def compare(self, attribute: str, value: Any, decoded: Any) -> None:
@@ -159,11 +159,13 @@ class RepairFinder:
         if not wrong:
             return copies
         name, originals, before = kind.__name__, pick(values, wrong), pick(copies, wrong)
-        change = f"a {name} would return as a different {type(before[0]).__name__}"
+        other = "another value" if type(before[0]) is kind else type(before[0]).__name__
+        change = f"a value of type {name} would return as {other}"
         types_before = set(map(type, before))
         if self._types.get(name) is not kind or any(map(field_names, types_before)):
             raise NotRepairableError(change)
-        if issubclass(kind, dict) or originals != before:
+        is_tuple_as_list = kind is tuple and types_before == {list}
+        if issubclass(kind, dict) or not (is_tuple_as_list or originals == before):
             self.changes.setdefault(self._attribute, change)
         at = [positions[one] for one in wrong]
         family = next((one for one in (_DICTS, _SEQUENCES, SETS) if kind in one), ())
@@ -252,7 +254,7 @@ def _differing(kind: type, values: Column, copies: Column) -> list[int]:
 
 
 def _is_mutable(kind: Any) -> bool:
-    """Return whether a method can tell one object of this type from an equal one."""
+    """Return whether a method can distinguish an object of this type from an equal one."""
     if field_names(kind) is None:
         return issubclass(kind, (dict, list, set, bytearray))
     options = getattr(kind, "__struct_config__", None) or getattr(

@@ -31,7 +31,7 @@ class _Listing:
 
 
 class Fetched:
-    """What has been read from the disk for one call. Rows in memory are newer than these."""
+    """The rows read from the disk for one call. Rows in memory are newer than these."""
 
     def __init__(self) -> None:
         self.rows: dict[str, Row | None] = {}

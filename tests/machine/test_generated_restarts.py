@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from contextlib import suppress
 from random import Random
 from typing import Any
@@ -14,7 +14,7 @@ from huffleraft import At, Table, command, query
 from huffleraft.errors import MethodRaised, StateNotSaved
 from huffleraft.machine.class_messages import Raised, RaisedWithMessage, Returned
 from huffleraft.machine.methods import methods_of
-from tests.machine.generated import TYPES, Generator, describe, rebuilt
+from tests.machine.generated import TYPES, Generator, describe, named_parts, rebuilt
 from tests.machine.replica import Replica, for_many_seeds
 
 COUNTS = [30, pytest.param(300, marks=pytest.mark.deep)]
@@ -78,9 +78,17 @@ async def run_both(kind: type, level: int) -> tuple[Replica, Replica, list[State
         if level >= 5:
             assert described(restarted) == described(steady), kind.__annotations__
         else:  # where an equal value may have another type
-            assert restarted.state == steady.state or described(restarted) == described(steady)
+            assert with_lists(restarted.state) == with_lists(steady.state)
             assert sharing(restarted) == sharing(steady)
     return steady, restarted, unsaved
+
+
+def with_lists(value: Any) -> Any:
+    """*value* with lists for its tuples, and dicts for its records."""
+    parts = value.items() if isinstance(value, dict) else named_parts(value)
+    if parts is not None:
+        return {key: with_lists(part) for key, part in parts}
+    return list(map(with_lists, value)) if isinstance(value, list | tuple | deque) else value
 
 
 def described(replica: Replica) -> Any:
