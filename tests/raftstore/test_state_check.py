@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import Any
+from typing import Any, ClassVar
 
 import anyio
 import pytest
@@ -116,6 +116,57 @@ async def test_a_class_that_is_not_deterministic_is_noticed(kind: Any) -> None:
         await until_reported(cluster.nodes)
         await cluster["n1"].call(kind.run)
         await until_reported(cluster.nodes, *ALL)
+
+
+def first_version() -> Any:
+    class Shop:
+        sold: int = 0
+        stock: int = 100
+        hits: int = 0
+
+        @command
+        def sell(self) -> None:
+            self.sold, self.stock, self.hits = self.sold + 1, self.stock - 1, self.hits + 1
+
+    return Shop
+
+
+def second_version(sold_per_call: int = 1) -> Any:
+    class Shop:
+        __stored_as__: ClassVar = {"left": "stock"}
+        __removed__: ClassVar = {"hits"}
+
+        sold: int = 0
+        left: int = 100
+        note: str = ""
+
+        @command
+        def sell(self) -> None:
+            self.sold, self.left = self.sold + sold_per_call, self.left - 1
+
+    return Shop
+
+
+async def test_a_class_that_changes_its_fields_raises_no_alarm_unless_it_behaves_differently(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    first = first_version()
+    async with MemoryCluster.of_machines(first, settings=OFTEN) as cluster:
+
+        async def sell_with(node_id: str, kind: type) -> None:
+            await cluster.stop(node_id)
+            await cluster.start(node_id, kind=kind)
+            leader = await cluster.leader()
+            await leader.call(first.sell)
+            await until_compared(cluster.nodes, ALL, leader.server.commit_index)
+
+        for node_id in ALL:
+            await sell_with(node_id, second_version())
+        assert not alarms(caplog)
+
+        await sell_with("n2", second_version(sold_per_call=2))
+        await until_reported(cluster.nodes, "n2")
+        assert "attribute sold" in alarms(caplog)[0]
 
 
 async def test_writes_crashes_and_snapshots_raise_no_alarm(
