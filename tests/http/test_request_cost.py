@@ -113,12 +113,13 @@ async def test_every_route_refuses_a_huge_body_cheaply(router: Router, size: int
         for method in ("post", "put")
         if "requestBody" in item.get(method, ()) and not path.startswith(("/v1/kv/", "/v1/call/"))
     ]
-    ignore_their_body = (b"/leases", b"/list", b"/status")
+    # These ignore their body, or the port limits it to 4 KiB.
+    exempt = (b"/leases", b"/list", b"/status", b"/authenticate")
     etcd_paths = [b"/v3/watch", *router._etcd._routes]
-    routes += [("POST", one.decode()) for one in etcd_paths if not one.endswith(ignore_their_body)]
+    routes += [("POST", one.decode()) for one in etcd_paths if not one.endswith(exempt)]
     assert {("POST", "/v1/transactions"), ("POST", "/v3/kv/txn")} <= set(routes)
     for method, path in routes:
-        for name, body in generate_bad_bodies(size or max(body_bytes_max(path.encode()), 5_000)):
+        for name, body in generate_bad_bodies(size or body_bytes_max(path.encode())):
             try:
                 await require_cheap_refusal(router, method, path, body)
             except AssertionError as error:

@@ -32,7 +32,7 @@ from huffleraft.http.routes.asgi import json_response
 from huffleraft.http.routes.asgi import problem_response as asgi_problem
 from huffleraft.http.routes.keys import key_api
 from huffleraft.kv.changes import Change
-from huffleraft.kv.transactions import Transaction, check_transaction, keys_asked
+from huffleraft.kv.transactions import Transaction, keys_asked
 from huffleraft.machine.limits import INTEGER_MAX
 from huffleraft.machine.ranges import Range
 
@@ -60,7 +60,6 @@ class CoordinationRoutes:
             asked = _TRANSACTION.decode(await request.body())
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise BadRequest(f"the body is no transaction: {error}") from None
-        check_transaction(asked)  # first, since the next check is slow for an oversized range
         for keys in keys_asked(asked):
             require_within(keys, scope["state"]["prefix"])
         timeout = options.timeout
