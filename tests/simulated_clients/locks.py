@@ -66,11 +66,16 @@ class Locks:
         cancel = any_duration(rng, 0.002, 5) if rng.random() < 0.4 else 1_000
         patience = cancel if timeout is None else min(timeout, cancel)
         attempt = self._new_attempt(rng, gives_up=world.now + 0.9 * patience)
-        await cancel_after(rng, cancel, self._take(client, rng, attempt, timeout))
+        releasing = asyncio.get_running_loop().create_future()
+        taking = self._take(client, rng, attempt, timeout, releasing)
+        if rng.random() < 0.15:
+            await cancel_after(rng, any_duration(rng, 0.0001, 0.01), taking, releasing)
+        else:
+            await cancel_after(rng, cancel, taking)
         attempt.finished = world.now
         await asyncio.sleep(rng.choice([0.01, 0.3, 2]) * rng.random())
 
-    async def _take(self, client, rng, attempt, timeout):  # noqa: ASYNC109  # the lock's own
+    async def _take(self, client, rng, attempt, timeout, releasing):  # noqa: ASYNC109  # the lock's
         world = self._world
         options = {"ttl": attempt.ttl, "value": attempt.value, "timeout": timeout}
         try:
@@ -78,6 +83,7 @@ class Locks:
                 world.counts["lock: granted"] += 1
                 self._checks.grant(attempt, lock)
                 await self._hold(rng, attempt, lock)
+                releasing.set_result(None)
         except LockLost:
             world.counts["lock: lost"] += 1
             is_excused = attempt.tampered < math.inf

@@ -30,8 +30,8 @@ def _bug(check, workload, faults, *patches):
 
 _WAITS_FOR_A_FROZEN_NODE = (
     "client.retries",
-    "may_move_on = may_share and not slow",
-    "may_move_on = False",
+    'if pace == "slow" or (pace == "normal" and is_only):',
+    "if True:",
 )
 _NO_QUEUE = ("client.lock_waiting", "    attempt = _queue\n", "    attempt = _race\n")
 
@@ -176,6 +176,12 @@ BUGS = {
             "        must_pause = response.attempt.code in",
             "        raise operation._failed()\n        must_pause = response.attempt.code in",
         ),
+    ),
+    "cancelled-waits-stay-at-a-frozen-node": _bug(
+        "watch-prompt",
+        "watches",
+        "one_node",
+        ("client.retries", "if self._patience.retries and not is_long_poll:", "if False:"),
     ),
     "watches-starve-requests": _bug(
         "requests-prompt",

@@ -26,7 +26,8 @@ from tests.simulated_clients.world import PROMPT, World
 WORKLOADS = ("requests", "watches", "locks", "streams", "watches", "locks")
 
 _LIMITS = {
-    **SMALL,
+    # Tiny pages of the state hash cost much time here, and no client notices them.
+    **{name: value for name, value in SMALL.items() if "frozen_state" not in name},
     "machine.limits.SESSIONS_MAX": 48,
     "client.messages.CONNECTIONS": 6,
     "client.pipelining._ALONE": 1,

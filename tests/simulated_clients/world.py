@@ -136,18 +136,26 @@ def any_duration(rng, shortest, longest):
     return math.exp(rng.uniform(math.log(shortest), math.log(longest)))
 
 
-async def cancel_after(rng, seconds, coroutine):
-    """Run *coroutine*, and cancel it after *seconds*: by a scope, or once or twice as a task."""
-    if rng.random() < 0.5:
-        with anyio.move_on_after(seconds):
+async def cancel_after(rng, seconds, coroutine, start=None):
+    """Run *coroutine*, and cancel it *seconds* from now, or from when the future *start* is done.
+
+    It is cancelled by an anyio scope, or once or twice as an asyncio task.
+    """
+    scope = anyio.CancelScope()
+
+    async def run():
+        with scope:
             await coroutine
-        return
-    task = asyncio.create_task(coroutine)
+
+    task = asyncio.create_task(run())
+    if start is not None:
+        await asyncio.wait([task, start], return_when=asyncio.FIRST_COMPLETED)
     await asyncio.wait([task], timeout=seconds)
-    task.cancel()
+    cancel = rng.choice([scope.cancel, task.cancel])
+    cancel()
     if rng.random() < 0.3:
         await asyncio.sleep(rng.choice([0, 0.002]))
-        task.cancel()
+        cancel()
     await asyncio.wait([task])
     if not task.cancelled():
         task.result()
