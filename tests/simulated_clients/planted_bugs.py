@@ -214,7 +214,7 @@ BUGS = {
         ("kv.watching", "self._after = index\n", "self._after = index - (len(found) > 1)\n"),
     ),
     "progress-overtakes-changes": _bug(
-        "watch-complete",
+        "watch-exact",
         "streams",
         "none",
         ("http.routes.coordination", "% told\n", "% (told + 1)\n"),

@@ -33,12 +33,13 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
 
 @pytest.mark.deep
 def test_the_printed_command_repeats_a_failure_in_a_process_with_other_hashes():
-    first = simulate("--bug=holder-outlives-its-lease", "--workload=locks", "--count=40")
+    bug = "--bug=write-is-repeated-without-a-session"
+    first = simulate(bug, "--workload=requests", "--faults=any", "--count=20")
     failure, _, rest = first.stdout.rpartition("repeat it: python -m tests.simulated_clients ")
     second = simulate(*rest.splitlines()[0].split(), hash_seed=1)
 
     assert first.returncode == second.returncode == 1
-    assert "lock-exclusive: " in failure
+    assert "at-most-once: " in failure
     assert failure.endswith(second.stdout.partition("repeat it")[0])
 
 
@@ -46,7 +47,7 @@ def test_the_printed_command_repeats_a_failure_in_a_process_with_other_hashes():
 @pytest.mark.parametrize(
     "name",
     [
-        "holder-does-not-check-its-key",
+        "transact-ignores-a-replaced-key",
         "sync-watch-starts-at-first-next",
         "pipelined-answers-are-swapped",
     ],

@@ -53,11 +53,15 @@ class Cursor:
         expected = world.log.next_change(index - 1, self._matches)
         world.require(change == expected, "watch-exact", f"{self.name}: {change} != {expected}")
         world.require(index > self.earliest, "watch-exact", f"{self.name} repeats index {index}")
-        self.advance(index - 1)
+        self._require_complete(index - 1)
         self.earliest = self.latest = index
 
     def advance(self, index):
         """Check its claim that it has delivered everything up to *index*."""
+        self._require_complete(index)
+        self.earliest = self.latest = max(self.latest, index)
+
+    def _require_complete(self, index):
         if (pending := self.pending()) and pending.index <= index:
             self._world.fail("watch-complete", f"{self.name} skipped {pending}")
 
