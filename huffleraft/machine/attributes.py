@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy, deepcopy
+from inspect import getattr_static
 from types import MemberDescriptorType
 from typing import Any, Final, get_type_hints
 
@@ -91,7 +92,7 @@ class Attributes:
                     f"restart; annotate it in the class, as in {attribute}: dict[str, int], or "
                     "ClassVar if it never changes"
                 )
-        of_class = (it for it in dir(kind) if not callable(getattr(kind, it, None)))
+        of_class = (it for it in dir(kind) if not hasattr(getattr_static(kind, it), "__get__"))
         self._stored_names = changes.stored_names(sorted({*self._hints, *self._initial, *of_class}))
         self._attribute_names = {stored: it for it, stored in self._stored_names.items()}
         self._types = _types_near(kind)
@@ -215,9 +216,12 @@ class Attributes:
                 column = [self._decode(attribute, data, attributes)]
                 if name in state.repairs:
                     apply_repair(column, state.repairs[name], self._types, shared)
+                if is_strict:
+                    attributes[attribute] = column[0]
+                else:  # as older nodes do, which calls a property's setter
+                    setattr(one, attribute, column[0])
             except Exception as error:
                 raise self._changes.unreadable(f"the attribute {attribute}", error) from error
-            attributes[attribute] = column[0]
             if attribute in self._schemas:
                 dropped = self._schemas[attribute].unknown_fields(bytes(data), column[0])
                 where = f"the stored attribute {attribute}"

@@ -212,6 +212,7 @@ async def test_going_back_needs_the_addition_listed_as_removed(source: str, adde
 REFUSED = {
     "has orders, which this version of Shop does not declare": [
         (FIRST, RENAMED),
+        (FIRST, RENAMED, declaring("orders = property(lambda self: self.sales)")),
         (WITH_TABLES, RENAMED),
     ],
     "has hits": [(FIRST, *NO_HITS)],
