@@ -108,7 +108,7 @@ class _NodeCollector(Collector):
         yield GaugeMetricFamily("huffleraft_boot", "How often the node has started.", facts.boot)
         yield GaugeMetricFamily(
             "huffleraft_certificate_expires_seconds",
-            "When the node's certificate ends, in seconds since 1970; nothing without TLS.",
+            "Unix time when the node's certificate or a CA above it expires; nothing without TLS.",
             facts.certificate_expires,
         )
         yield CounterMetricFamily(

@@ -23,10 +23,11 @@ async def send_pieces(
     """Send *head*, then have each of *pieces* sent, until there is none or the client has gone."""
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(_until_gone, stream, tasks.cancel_scope)
-        async with aclosing(pieces):
-            await stream.send(head)
-            async for piece in pieces:
-                await send(piece)
+        with suppress(*LOST):  # here, or the task group would wrap it in an ExceptionGroup
+            async with aclosing(pieces):
+                await stream.send(head)
+                async for piece in pieces:
+                    await send(piece)
         tasks.cancel_scope.cancel()
 
 
