@@ -64,13 +64,25 @@ from huffleraft.client.outcomes import (
 from huffleraft.client.state import Patience
 from huffleraft.client.synchronous import SyncClient
 from huffleraft.kv.changes import Change, KeyValue
-from huffleraft.kv.transactions import Add, Compare, Delete, Done, End, Get, Grant, Put, Transaction
+from huffleraft.kv.transactions import (
+    Acquire,
+    Add,
+    Compare,
+    Delete,
+    Done,
+    End,
+    Get,
+    Grant,
+    Put,
+    Transaction,
+)
 
 if TYPE_CHECKING:
     from huffleraft.client.asynchronous import Client
     from huffleraft.client.lock_async import Lock
 
 __all__ = [
+    "Acquire",
     "Add",
     "Attempt",
     "CasOutcome",

@@ -11,10 +11,12 @@ What a store returns, and takes besides the names in `huffleraft`, can be import
 from huffleraft.consistency import Consistency, Staleness
 from huffleraft.http.api import Readiness
 from huffleraft.http.member_api import Joined, Member, MembersChanged, Newcomer, Roster
+from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.changes import Change, KeyValue
 from huffleraft.kv.queries import Found, Listed, Missing, Page
 from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
 from huffleraft.kv.transactions import (
+    Acquire,
     Add,
     Compare,
     Delete,
@@ -31,7 +33,9 @@ from huffleraft.raftstore.store import RaftStore
 from huffleraft.raftstore.sync import SyncRaftStore
 
 __all__ = [
+    "Acquire",
     "Add",
+    "AsyncChanges",
     "CasMismatch",
     "Change",
     "Changed",

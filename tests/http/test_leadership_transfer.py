@@ -104,7 +104,8 @@ async def test_a_write_during_a_transfer_is_refused_for_certain(node: Node) -> N
         (b'{"to": "n2", "force": true}', "`force`"),
         (b'{"to": "n2"', "truncated"),
         (b"\xff", 'the body is not {"to": "ID"}'),
-        (b"[" * 100_000, 'the body is not {"to": "ID"}'),
+        (b"[" * 5_000, 'the body is not {"to": "ID"}'),
+        (b"[" * 100_000, "more than 8,192 JSON values"),
     ],
 )
 async def test_a_body_that_names_nobody_is_refused_and_nobody_is_asked(

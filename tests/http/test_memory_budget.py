@@ -126,7 +126,7 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
     """One from a slow client may have to wait again and again."""
     clock = HandClock()
     for module in (listener, memory_budget, connection):
-        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=clock.now))
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
     settings = HttpSettings(slow_bodies_bytes=40_000, body_timeout=3_600, memory_timeout=3_600)
     async with open_server(settings) as server, AsyncExitStack() as stack:
         budgets = server.listener._budgets
@@ -254,7 +254,7 @@ async def test_memory_that_slow_bodies_release_lets_the_quick_ones_go_on(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     clock = HandClock()
-    monkeypatch.setattr(memory_budget, "time", SimpleNamespace(monotonic=clock.now))
+    monkeypatch.setattr(memory_budget, "time", SimpleNamespace(monotonic=clock.now, time=clock.now))
     bodies, slow_bodies = MemoryBudget(1_000_000, 1_000), MemoryBudget(1_000_000)
     pairs = [(BodyMemory(bodies, slow_bodies), BodyMemory(bodies, slow_bodies)) for _ in range(10)]
     async with anyio.create_task_group() as tasks:
