@@ -1,4 +1,4 @@
-"""What `watch()` returns, from a client and from an embedded node."""
+"""The iterators that `watch()` returns, from a client or an embedded node."""
 
 from __future__ import annotations
 
