@@ -80,6 +80,8 @@ class Http:
     async def aclose(self) -> None:
         """Close the connections of this event loop.  Those of another close when it ends."""
         self._closed = True
+        if not self._pools:  # as in a forked child, where the parent's loop no longer counts
+            return
         pool = self._pools.pop(_current_loop(), None)
         if pool is not None:
             await pool.lifetime.aclose()
@@ -177,7 +179,7 @@ class _ForkGuard:
     """
 
     def __init__(self, stream: ByteStream) -> None:
-        raw = stream.extra(SocketAttribute.raw_socket)  # noqa: S610  # no Django here
+        raw = stream.extra(SocketAttribute.raw_socket, None)  # noqa: S610  # no Django here
         self._descriptor = -1 if raw is None else raw.fileno()
         self._identity = _identity(self._descriptor)
         protect_from_forks(self)

@@ -91,6 +91,15 @@ def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(clie
         runner.run(use(client, "after"))
 
 
+def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
+    async def parent():
+        await use(client, "before")
+        in_child(lambda: pytest.raises(StopIteration, client.aclose().send, None))
+        await use(client, "after")
+
+    asyncio.run(parent())
+
+
 def test_a_child_does_not_get_the_session_of_a_write_that_was_in_flight():
     state = ClientState("127.0.0.1:1", None, None)
     state.return_session(Session(1))
