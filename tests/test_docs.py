@@ -139,9 +139,9 @@ def test_the_examples_of_the_page_on_testing_pass(reader: Reader) -> None:
 
 @pytest.mark.deep
 @needs_curl
-def test_the_commands_of_the_pages_on_coordination_and_etcd(reader: Reader) -> None:
+def test_the_commands_of_the_pages_on_coordination_locks_and_etcd(reader: Reader) -> None:
     reader.types("sh", "huffleraft dev")
-    reader.reads("docs/coordination.md", "docs/watches.md", "docs/etcd.md")
+    reader.reads("docs/coordination.md", "docs/watches.md", "docs/locks.md", "docs/etcd.md")
 
 
 @pytest.mark.deep
@@ -173,6 +173,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "coordination.md",
         "embedding.md",
         "etcd.md",
+        "locks.md",
         "operating.md",
         "testing.md",
         "using.md",

@@ -235,8 +235,8 @@ class LockLost(Fact):
 
     def __str__(self) -> str:
         return (
-            f"the lock {self.key!r} with the number {self.number} is lost: its lease is over, and "
-            "somebody else may have it; take it again"
+            f"the lock {self.key!r} with the number {self.number} is lost: its lease ended, or "
+            "its key was deleted or overwritten; another client may hold it now"
         )
 
 

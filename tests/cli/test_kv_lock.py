@@ -50,7 +50,7 @@ class Job:
 
     @contextmanager
     def running(self, script, ttl=60):
-        script = f"exec 3>{self._pipe}; {script}"
+        script = f"ulimit -c 0; exec 3>{self._pipe}; {script}"
         with Running(*self.command, "--ttl", str(ttl), "--", "sh", "-c", script) as running:
             running.line("started")
             yield running
@@ -72,7 +72,7 @@ def job(store, tmp_path):
     "script, signum",
     [
         *((name, signal.SIGTERM) for name in SCRIPTS),
-        *(("child", signum) for signum in (signal.SIGINT, signal.SIGHUP)),
+        *(("child", signum) for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT)),
         pytest.param("background", signal.SIGINT, marks=pytest.mark.deep),  # `&` ignores SIGINT
     ],
 )
