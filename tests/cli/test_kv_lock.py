@@ -121,8 +121,9 @@ def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, 
 def test_a_lost_lock_stops_the_command_and_says_that_it_ran(job, client):
     with job.running(SCRIPTS["child"], ttl=2) as running:
         client.delete(job.key)
-        assert running.end() == 4
+        running.process.wait(PATIENCE)
         assert not job.has_processes()
+        assert running.end() == 4
         assert "was lost while the command ran" in running.sentence()
 
 
@@ -134,14 +135,14 @@ def test_the_command_gets_sigterm_before_an_unreachable_lock_expires(tmp_path):
             job = Job(store.address, tmp_path)
             stack.callback(os.close, job.reader)
             running = stack.enter_context(job.running(script, ttl=4))
-        assert running.end() == 4
-        assert "asked" in running.out
+        assert running.process.wait(PATIENCE) == 4
         assert not job.has_processes()
+        running.line("asked")
 
 
 def test_a_killed_command_takes_its_children_along(job):
     with job.running("sleep 100 & echo started; kill -KILL $$") as running:
-        assert running.end() == 137
+        assert running.process.wait(PATIENCE) == 137
         assert not job.has_processes()
 
 
@@ -162,6 +163,13 @@ def test_a_signal_ends_the_wait_and_leaves_the_queue(job, client):
         assert (running.end(), running.out, running.err) == (143, [], [])
     with client.lock(job.key, timeout=0):
         pass
+
+
+def test_an_ignored_signal_stays_ignored(job):
+    command = [sys.executable, "-m", "huffleraft", *job.command, "--"]
+    script = "kill -HUP $PPID $$; exit 7"
+    done = subprocess.run(["nohup", *command, "sh", "-c", script], capture_output=True, check=False)
+    assert done.returncode == 7
 
 
 def test_exit_codes(job, client):
