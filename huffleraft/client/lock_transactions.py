@@ -52,12 +52,12 @@ def guarded(
 
 
 def _keeping_lease(transaction: Transaction, claim: Claim) -> Transaction:
-    """Return *transaction* with the lock's lease on each plain `Put` of the lock's key."""
+    """Return *transaction* with the lock's lease on each `Put` of the lock's key."""
 
     def convert(step: Step) -> Step:
         match step:
-            case Put(key=claim.key, lease=0, ttl=None):
-                return replace(step, lease=claim.lease)
+            case Put(key=claim.key):
+                return replace(step, lease=claim.lease, ttl=None)
             case Transaction():
                 return _keeping_lease(step, claim)
             case _:

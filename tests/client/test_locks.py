@@ -148,6 +148,7 @@ WRITES = {
     "add": ("same", lambda other, lock, key: other.add(key)),
     "keep lease": ("same", lambda other, lock, key: other.transact(Put(key, b"1", lease=None))),
     "own put": ("same", lambda other, lock, key: lock.transact(Put(key, b"2"))),
+    "own ttl": ("same", lambda other, lock, key: lock.transact(Put(key, b"2", ttl=TTL))),
     "own nested put": (
         "same",
         lambda other, lock, key: lock.transact(
