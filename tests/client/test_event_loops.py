@@ -92,9 +92,13 @@ def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(clie
 
 
 def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
+    def child():
+        with pytest.raises(StopIteration):
+            client.aclose().send(None)
+
     async def parent():
         await use(client, "before")
-        in_child(lambda: pytest.raises(StopIteration, client.aclose().send, None))
+        in_child(child)
         await use(client, "after")
 
     asyncio.run(parent())
