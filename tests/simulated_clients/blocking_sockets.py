@@ -10,7 +10,7 @@ from jepsen_lite.simulation.sockets import SimulatedSocket
 
 
 def sleep(seconds):
-    """Stand in for `time.sleep`."""
+    """Replace `time.sleep`."""
     _wait(asyncio.sleep(seconds), None)
 
 
@@ -67,4 +67,4 @@ class _Poll:
 
 
 SELECT = SimpleNamespace(poll=_Poll, POLLIN=1)
-"""Stands in for the module `select`."""
+"""Replaces the module `select`."""

@@ -17,7 +17,7 @@ SETTLE = 3.0
 class Severity(IntEnum):
     NONE = 0
     FOLLOWER = 1
-    """One follower is frozen, or cut off from its peers or from everybody."""
+    """One follower is frozen, or cut off from its peers or from all machines."""
     ONE_NODE = 2
     """One node, which may be the leader, is frozen, cut off or killed."""
     ANY = 3

@@ -1,4 +1,4 @@
-"""What must be true of locks, checked against the log many times a second."""
+"""The invariants of locks, checked against the log many times a second."""
 
 import math
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ _QUEUED = 0.5
 """Without a fault, a waiter has its place in the queue after so many seconds."""
 
 TAMPERED = "tampered/"
-"""Whoever deletes or replaces a lock's key, or ends its lease, also writes this plus the key."""
+"""A client that changes another's lock key, or ends its lease, also writes this plus the key."""
 
 GUARDED = "guarded/"
 """`lock.transact` writes the lock's number to this plus the key."""
@@ -41,7 +41,7 @@ class Attempt:
 
     @property
     def is_held(self):
-        """What its client reports, or would report if it were not frozen."""
+        """The client's `is_held`, evaluated by its own clock, even while it is frozen."""
         if self.lock is None or self.life.is_dead:
             return False
         return self.life.context().run(lambda: self.lock.is_held)

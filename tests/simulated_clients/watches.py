@@ -75,9 +75,8 @@ class Cursor:
                 return
             late = world.now - max(began, world.log.applied_at[pending.index]) - world.poll_pause
             for severity, seconds in self._delays.items():
-                if late > seconds and world.faults.at_most(
-                    severity, world.now - seconds - world.poll_pause
-                ):
+                since = world.now - seconds - world.poll_pause
+                if late > seconds and world.faults.at_most(severity, since):
                     world.fail("watch-prompt", f"{self.name} still lacks {pending}")
 
         world.checks.append(check)

@@ -1,4 +1,4 @@
-"""What the workloads of one run share, and the machines that their clients run on."""
+"""The state that the workloads of one run share, and the machines that their clients run on."""
 
 import asyncio
 import itertools
@@ -58,7 +58,7 @@ class World:
         return dice(self.seed, str(next(self._numbers)))
 
     def unique(self, key):
-        """Return a value for *key* that nobody else writes."""
+        """Return a unique value for *key*."""
         return f"{key}#{next(self._numbers)}".encode()
 
     def require(self, condition, check, message):
