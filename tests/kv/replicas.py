@@ -102,10 +102,9 @@ class Replica:
         if watches is None:
             return
         if self._watch is None:
-            self._range, self._told = (
-                self._workload.bounds(),
-                applied - self._chance.randint(-2, 30),
-            )
+            recent, oldest = applied - self._chance.randint(-2, 12), watches.history.first - 1
+            self._told = self._chance.choice([recent, recent, oldest, oldest - 1])
+            self._range = self._workload.bounds()
             opened = watches.watch(Range.between(*self._range), self._told)
             self._watch = self._watching.enter_context(opened)
             self._watch.tells_previous = self._chance.random() < 0.5

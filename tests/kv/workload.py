@@ -133,8 +133,10 @@ class Workload:
             for _ in range(self._around("NESTED_MAX")):
                 inner = steps.Transaction(then=(inner,))
             return inner
-        if self._sometimes(0.2):
-            return steps.Transaction(then=self._lease_steps())
+        if self._sometimes(0.4):
+            rare = [self._lease_steps] * 3 + [self._full_answer, self._colliding_ids]
+            rare += [self._lock_steps] * 4 + [self._sorted_range, self._end_of_ending]
+            return steps.Transaction(then=self._one_of(*rare[: 5 if self._level < 5 else None])())
         return self._transaction(nesting=1)
 
     def _transaction(self, nesting):
@@ -144,6 +146,8 @@ class Workload:
         when = some(self._condition, 0, 0, 1, 1, 1, 2)
         then = some(lambda: self._step(nesting), 1, 1, 2, 3)
         return steps.Transaction(when, then, some(lambda: self._step(nesting), 0, 1, len(when)))
+
+    # Steps that reach states which independent choices seldom do
 
     def _lease_steps(self):
         """Return steps that give a lease many keys, or that end it and use its id again."""
@@ -155,6 +159,43 @@ class Workload:
         if self._sometimes(0.5):
             return steps.End(lease), steps.Grant(self._ttl(), lease), puts[0]
         return self._one_of(tuple(puts), (steps.End(lease),) * 2)
+
+    def _full_answer(self):
+        key = self._one_of(*KEYS)
+        return steps.Put(key, bytes(self._around("READ_BYTES_MAX") - len(key))), steps.Get(key)
+
+    def _colliding_ids(self):
+        """Return a grant of the id that would be drawn next, and one that draws an id."""
+        drawn = (self._state["index"] + 1) * self._limits["STEPS_MAX"] % 2**53
+        return steps.Grant(1, drawn), steps.Grant(1), steps.End(drawn or 1)
+
+    def _lock_steps(self):
+        """Return steps that take a lock or wait for it, or that tamper with it."""
+        locks = {one: held["lock"] for one, held in self._state["leases"].items() if held["lock"]}
+        if not locks or self._sometimes(0.3):
+            lease = self._chance.randint(10, 19)
+            return steps.Grant(1, lease), steps.Acquire(self._one_of(*LOCKS), b"1", lease)
+        lease = self._one_of(*locks)
+        key = locks[lease]["key"]
+        tampering = self._one_of((), (steps.Put(key, b"2"),), (steps.Delete(key),))
+        return *tampering, self._one_of(steps.Acquire(key, b"1", lease), steps.End(lease))
+
+    def _sorted_range(self):
+        """Return a get with an order, of a few keys of which some are equal in it."""
+        puts = [steps.Put(key, self._one_of(b"1", b"2")) for key in ("a/2", "a/3", "a/4")]
+        get = steps.Get(range=(b"a/2", b"a/6"), **self._get_options())
+        return *self._chance.sample(puts, 2), get
+
+    def _end_of_ending(self):
+        leases = self._state["leases"]
+        ends = [
+            steps.End(one, granted=held["granted"])
+            for one, held in leases.items()
+            if held["ending"]
+        ]
+        return tuple(ends[:1]) or self._lease_steps()
+
+    # Single steps
 
     def _keys(self):
         """Return the arguments that name a key, a prefix or a range."""
@@ -192,12 +233,16 @@ class Workload:
         return self._one_of(*kinds)()
 
     def _get(self):
-        options = {"values": self._sometimes(0.6)}
-        if self._level >= 5 and self._sometimes(0.6):
-            options["limit"] = self._one_of(0, 1, 2, 3)
-            options["order"] = self._one_of("key", "version", "created", "index", "value")
-            options["descending"] = self._sometimes(0.5)
-        return steps.Get(**self._keys(), **options)
+        is_sorted = self._level >= 5 and self._sometimes(0.5)
+        options = self._get_options() if is_sorted else {}
+        return steps.Get(**self._keys(), values=self._sometimes(0.6), **options)
+
+    def _get_options(self):
+        return {
+            "limit": self._one_of(0, 1, 2, 3),
+            "order": self._one_of("key", "version", "created", "index", "value"),
+            "descending": self._sometimes(0.5),
+        }
 
     def _delete(self):
         keys = self._keys()
@@ -227,8 +272,7 @@ class Workload:
         return self._one_of(*(existing if existing and self._sometimes(0.9) else LEASES))
 
     def _grant(self):
-        drawn_soon = (self._state["index"] + 2) * self._limits["STEPS_MAX"] % 2**53
-        return steps.Grant(self._ttl(), self._one_of(0, 0, drawn_soon, NEGATIVE_LEASE, -1, *LEASES))
+        return steps.Grant(self._ttl(), self._one_of(0, 0, NEGATIVE_LEASE, -1, *LEASES))
 
     def _end(self):
         lease, options = self.lease(), {}

@@ -25,7 +25,7 @@ class _Lease:
     promised_until: float
     """Its owner may rely on it until then."""
     ended_at: float = 0.0
-    """When an entry last removed some of its keys."""
+    """When an entry first ended it. Later ones may remove more of its keys."""
     expired_at: float = math.inf
     """When the lease keeper ended it."""
 
@@ -42,7 +42,7 @@ class LeaseClocks:
         """The first node has applied the command at *index*, which was sent at *sent_at*."""
         state = self._referee.states[index]
         for name in state["ended"] & self._leases.keys():
-            self._leases[name].ended_at = self._now()
+            self._leases[name].ended_at = self._leases[name].ended_at or self._now()
             # At level 4 an End cannot name the grant, so one that is in flight may hit a later one.
             is_unavoidable = state["level"] < 5 and sent_at <= self._leases[name].granted_at
             was_live = ttl_of(self._referee.states[index - 1], name[0]) > 0

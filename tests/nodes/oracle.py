@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -21,6 +22,9 @@ from tests.nodes.limits import LEASES_AT_ONCE
 FOR_A_CLIENT: ContextVar[bool] = ContextVar("for_a_client", default=False)
 """Whether a client's request is running. The only other writer is the lease keeper."""
 
+EXPIRY_DELAY = 0.03
+"""Seconds that the keeper's command waits, as in a long queue, when a client is to overtake it."""
+
 
 class Oracle:
     """Hooks into all nodes of this process. *report* is called with each violation."""
@@ -38,8 +42,21 @@ class Oracle:
         """Each attempt by its identity: when it was sent, and whether for a client."""
         self._first_sent: dict[bytes, tuple[bytes, float, bool]] = {}
         """The same by its bytes, for an entry that was read back from a disk."""
+        self._expiry: asyncio.Future[int] | None = None
         self._acknowledged = 0
         """The highest index that a write or a linearizable read has returned."""
+
+    async def next_expiry(self) -> int:
+        """Return the next lease that the keeper ends, just before its command enters the log."""
+        self._expiry = asyncio.get_running_loop().create_future()
+        return await self._expiry
+
+    async def _keeper_writes(self, command: bytes) -> None:
+        ends = plain_command(command)["transaction"]["then"]
+        REACHED[LEASES_AT_ONCE] += len(ends) == self.referee.limits["_AT_ONCE"]
+        if self._expiry is not None and not self._expiry.done():
+            self._expiry.set_result(ends[0]["lease"])
+            await asyncio.sleep(EXPIRY_DELAY)
 
     @contextmanager
     def _reporting(self) -> Iterator[None]:
@@ -69,6 +86,8 @@ class Oracle:
         async def written(api: RequestApi, command: bytes, *seconds: float, **how: bool) -> Answer:
             sent = self._sent[id(command)] = command, self._now(), FOR_A_CLIENT.get()
             self._first_sent.setdefault(command, sent)
+            if not FOR_A_CLIENT.get():
+                await self._keeper_writes(command)
             answer = await write(api, command, *seconds, **how)
             with self._reporting():
                 self._check_write(command, answer)
@@ -94,9 +113,6 @@ class Oracle:
                     self._sent.get(id(entry.payload)) or self._first_sent[entry.payload]
                 )
                 self.leases.applied(entry.index, sent_at, by_keeper=not for_a_client)
-                if not for_a_client:
-                    ends = plain_command(entry.payload)["transaction"]["then"]
-                    REACHED[LEASES_AT_ONCE] += len(ends) == self.referee.limits["_AT_ONCE"]
         self.referee.check_results(entries, results)
         self.referee.check_memory(machine)
 

@@ -46,7 +46,7 @@ class RandomClients:
         pauses = [
             *[(self.write, 0.05)] * 3, (self.read, 0.05), (self.ask_about_lease, 0.6),
             (self.burst, 4.0), (self.own_lease, 0.1), (self.lock, 0.3), (self.lock, 0.3),
-            (self.watch, 0.1),
+            (self.watch, 0.1), (self.race_expiry, 0.01),
         ]  # fmt: skip
         await asyncio.gather(*(self._repeat(action, pause) for action, pause in pauses))
 
@@ -133,6 +133,18 @@ class RandomClients:
             async with asyncio.timeout(self._chance.choice([0.03, None])):
                 await self._transact(steps.End(lease), session=stamp)
         await self._transact(steps.End(lease), session=stamp)
+
+    async def race_expiry(self) -> None:
+        """Renew a lease, or grant its id again, while the command that expires it is in flight."""
+        try:
+            async with asyncio.timeout(0.5):
+                lease = await self._cluster.oracle.next_expiry()
+        except TimeoutError:
+            return
+        if self._chance.random() < 0.5:
+            await self._ask(lambda store: store._keys.renew_lease(lease, timeout=TIMEOUT))
+        else:
+            await self._transact(steps.End(lease), steps.Grant(1, lease))
 
     async def lock(self) -> None:
         """Queue for a lock, hold it for a moment, and release it or let it expire."""

@@ -14,6 +14,7 @@ from typing import Any
 
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
+from huffleraft.kv.transactions import Grant, Put
 from huffleraft.levels import NEWEST
 from huffleraft.raftstore.member_operations import MemberOperations
 from huffleraft.raftstore.store import RaftStore
@@ -157,7 +158,9 @@ async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
 
 
 async def leases_expire(cluster: NodeCluster) -> None:
-    """Every short lease that is left expires in time, with all its keys."""
+    """Every short lease that is left expires in time, with all its keys. So does one with many."""
+    steps = Grant(1, 99), *(Put(f"many/{number}", b"", 99) for number in range(12))
+    await cluster.ask(min(cluster.nodes), lambda store: store.transact(*steps))
     leader = calm_since = None
     while True:
         if leader != (leader := cluster.leader()) or leader is None:
