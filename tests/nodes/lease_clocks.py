@@ -24,6 +24,8 @@ class _Lease:
     granted_at: float
     promised_until: float
     """Its owner may rely on it until then."""
+    promised_at: float = 0.0
+    """When a leader's answer last confirmed that."""
     ended_at: float = 0.0
     """When an entry first ended it. Later ones may remove more of its keys."""
     expired_at: float = math.inf
@@ -73,10 +75,12 @@ class LeaseClocks:
         name = lease_id, state["leases"][lease_id]["granted"]
         lease = self._leases[name]
         if seconds is None:
-            early = self._now() < lease.promised_until
+            # A later leader may have renewed it while this answer was in flight.
+            early = lease.promised_at <= sent_at and self._now() < lease.promised_until
             require(not early, "LeaseNeverExpiresEarly", "{} {} is said to be over", name, lease)
         else:
             lease.promised_until = max(lease.promised_until, sent_at + seconds)
+            lease.promised_at = self._now()
             self._require_kept(name)
 
     def _require_kept(self, name: tuple[int, int]) -> None:
@@ -87,9 +91,8 @@ class LeaseClocks:
     def revoked(self, index: int) -> None:
         """The transaction at *index* is answered: the keys of the leases that it ended are gone."""
         leases = self._referee.state["leases"]
-        left = self._referee.states[index]["ended"] & {
-            (one, leases[one]["granted"]) for one in leases
-        }
+        ending = {(one, held["granted"]) for one, held in leases.items() if held["ending"]}
+        left = self._referee.states[index]["ended"] & ending
         require(not left, "RevokedKeysAreGone", "{} at {}", left, index)
 
     def expire_soon(self, calm_since: float) -> bool:
