@@ -11,6 +11,7 @@ from tests.mutants.catalogue.membership import MEMBERSHIP
 from tests.mutants.catalogue.reads import READS
 from tests.mutants.catalogue.replication import REPLICATION
 from tests.mutants.catalogue.requests import REQUESTS
+from tests.mutants.catalogue.rules import RULES
 from tests.mutants.catalogue.runtime import RUNTIME
 from tests.mutants.catalogue.sessions import SESSIONS
 from tests.mutants.catalogue.snapshots import SNAPSHOTS
@@ -21,7 +22,7 @@ from tests.mutants.kinds import LeftOut, Mutant
 
 _ALL = (
     *ELECTIONS, *REPLICATION, *COMMIT, *MEMBERSHIP, *SNAPSHOTS, *READS, *STORAGE, *TRANSFER,
-    *SESSIONS, *CONTROLS, *RUNTIME, *REQUESTS, *STORE, *MACHINE, *CLASSES,
+    *SESSIONS, *CONTROLS, *RUNTIME, *REQUESTS, *STORE, *MACHINE, *CLASSES, *RULES,
 )  # fmt: skip
 
 MUTANTS = {one.row: one for one in _ALL if isinstance(one, Mutant)}

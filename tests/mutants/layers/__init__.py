@@ -20,6 +20,8 @@ class Layer:
 _AROUND = (
     "tests/mutants/layers/nodes.py",
     "tests/nodes",
+    "tests/kv",
+    "jepsen_lite/small_limits.py",
     "jepsen_lite/simulation/loop.py",
     "jepsen_lite/simulation/system.py",
 )
@@ -55,7 +57,7 @@ LAYERS = {  # what notices soonest comes first
     "rules": Layer("the core's own tests and golden scripts", ("tests/core",)),
     "alone": Layer(
         "one state machine on one database, without a cluster: killed behind any transaction, full,"
-        " or rotten; beside a second machine that is never killed",
+        " or rotten; compared with the reference model",
         _AROUND,
     ),
     "nodes": Layer(
