@@ -11,7 +11,7 @@ decisions, 17.
 | 2 | `kv.commands.Conditional`: sessions have an owner, and a change may name its key's version |
 | 3 | the configuration may name a state machine of the user's own, whose commands bear the time |
 | 4 | transactions, leases, and a history of changes; a key's row may say where it was made |
-| 5 | lock queues, numeric conditions, `Get` with a limit; results hold no sentences |
+| 5 | lock queues, numeric conditions, results without sentences; classes are restored exactly |
 """
 
 from __future__ import annotations
