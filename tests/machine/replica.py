@@ -89,7 +89,10 @@ def for_many_seeds(check: Callable[[Random], Any], count: int, test: str) -> Non
 
     async def run() -> None:
         for number in range(count):
-            await check(Random(f"{SEED} {number}"))
+            try:
+                await check(Random(f"{SEED} {number}"))
+            except Exception as error:
+                raise AssertionError(f"case {number} failed: {error!r}") from error
 
     with told_how_to_repeat(f".venv/bin/python -m pytest -m '' '{test}'"):
         anyio.run(run)

@@ -39,7 +39,7 @@ def class_for(hints: dict[str, Any], steps: list[dict[str, Any]], random: Random
                 vars(self).pop(name, None)
             else:
                 setattr(self, name, rebuilt(value, random, copies))
-        if number == 1:  # what it has changed stays, and the message differs between nodes
+        if number > 0:  # what it has changed stays, and the message differs between nodes
             raise ValueError(id(self))
 
     annotations = {"counts": dict[str, dict[str, int]], **hints}

@@ -143,8 +143,8 @@ CLASSES = (
         "U21",
         "a listing ends where a read from the disk ends",
         "table_rows",
-        "if listing.rest is not None:",
-        "if listing.rest is not None and not listing.keys:",
+        "= await reader.page(missing.rest)",
+        "= (await reader.page(missing.rest)).rows, None",
     ),
     _bug(
         "U22",

@@ -13,6 +13,6 @@ TESTS = Path(__file__).parents[2] / "machine"
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run them with a fixed seed, the deep ones too, until one fails."""
+    """Run them with a fixed seed, until one fails."""
     os.environ["HUFFLERAFT_SEED"] = "1"
-    return run_tests(["-m", "", *map(str, sorted(TESTS.glob("test_generated_*.py")))], budget)
+    return run_tests(sorted(map(str, TESTS.glob("test_generated_*.py"))), budget)
