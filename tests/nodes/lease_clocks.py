@@ -39,14 +39,18 @@ class LeaseClocks:
         self._referee, self._now = referee, now
         self._leases: dict[tuple[int, int], _Lease] = {}
         self._renewed_at: dict[int, float] = {}
+        self._level_4_until = -math.inf
+        """When the last command was applied at level 4."""
 
     def applied(self, index: int, sent_at: float, *, by_keeper: bool) -> None:
         """The first node has applied the command at *index*, which was sent at *sent_at*."""
         state = self._referee.states[index]
+        if self._referee.states[index - 1]["level"] < 5:
+            self._level_4_until = self._now()
         for name in state["ended"] & self._leases.keys():
             self._leases[name].ended_at = self._leases[name].ended_at or self._now()
             # At level 4 an End cannot name the grant, so one that is in flight may hit a later one.
-            is_unavoidable = state["level"] < 5 and sent_at <= self._leases[name].granted_at
+            is_unavoidable = sent_at <= min(self._level_4_until, self._leases[name].granted_at)
             was_live = ttl_of(self._referee.states[index - 1], name[0]) > 0
             if by_keeper and was_live and not is_unavoidable:
                 self._leases[name].expired_at = self._now()
