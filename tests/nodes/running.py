@@ -211,4 +211,8 @@ async def nothing_happens(cluster: NodeCluster, flush_interval: float) -> None:
 
 
 async def _is_quiet(store: RaftStore) -> None:
+    for _ in range(50):  # the state check holds flushes back for a moment, even at rest
+        if not store._node._loop.writer._flushes_held:
+            break
+        await asyncio.sleep(0.01)
     check_quiet(store)
