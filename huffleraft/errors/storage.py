@@ -70,7 +70,7 @@ class MachineMismatch(Fact):
         found, expected = (name or "the key-value store" for name in (self.found, self.expected))
         return (
             f"the cluster replicates {found}, and this node was started with {expected}; start it "
-            "with the same as the others"
+            "with the same as the others (--machine names a class)"
         )
 
 

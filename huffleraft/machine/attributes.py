@@ -146,14 +146,15 @@ class Attributes:
             finder.compare(name, value, self._decode(attribute, data, self._initial))
         return data
 
-    def parts(self, one: object) -> dict[str, bytes]:
-        """Return each declared attribute of *one*, labelled with its name and its structure.
+    def parts(self, one: object, level: int) -> dict[str, bytes]:
+        """Return each attribute of *one*, labelled with its name and its structure.
 
-        Values are converted by their annotations, as a restart below level 5 converts them.
+        Values are converted by their annotations, as a restart below level 5 converts them. There,
+        an undeclared attribute is left out: it may be what remains of an earlier version's state.
         """
         parts = {}
         for name, (attribute, value) in self._state(one).items():
-            if name in self._attribute_names:
+            if name in self._attribute_names or level >= STRICT_SINCE:
                 schema = self._schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
                     data = encode_canonical(value)
@@ -217,6 +218,7 @@ class Attributes:
                 if name in state.repairs:
                     apply_repair(column, state.repairs[name], self._types, shared)
                 if is_strict:
+                    self._require_same_numbers(attribute, bytes(data), column[0])
                     attributes[attribute] = column[0]
                 else:  # as older nodes do, which calls a property's setter
                     setattr(one, attribute, column[0])
@@ -228,6 +230,11 @@ class Attributes:
                 self._changes.report_unknown(dropped, where, refuse=is_strict)
         for name in state.deleted:
             attributes.pop(self._attribute_names.get(name, name), None)
+
+    def _require_same_numbers(self, attribute: str, data: bytes, value: Any) -> None:
+        """Refuse a new annotation that converts stored values, as each node would at its own time."""
+        if self._schemas.get(attribute, _UNANNOTATED).turns_int_into_float(data, value):
+            raise TypeError("a stored int would become a float; annotate it as int | float")
 
     def _report_unknown_attributes(self, state: _Saved) -> None:
         """Refuse the attributes that the class has lost, and warn of those that it never had.

@@ -7,10 +7,9 @@ compared, at about five times the cost.
 from __future__ import annotations
 
 from dataclasses import is_dataclass
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from itertools import chain
-from operator import attrgetter
 from types import NoneType
 from typing import Any, Final
 from uuid import UUID
@@ -98,5 +97,10 @@ def _is_exact_scalar(node: info.Type, kind: type, values: Column) -> bool:
     if isinstance(node, info.LiteralType):
         return kind in (int, str) and set(node.values).issuperset(values)
     if kind is datetime and node == info.DateTimeType():
-        return {(None, 0), (UTC, 0)}.issuperset(map(attrgetter("tzinfo", "fold"), values))
+        return {(None, None, 0), (UTC, "UTC", 0)}.issuperset(map(zone_of, values))
     return node == (_SCALARS.get(kind) or _ANNOTATED.get(kind))
+
+
+def zone_of(value: datetime | time) -> tuple[tzinfo | None, str | None, int]:
+    """Return what `==` ignores of *value*: its time zone, the zone's name, and its fold."""
+    return value.tzinfo, value.tzname(), value.fold

@@ -219,7 +219,7 @@ class ClassMachine(Engine[Operation]):
         parts = {"time": TIME.pack(self._time) + TIME.pack(self._timestamp)}
         if self._attributes is None:
             return parts | {f"saved state#{self._fingerprint}": self._saved()}
-        return parts | self._attributes.parts(self._target)
+        return parts | self._attributes.parts(self._target, self._level)
 
     def row_parts(self) -> dict[str, str]:
         """Return the names under which stored rows are compared, by the prefix of their keys."""

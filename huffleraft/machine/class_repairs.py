@@ -14,7 +14,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cached_property
 from itertools import chain, compress, count
-from operator import attrgetter, ne
+from operator import ne
 from types import GenericAlias, NoneType
 from typing import Any, Final, TypeAlias
 from uuid import UUID
@@ -38,6 +38,7 @@ from huffleraft.machine.class_encoding import (
     encode_canonical,
     sort_sets,
 )
+from huffleraft.machine.class_exactness import zone_of
 from huffleraft.machine.class_schema import Schema
 
 Types: TypeAlias = Mapping[str, type]
@@ -239,17 +240,16 @@ def _differing(kind: type, values: Column, copies: Column) -> list[int]:
     has_parts = issubclass(kind, COLLECTIONS) or field_names(kind) is not None
     if kind is msgspec.UnsetType or has_parts:
         return [] if same_types else [n for n, one in enumerate(copies) if type(one) is not kind]
-    zone = attrgetter("tzinfo", "fold")
     has_zone = issubclass(kind, (datetime, time))
     same_values = same_types and encode(values) == encode(copies)
-    if same_values and not (has_zone and any(map(ne, map(zone, values), map(zone, copies)))):
+    if same_values and not (has_zone and any(map(ne, map(zone_of, values), map(zone_of, copies)))):
         return []
     return [
         n
         for n, (value, copy) in enumerate(zip(values, copies, strict=True))
         if type(copy) is not kind
         or encode(value) != encode(copy)
-        or (has_zone and zone(value) != zone(copy))
+        or (has_zone and zone_of(value) != zone_of(copy))
     ]
 
 

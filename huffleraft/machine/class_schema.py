@@ -11,7 +11,12 @@ import msgspec
 from msgspec import inspect as info
 
 from huffleraft.codec.fields import UNREADABLE
-from huffleraft.machine.class_encoding import DICT_SUBCLASSES, decode_dict_subclass, encode
+from huffleraft.machine.class_encoding import (
+    DICT_SUBCLASSES,
+    decode_dict_subclass,
+    encode,
+    encode_canonical,
+)
 from huffleraft.machine.class_exactness import decodes_exactly
 
 _RECORDS: Final = (info.DataclassType, info.StructType, info.TypedDictType, info.NamedTupleType)
@@ -30,6 +35,7 @@ class Schema:
         encode(described)
         self._has_records = "record" in described
         has_sets = not {"SetType", "FrozenSetType"}.isdisjoint(described)
+        self._has_floats = "FloatType" in described
         self.is_canonical = not has_sets and "with a default" not in described
         """Whether a value that fits exactly has the same bytes without `encode_canonical`."""
         self.may_hide_sets = "AnyType" in described or (has_sets and self._has_records)
@@ -40,6 +46,14 @@ class Schema:
     def fits_exactly(self, value: Any) -> bool:
         """Return True only if *value* is decoded as it is, apart from its shared objects."""
         return decodes_exactly(self._type, [value])
+
+    def turns_int_into_float(self, data: bytes, decoded: Any) -> bool:
+        """Return whether an integer in *data* is a float in its *decoded* value."""
+        if not self._has_floats or (again := encode_canonical(decoded)) == data:
+            return False
+        with suppress(*UNREADABLE):  # a dict has records as keys: it needs its type to be read
+            return _became_float(msgspec.msgpack.decode(data), msgspec.msgpack.decode(again))
+        return False
 
     def unknown_fields(self, data: bytes, decoded: Any) -> set[str]:
         """Return the fields in *data* that its *decoded* value silently lacks, as `Class.field`."""
@@ -53,6 +67,16 @@ class Schema:
         except UNREADABLE:  # a dict has records as keys, so it cannot be read without its type
             return set()
         return set(_unknown_fields(self._type, value))
+
+
+def _became_float(stored: Any, loaded: Any) -> bool:
+    if isinstance(stored, dict) and isinstance(loaded, dict):
+        keys = dict(zip(loaded, loaded, strict=True))  # 1 finds 1.0
+        pairs = (([key, stored[key]], [keys[key], loaded[key]]) for key in stored if key in keys)
+        return any(_became_float(*pair) for pair in pairs)
+    if isinstance(stored, list | tuple) and isinstance(loaded, list | tuple):
+        return any(map(_became_float, stored, loaded))
+    return type(stored) is int and type(loaded) is float
 
 
 def fingerprint(words: list[str]) -> str:

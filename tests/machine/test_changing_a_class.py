@@ -157,6 +157,7 @@ ALLOWED = {
         ("@query\n    def spare", "def spare"),
     ),
     "widen a type": (FIRST, ("hits: int", "hits: int | None")),
+    "allow floats too": (FIRST, ("hits: int", "hits: int | float")),
     "save in a new format": (
         SAVING_ITSELF,
         ('",".join', '";".join'),
@@ -224,6 +225,10 @@ REFUSED = {
         (WITH_TABLES, (SIZE, f"    price: int\n{SIZE}"))
     ],
     "cannot load the attribute hits": [(FIRST, ("hits: int = 0", "hits: str = ''"))],
+    "a stored int would become a float": [
+        (FIRST, ("hits: int", "hits: float")),
+        (FIRST, ("size: int", "size: float")),
+    ],
     r"not in tables \(hits, orders\)": [(FIRST, (FIRST, WITH_TABLES))],
     "was stored in tables": [(WITH_TABLES, (WITH_TABLES, FIRST))],
     "cannot load its saved state: JSONDecodeError": [
@@ -310,3 +315,25 @@ async def test_an_old_node_that_cannot_load_a_snapshot_writes_nothing_over_it() 
 async def test_a_wrong_declaration_is_refused(source: str, line: str) -> None:
     with pytest.raises(ConfigurationInvalid, match=line.split(maxsplit=1)[0]):
         await Replica.open(version(source, declaring(line)))
+
+
+async def test_an_attribute_that_only_a_command_assigns_is_compared() -> None:
+    kind = version(FIRST, ("self.hits += 1", "self.mine = id(self)"))
+    one, other = await Replica.open(kind), await Replica.open(kind)
+    for replica in (one, other):
+        await replica.call("sell", "tea")
+    assert one.machine.state_parts() != other.machine.state_parts()
+
+
+@pytest.mark.parametrize("hours", [0, 1])
+async def test_the_name_of_a_time_zone_is_not_dropped(hours: int) -> None:
+    zone = f"dt.timezone(dt.timedelta(hours={hours}), 'HERE')"
+    kind = version(
+        "import datetime as dt\n" + FIRST,
+        (HITS, "    last: dt.datetime | None = None"),
+        ("self.hits += 1", f"self.last = dt.datetime(2024, 1, 1, tzinfo={zone})"),
+    )
+    replica = await Replica.open(kind)
+    await replica.call("sell", "tea")
+    with pytest.raises(StateNotSaved, match="in the attribute last"):
+        await replica.machine.flush()
