@@ -82,6 +82,7 @@ class Locks:
             async with client.lock(attempt.key, **options) as lock:
                 world.counts["lock: granted"] += 1
                 self._checks.grant(attempt, lock)
+                self._check_not_late(attempt, timeout)
                 await self._hold(rng, attempt, lock)
                 releasing.set_result(None)
         except LockLost:
@@ -96,14 +97,19 @@ class Locks:
             world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
         except TimeoutError:
             world.counts["lock: timed out"] += 1
-            waited = world.now - attempt.asked
-            is_late = waited > 1.1 * timeout + PROMPT and world.faults.none(attempt.asked)
-            is_right = waited >= 0.9 * timeout and not is_late
-            world.require(is_right, "lock-timeout", f"{attempt} had a timeout of {timeout:.3f} s")
+            is_early = world.now - attempt.asked < 0.9 * timeout
+            world.require(not is_early, "lock-timeout", f"{attempt} gave up before {timeout} s")
+            self._check_not_late(attempt, timeout)
         except asyncio.CancelledError:
             stage = "waiting" if attempt.lock is None else "holding or releasing"
             world.counts[f"lock: cancelled while {stage}"] += 1
             raise
+
+    def _check_not_late(self, attempt, timeout):
+        world = self._world
+        if timeout is not None and world.faults.none(attempt.asked):
+            is_late = world.now - attempt.asked > 1.1 * timeout + PROMPT
+            world.require(not is_late, "lock-timeout", f"{attempt} outlasted {timeout} s")
 
     async def _hold(self, rng, attempt, lock):
         seconds = rng.choice([0, 0.01, 0.01, 0.1, 0.1, 0.5, 1, 2 * attempt.ttl]) * rng.random()

@@ -151,7 +151,7 @@ class Watches:
 
     async def _follow(self, changes, cursor, rng):
         is_slow = rng.random() < 0.2
-        timeout = any_duration(rng, 0.2, 2) if rng.random() < 0.3 else None
+        timeout = any_duration(rng, 0.3, 1.2) if rng.random() < 0.4 else None
         if timeout is not None:
             cursor.name += f", whose reader cancels each wait after {timeout:.2f} s,"
         while True:
