@@ -176,6 +176,7 @@ class _Command:
                 arguments,
                 env={**os.environ, "HUFFLERAFT_LOCK_NUMBER": str(held.number)},
                 process_group=0,
+                close_fds=False,  # pass on what the shell opened; Python's own are not inherited
                 # The watchdog must know the command before it runs.  This takes no thread's lock.
                 preexec_fn=lambda: watchdog.update(os.getpid()),  # noqa: PLW1509
             )

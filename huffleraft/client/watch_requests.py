@@ -11,13 +11,14 @@ from huffleraft.client.retries import Operation, Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import HistoryGone
 from huffleraft.kv.changes import Change
-from huffleraft.kv.limits import check_key
+from huffleraft.kv.limits import check_key, check_watched
 
 
 class WatchRequests:
     """One watch of *key*, or of the keys that begin with *prefix*."""
 
     def __init__(self, state: ClientState, key: str | None, prefix: str) -> None:
+        check_watched(key, prefix)
         self._state = state
         self._key = key
         self._prefix = prefix
@@ -46,6 +47,7 @@ class WatchRequests:
         Raises HistoryGone, also if the cluster was replaced by one with a shorter log.
         """
         state = self._state
+        self._highest = max(self._highest, after)
         if time.monotonic() - state.confirmed_at >= long_polls.POLL_SECONDS / 2:
             yield from self._confirm(after)
         found, index, applied = yield from coordination_requests.poll_changes(

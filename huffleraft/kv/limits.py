@@ -9,7 +9,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
-from huffleraft.errors import InvalidKey, ValueTooLarge
+from huffleraft.errors import BadRequest, InvalidKey, ValueTooLarge
 
 KEY_BYTES_MAX: Final = 4096
 """Bytes of a key's UTF-8.  A key has at least one."""
@@ -37,6 +37,12 @@ def check_key(key: str) -> None:
     why = key_fault(key)
     if why is not None:
         raise InvalidKey(why)
+
+
+def check_watched(key: str | None, prefix: str) -> None:
+    """Raise BadRequest if a watch names both a *key* and a *prefix*."""
+    if key is not None and prefix:
+        raise BadRequest("watch a key or a prefix, and not both")
 
 
 def key_fault(key: object) -> str | None:

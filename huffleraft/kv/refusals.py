@@ -37,7 +37,7 @@ def explain(fault: Fault, subject: Subject) -> str:
             return (
                 f"a step covers more than {limits.RANGE_KEYS_MAX:,} keys or "
                 f"{limits.RANGE_KEY_BYTES_MAX >> 20} MiB of key names, or the answer would exceed "
-                f"{limits.READ_BYTES_MAX >> 20} MiB"
+                f"{limits.READ_BYTES_MAX >> 20} MiB; use a narrower range, or read it page by page"
             )
         case "key-missing":
             return f"{subject.key!r} does not exist, so it has no value or lease to keep"

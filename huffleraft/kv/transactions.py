@@ -226,6 +226,8 @@ def _check_keys(asked: _OfKeys) -> None:
         check_key(asked.key)
     elif asked.prefix:
         check_key(asked.prefix)
+    elif asked.range is not None and any(isinstance(end, str) for end in asked.range):
+        raise BadRequest("the ends of a range are bytes, not text; encode them first")
     elif asked.range is not None and max(map(len, asked.range)) > BOUND_BYTES_MAX:
         raise InvalidKey(f"a range ends with more than {BOUND_BYTES_MAX} bytes")
 

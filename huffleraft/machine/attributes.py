@@ -232,7 +232,7 @@ class Attributes:
             attributes.pop(self._attribute_names.get(name, name), None)
 
     def _require_same_numbers(self, attribute: str, data: bytes, value: Any) -> None:
-        """Refuse a new annotation that converts stored values, as each node would at its own time."""
+        """Refuse a new annotation that converts stored values: nodes would do so at other times."""
         if self._schemas.get(attribute, _UNANNOTATED).turns_int_into_float(data, value):
             raise TypeError("a stored int would become a float; annotate it as int | float")
 

@@ -7,7 +7,7 @@ compared, at about five times the cost.
 from __future__ import annotations
 
 from dataclasses import is_dataclass
-from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from datetime import UTC, date, datetime, timedelta, tzinfo
 from decimal import Decimal
 from itertools import chain
 from types import NoneType
@@ -101,6 +101,6 @@ def _is_exact_scalar(node: info.Type, kind: type, values: Column) -> bool:
     return node == (_SCALARS.get(kind) or _ANNOTATED.get(kind))
 
 
-def zone_of(value: datetime | time) -> tuple[tzinfo | None, str | None, int]:
-    """Return what `==` ignores of *value*: its time zone, the zone's name, and its fold."""
+def zone_of(value: Any) -> tuple[tzinfo | None, str | None, int]:
+    """Return what `==` ignores of a datetime or time: its zone, the zone's name, and its fold."""
     return value.tzinfo, value.tzname(), value.fold

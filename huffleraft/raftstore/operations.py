@@ -8,6 +8,7 @@ from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex
 from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.changes import Change
+from huffleraft.kv.limits import check_watched
 from huffleraft.kv.queries import PAGE_KEYS, PAGE_KEYS_MAX, Found, Listed, Missing, Page
 from huffleraft.kv.results import CasMismatch, Changed, Removed, Transacted
 from huffleraft.kv.transactions import Compare, Step, Transaction
@@ -146,6 +147,7 @@ class StoreOperations(NodeOperations):
         self, key: str | None = None, *, prefix: str = "", after: LogIndex | None = None
     ) -> tuple[tuple[Change, ...], LogIndex]:
         """The next of them, once there are any, and the index up to which they are all."""
+        check_watched(key, prefix)
         keys = Range.of_prefix(prefix) if key is None else Range.of_key(key)
         with self._keys.watching(keys, await self._keys.watch_from(after)) as watch:
             return await watch.next(), watch.told

@@ -217,3 +217,10 @@ def test_a_command_can_read_from_the_terminal_and_gives_it_back(job):
             os.close(ours)
             os.close(theirs)
             shell.kill()
+
+
+def test_the_command_inherits_the_descriptors_that_the_shell_opened(store):
+    lock = f"{sys.executable} -m huffleraft kv lock --endpoints {store.address} job"
+    script = f"{lock} -- sh -c 'echo passed on >&3' 3>&1"
+    done = subprocess.run(["sh", "-c", script], capture_output=True, check=True, timeout=PATIENCE)
+    assert done.stdout == b"passed on\n"

@@ -16,7 +16,7 @@ from huffleraft.client import (
     watch_requests,
 )
 from huffleraft.client.state import ClientState
-from huffleraft.errors import HistoryGone
+from huffleraft.errors import BadRequest, HistoryGone
 from tests.client.model_cluster import BALANCER, NODES, ModelCluster
 
 FAULTS = ("frozen", "dropped", "unreachable", "cut", "stuck")
@@ -132,3 +132,15 @@ def test_a_watch_notices_that_the_cluster_started_again_from_nothing(connect):
     cluster.writes = [1.0]
     with pytest.raises(HistoryGone):
         cluster.run(watch.changes(after))
+
+
+def test_a_watch_that_resumes_beyond_the_end_of_the_log_is_refused(connect):
+    cluster = ModelCluster("a:1", writes=[0.0] * 2)
+    watch = watch_requests.WatchRequests(connect(cluster), "k", "")
+    with pytest.raises(HistoryGone):
+        cluster.run(watch.changes(50))
+
+
+def test_a_watch_of_both_a_key_and_a_prefix_is_refused(connect):
+    with pytest.raises(BadRequest, match="not both"):
+        watch_requests.WatchRequests(connect(ModelCluster("a:1", writes=[])), "k", "p/")

@@ -122,6 +122,7 @@ def test_what_no_node_would_run_is_refused_before_it_is_asked() -> None:
         (Transaction(then=(Get("a"),) * 129), BadRequest),
         (Transaction(when=(Compare("a", of="version", to=b"1"),)), BadRequest),
         (Transaction(then=(Get(),)), BadRequest),
+        (Transaction(then=(Remove(range=("aaaa", "zzzz")),)), BadRequest),
         (Transaction(then=(Get("a", prefix="b"),)), BadRequest),
         (Transaction(then=(Put("a", b"", lease=1, ttl=1),)), BadRequest),
         (Transaction(then=(Add(""),)), InvalidKey),

@@ -32,6 +32,7 @@ from huffleraft.http.routes.asgi import json_response
 from huffleraft.http.routes.asgi import problem_response as asgi_problem
 from huffleraft.http.routes.keys import key_api
 from huffleraft.kv.changes import Change
+from huffleraft.kv.limits import check_watched
 from huffleraft.kv.transactions import Transaction, keys_asked
 from huffleraft.machine.limits import INTEGER_MAX
 from huffleraft.machine.ranges import Range
@@ -113,8 +114,7 @@ class WatchRoute:
         if request.method not in ("GET", "HEAD"):
             return problem_response(method_not_allowed(request.method, "GET, HEAD"))
         options = options_of(request.query, _WATCH_OPTIONS)
-        if options.key and options.prefix:
-            raise BadRequest("watch a key or a prefix, and not both")
+        check_watched(options.key or None, options.prefix)
         keys = Range.of_key(options.key) if options.key else Range.of_prefix(options.prefix)
         require_within(keys, request.prefix)
         self._streams.require_room(options.timeout)
