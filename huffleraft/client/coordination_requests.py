@@ -113,7 +113,13 @@ def changes(
 
 
 def poll_changes(
-    state: ClientState, key: str | None, prefix: str, after: int, most: float = math.inf
+    state: ClientState,
+    key: str | None,
+    prefix: str,
+    after: int,
+    most: float = math.inf,
+    *,
+    may_pause: bool = True,
 ) -> Steps[tuple[tuple[Change, ...], int, int]]:
     """Return the same as `changes`, and the index that the node has applied."""
     if key is not None:
@@ -123,7 +129,7 @@ def poll_changes(
         query = f"prefix={quote(prefix, safe='')}"
     request = Request("GET", "/v1/watch", f"{query}&after_index={after}")
     operation, response = yield from long_polls.poll(
-        state, "watch", request, (HistoryGone.code,), most
+        state, "watch", request, (HistoryGone.code,), most, may_pause=may_pause
     )
     if response.attempt.code is not None:
         raise HistoryGone(after + 1, response.problem.get("first", 0))

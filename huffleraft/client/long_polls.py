@@ -39,12 +39,15 @@ def poll(
     request: Request,
     accept: Sequence[str] = (),
     most: float = math.inf,
+    *,
+    may_pause: bool = True,
 ) -> Steps[tuple[Operation, Response]]:
     """Send the read *request* as a long poll, and return its operation and response.
 
     If the node fails, the others get a short poll, so the response may report nothing early: call
     this in a loop.  The wait does not count against `Patience.total`, but everything counts against
-    *most* seconds.  Raises OperationFailed if no node answers.
+    *most* seconds.  Unless *may_pause*, a short poll that replaces a long one is sent at once.
+    Raises OperationFailed if no node answers.
     """
     deadline = time.monotonic() + most
     operation = Operation(name, state, most)
@@ -59,7 +62,7 @@ def poll(
         if response.attempt.code is None or response.attempt.code in accept:
             return operation, response
         must_pause = response.attempt.code in (TooManyWatches.code, "too-many-connections")
-    if must_pause:
+    if must_pause and may_pause:
         left = max(0.0, deadline - time.monotonic())
         yield Wait(min(state.dice(*_INTERVAL), left / 2))
     operation.restart(deadline - time.monotonic())

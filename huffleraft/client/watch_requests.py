@@ -22,6 +22,7 @@ class WatchRequests:
         self._state = state
         self._key = key
         self._prefix = prefix
+        self._is_interrupted = False
         self._highest = 0
         """The highest index that the cluster is known to have reached."""
 
@@ -50,9 +51,12 @@ class WatchRequests:
         self._highest = max(self._highest, after)
         if time.monotonic() - state.confirmed_at >= long_polls.POLL_SECONDS / 2:
             yield from self._confirm(after)
+        # A reader that cancels each wait sooner than a pause ends would otherwise never poll.
+        may_pause, self._is_interrupted = not self._is_interrupted, True
         found, index, applied = yield from coordination_requests.poll_changes(
-            state, self._key, self._prefix, after
+            state, self._key, self._prefix, after, may_pause=may_pause
         )
+        self._is_interrupted = False
         if applied < self._highest:
             yield from self._confirm(after)
         elif found:

@@ -32,6 +32,14 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
 
 
 @pytest.mark.deep
+def test_a_reader_that_cancels_its_waits_gets_changes_when_there_is_no_room_for_long_polls():
+    ran = simulate("--seed=2014", "--duration=3")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert "limit: long polls of a process" in ran.stdout
+
+
+@pytest.mark.deep
 def test_the_printed_command_repeats_a_failure_in_a_process_with_other_hashes():
     bug = "--bug=write-is-repeated-without-a-session"
     first = simulate(bug, "--workload=requests", "--faults=any", "--count=20")
