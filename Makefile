@@ -35,7 +35,7 @@ PATRONI := tests/test_patroni.py
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv format lint types contracts pytest test chaos campaign canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec traces mutants hostile namespaces patroni wheel newest lowest bench clean
+.PHONY: help venv format lint types contracts pytest test chaos campaign canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec traces mutants clientbugs hostile namespaces patroni wheel newest lowest bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -119,6 +119,9 @@ traces: venv ## claim: the specification allows what the core does, simulated an
 
 mutants: venv ## claim: each known bug of Raft implementations is noticed, and no harmless change is (BUG=, LAYER=, TIER=1)
 	$(BIN)/python -m tests.mutants --bug $(BUG) --layer $(LAYER) --tier $(TIER) $(ARGS)
+
+clientbugs: venv ## claim: each planted bug of locks, watches and retries is caught by the simulated clients
+	$(BIN)/python -m tests.simulated_clients.planted_bugs $(ARGS)
 
 hostile: venv ## claim: whatever is said over HTTP is answered as /v1/openapi.json says; 100,000 bad frames and 10,000 strangers over TLS harm no node (FRAMES=)
 	HUFFLERAFT_FRAMES=$(FRAMES) $(BIN)/python -m pytest -m deep $(HOSTILE) $(ARGS)
