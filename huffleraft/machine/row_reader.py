@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 
 from huffleraft.codec.keys import key_bytes, key_text
 from huffleraft.machine.memtable import Memtable
@@ -47,40 +47,3 @@ class RowReader:
         rows += [(key, row) for key, row in changed.items() if row and key.startswith(prefix)]
         rows = [one for one in rows if covered.holds(one[0])]
         return RangePage(sorted(rows, key=lambda one: key_bytes(one[0])), rest)
-
-    async def within(self, wanted: Range) -> dict[str, Row]:
-        """The rows of *wanted* as they stand, from the first on, or so many that it is too much.
-
-        What was changed and is not on the disk does not change meanwhile, for only the caller does
-        that; a flush may end, and then both have it.
-        """
-        changed = self._memtable.changed(wanted.holds)
-        found, end = await self.scanned(wanted, changed)
-        for key, row in changed.items():
-            if row is not None and key_bytes(key) < end:
-                found[key] = wanted.kept(row)
-        return found
-
-    async def scanned(
-        self, wanted: Range, changed: Container[str] = ()
-    ) -> tuple[dict[str, Row], bytes]:
-        """The rows of *wanted* on the disk, but for those *changed*, and up to where that is all.
-
-        There may be more behind that, if these are too much.
-        """
-        found: dict[str, Row] = {}
-        first, size, ended = key_text(wanted.first), 0, False
-        while not ended and len(found) <= wanted.rows_max and size <= wanted.bytes_max:
-            page = await self._rows.scan(
-                wanted.prefix, first, rows_max=_RANGE_ROWS, bytes_max=_RANGE_BYTES
-            )
-            ended = page.ended
-            for key, row in page.rows:
-                if not wanted.holds(key):
-                    ended = True
-                    break
-                first = key + "\0"
-                if key not in changed:
-                    found[key] = wanted.kept(row)
-                    size += len(found[key].value)
-        return found, wanted.end if ended else key_bytes(first)

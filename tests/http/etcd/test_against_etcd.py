@@ -25,6 +25,7 @@ async def told(url: str, story: Story) -> Teller:
         return teller
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("story", [*STORIES, anything], ids=lambda story: story.__name__)
 async def test_answers_are_the_same(tmp_path: Path, story: Story) -> None:
     async with etcd(tmp_path / "etcd") as url:
