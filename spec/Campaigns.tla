@@ -1,14 +1,16 @@
 ------------------------------ MODULE Campaigns ------------------------------
-\* Who may campaign: whom a quorum has told that it could win (PreVote, 9.6), or whom the leader
-\* itself has asked to (transfer, 3.10).  As in election.py and transfer.py.
+\* A server may campaign when a quorum has said that it could win (PreVote, 9.6), or when the leader
+\* has asked it to (leadership transfer, 3.10).  See election.py and transfer.py.
 \*
-\* Both only hold back what the base module allows at any time, its Timeout.  So whatever is true
-\* there is true here; what has to be shown is that nobody enters a new term in vain.
+\* Both mechanisms only restrict Timeout, which the base module allows at any time.  Everything that
+\* holds there therefore holds here too.  It remains to show that no server starts a new term for an
+\* election that it cannot win.
 EXTENDS Raft
 
-VARIABLE promised  \* by whom each server has been told that it could win, in this term
+VARIABLE promised  \* for each server, the servers that have granted it a pre-vote in this term
 
-\* 9.6: the question, and the answer, bind nobody: no vote, no term.
+\* 9.6: a pre-vote is not binding.  Neither requesting nor granting one casts a vote or starts a
+\* term.
 BecomePreCandidate(i, n) ==
   LET electors == InForce(n.log).voters \cup InForce(n.log).old_voters
   IN Step(Follower(n), {[type |-> "PreVoteRequest", source |-> i, to |-> j, term |-> n.current_term,
@@ -26,7 +28,8 @@ HandlePreVoteRequest(i, n, m) ==
                     term |-> n.current_term, vote_granted |-> granted]}
              ELSE {})
 
-\* A promise is for the term in which it was asked for, and for who has not heard of a leader since.
+\* A pre-vote counts only in the term in which it was requested, and only as long as the requester
+\* has not heard of a leader.
 Kept == [i \in Server |->
            IF node'[i].current_term = node[i].current_term /\ node'[i].role = "Follower"
            THEN promised[i] ELSE {}]
@@ -41,13 +44,13 @@ ReceivePreVote(m) ==
         /\ promised' = IF m.term = n.current_term /\ m.vote_granted /\ promised[m.to] /= {}
                        THEN [Kept EXCEPT ![m.to] = @ \cup {m.source}] ELSE Kept
 
-\* C.1, once a quorum has said that it could win.
+\* C.1, once a quorum has granted its pre-votes.
 Campaign(i) ==
   /\ IsQuorum(promised[i], InForce(node[i].log))
   /\ Timeout(i)
   /\ promised' = Kept
 
-\* 3.10: the leader tells a voter that holds its whole log to campaign at once.
+\* 3.10: the leader asks a voter that holds its whole log to campaign immediately.
 HoldsAll(n, j) == HasVote(j, InForce(n.log)) /\ n.match_index[j] = Len(n.log)
 TimeoutNow(i, j) ==
   /\ node[i].role = "Leader" /\ j /= i
@@ -56,7 +59,7 @@ TimeoutNow(i, j) ==
                               term |-> node[i].current_term]}), messages)
   /\ promised' = Kept
 
-\* 3.10: a word of a term that is over moves nobody.
+\* 3.10: a TimeoutNow from an earlier term is ignored.
 HandleTimeoutNow(i, n, m) ==
   IF m.term = n.current_term /\ n.role /= "Leader" /\ MayCampaign(i, n)
   THEN BecomeCandidate(i, n) ELSE Step(n, {})
@@ -66,8 +69,8 @@ ReceiveTimeoutNow(m) ==
   /\ promised' = Kept
 
 -------------------------------------------------------------------------------
-\* Whoever campaigns holds all that was committed before the term in which it was told to, or that
-\* it could win.
+\* A candidate holds every entry that was committed before the term in which it received its
+\* pre-votes or its TimeoutNow.
 NobodyCampaignsInVain ==
   \A i \in Server : node[i].role = "Candidate" =>
     \A k \in DOMAIN committed :

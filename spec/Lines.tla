@@ -1,12 +1,13 @@
 -------------------------------- MODULE Lines --------------------------------
-\* How traces are written down for TLC: as tuples of tuples, names and numbers.  Records would be
-\* plainer, and take many times as long to read.  huffleraft/spec/traces writes them.
+\* The format in which traces are given to TLC: nested tuples of names and numbers.  Records would
+\* be easier to read, but TLC takes many times longer to load them.  huffleraft/spec/traces writes
+\* this format.
 EXTENDS Membership, Snapshots, Campaigns, TLC
 
-CONSTANT Traces  \* of each: who founds the cluster, the lines, and what these refer to by its place
-VARIABLE trace   \* which one is followed
+CONSTANT Traces  \* for each trace: initial members, lines, and the lists that the lines index into
+VARIABLE trace   \* the index of the trace being checked
 
-\* An entry is a term, and the place of its configuration in the trace's list of them, or 0.
+\* An entry is encoded as a term and an index into the trace's list of configurations (0 for none).
 ConfigurationOf(place) ==
   IF place = 0 THEN Unchanged
   ELSE LET c == Traces[trace].configurations[place] IN Configuration(c[1], c[2], c[3])
@@ -14,7 +15,8 @@ EntryOf(t) == Entry(t[1], ConfigurationOf(t[2]))
 EntriesOf(told) == [k \in DOMAIN told |-> EntryOf(told[k])]
 IdOf(t) == [term |-> t[1], index |-> t[2]]
 
-\* A message is told by its place in the trace's list of them.  That is what *messages* holds here.
+\* A message is encoded as an index into the trace's list of messages.  When a trace is checked, the
+\* variable *messages* holds these indexes.
 Said(place) ==
   LET t == Traces[trace].messages[place]
       m == [type |-> t[1], source |-> t[2], to |-> t[3], term |-> t[4]]
@@ -30,24 +32,26 @@ Said(place) ==
        [] m.type = "ReadIndexResponse" -> m @@ [boot |-> t[6], number |-> t[7], read_index |-> t[8]]
        [] OTHER -> m
 
-\* 6.4: in the code rounds ride on appends, their answers, and snapshots.
+\* 6.4: in the code, read rounds are piggybacked on appends, snapshots and their responses.
 RoundOf(place) == Traces[trace].messages[place][5]
 
-\* 3.10: whether the leader wants the sender to campaign.
+\* 3.10: whether the sender is campaigning because the leader asked it to.
 IsByTransfer(place) ==
   LET t == Traces[trace].messages[place] IN t[1] = "RequestVoteRequest" /\ t[7]
 
-\* What is seen of a server, whoever it is.
+\* The observed state of a server.  It does not include the server's name.
 LookOf(place) ==
   LET t == Traces[trace].looks[place]
   IN [role |-> t[1], current_term |-> t[2], voted_for |-> t[3], last_log_id |-> IdOf(t[4]),
       base |-> IdOf(t[5]), commit_index |-> t[6], last_applied |-> t[7],
       configuration |-> ConfigurationOf(t[8]), sticky |-> t[9], disk |-> t[10]]
 
-\* A step *of* a server: what it *does*, *with* what; what it writes: from where the log is *cut*,
-\* 0 if nowhere, and which *entries* follow; what it *sends*, each message with the write that it
-\* waits for; what it knows of its *peers*; and what is *seen* of it.  Of reads: the life of the
-\* server, how many rounds there were *before* and *after*, who *asks*, and whom it *serves*.
+\* One line of a trace.  It records a step `of` a server: the event (`does`) and its argument
+\* (`with`); the write, as the index from which the log is `cut` (0 for none) and the `entries`
+\* appended; the messages it `sends`, each with the write that it waits for; what it knows about its
+\* `peers`; and its observed state (`seen`).  For reads, it records the server's incarnation
+\* (`boot`), the number of rounds `before` and `after` the step, and the reads that arrive (`asks`)
+\* and that it `serves`.
 LineOf(t) ==
   [of |-> t[1], does |-> t[2], with |-> t[3], cut |-> t[4], entries |-> EntriesOf(t[5]),
    sends |-> t[6], peers |-> t[8], seen |-> LookOf(t[9]),

@@ -1,5 +1,5 @@
 ----------------------------- MODULE MCCampaigns -----------------------------
-\* One server lacks what was committed in term 2.  Another leads term 3.
+\* One server is missing an entry that was committed in term 2.  Another server leads term 3.
 EXTENDS Models, Campaigns
 
 CONSTANTS First, Behind

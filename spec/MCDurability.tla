@@ -1,8 +1,9 @@
 ----------------------------- MODULE MCDurability -----------------------------
-\* Late disks and crashes: what is said, and counted, while writes are under way.
+\* Slow disks and crashes: checks what servers send, and what leaders count towards a quorum, while
+\* writes are pending.
 EXTENDS Models
 
-CONSTANT MaxWrites  \* under way at once on a server
+CONSTANT MaxWrites  \* the most writes that can be pending on one server
 
 Durability ==
   \/ \E i \in Server :

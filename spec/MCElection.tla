@@ -1,5 +1,5 @@
 ------------------------------ MODULE MCElection ------------------------------
-\* Elections alone: votes, terms, and any number of crashes.  Nothing is replicated.
+\* Elections only: votes, terms, and any number of crashes.  No entries are replicated.
 EXTENDS Models
 
 Elections ==

@@ -1,7 +1,7 @@
 ------------------------------- MODULE MCFigure8 -------------------------------
-\* The paper's Figure 8, from its second scene on.  One server led term 2 and another term 3; neither
-\* got an entry across.  A third server decides who leads term 4, and what may be committed then.
-\* Every message arrives here, once, though perhaps late.
+\* Figure 8 of the paper, starting from its second stage.  One server led term 2 and another led
+\* term 3, and neither replicated its entry.  A third server decides who leads term 4, and what can
+\* be committed then.  In this model every message arrives exactly once, though it may be delayed.
 EXTENDS Models
 CONSTANTS First, Second, Third
 

@@ -1,5 +1,5 @@
 ------------------------------- MODULE MCLease -------------------------------
-\* A leader that holds a lease, time that passes, and others that want to lead.
+\* A leader holds a lease while time passes and other servers try to get elected.
 EXTENDS MCReads
 
 Leasing ==

@@ -1,12 +1,12 @@
 ----------------------------- MODULE MCMembership -----------------------------
-\* Voters are replaced.  One server leads already, and has committed an entry of its term.  How another
-\* goes on with what it began is in MCSuccession.
+\* Voters are replaced.  One server is already the leader, and has committed an entry of its term.
+\* MCSuccession covers the case in which another leader finishes the change.
 EXTENDS Models, Membership
 
 CONSTANTS
   First,  \* leads term 2
-  Second, \* is the only one that campaigns after it
-  Wanted  \* the sets of voters that may be asked for; who does not vote listens
+  Second, \* is the only server that campaigns afterwards
+  Wanted  \* the sets of voters that can be requested; the other servers become learners
 
 Begun == [current_term |-> 2, voted_for |-> First, log |-> <<FirstEntry, Entry(2, Unchanged)>>]
 Known == [j \in Server |-> IF j = First THEN 0 ELSE 2]

@@ -1,9 +1,10 @@
 ------------------------------ MODULE MCProgress ------------------------------
-\* That something good happens at last.  A vote was split in three, and one server lacks an entry, so
-\* it can never lead.  From now on an election ends before the next timeout fires (3.9), and no message
-\* is lost: then somebody comes to lead, and commits what a client wants.
+\* Liveness.  The vote was split three ways, and one server is missing an entry, so it can never be
+\* elected.  From now on, each election finishes before the next timeout fires (3.9), and no message
+\* is lost.  Under these conditions, a leader is eventually elected and commits a client's request.
 \*
-\* Nothing here goes back, so it is enough that something happens as long as anything can.
+\* No action in this model undoes progress, so the only fairness needed is that some action is taken
+\* whenever one is enabled.
 EXTENDS Models
 
 CONSTANT Behind
@@ -36,10 +37,11 @@ NobodyLeads ==
   /\ messages = {}
   /\ committed = <<>>
 
-\* Who has just campaigned in vain is not the next to do so.
+\* A server that has just lost an election is not the next one to campaign.
 IsQuiet(i) == messages = {} /\ node[i].role = "Follower" /\ ~\E j \in Server : Leads(j)
 
-\* A leader sends a peer the next entry that it lacks, and no other before that is answered.
+\* A leader sends a peer the next entry that it is missing, and waits for the response before it
+\* sends another.
 Lacks(i, j) ==
   /\ node[i].match_index[j] < Len(node[i].log)
   /\ ~\E m \in messages : {m.source, m.to} = {i, j}
@@ -58,7 +60,8 @@ CanGoOn ==
   \/ \E i \in Server : IsQuiet(i) /\ TermLeft(i)
   \/ \E i \in Server : Leads(i) /\ (RoomLeft(i) \/ \E j \in Server \ {i} : Lacks(i, j))
 
-\* This is WF_vars(Forward); when that is enabled is said, since TLC takes very long to work it out.
+\* The last conjunct is WF_vars(Forward).  CanGoOn spells out when Forward is enabled, because TLC
+\* takes very long to compute that.
 Fairly == NobodyLeads /\ [][Forward]_vars /\ ([]<>~CanGoOn \/ []<><<TRUE>>_vars)
 
 SomebodyLeads == <>(\E i \in Server : Leads(i))

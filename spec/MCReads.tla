@@ -1,6 +1,6 @@
 ------------------------------- MODULE MCReads -------------------------------
-\* Reads at a leader that may have been deposed, and at the one after it.  One server leads term 2,
-\* in which an entry is committed; only it knows so.
+\* Reads at a leader that may have been deposed, and at its successor.  One server leads term 2 and
+\* has committed an entry in that term, but the other servers do not know that it is committed.
 EXTENDS Models, Reads
 
 CONSTANTS First, MaxRound

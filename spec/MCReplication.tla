@@ -1,5 +1,5 @@
 ----------------------------- MODULE MCReplication -----------------------------
-\* Logs that part and are mended, on disks that are never late.
+\* Logs diverge and are repaired.  Writes are durable immediately.
 EXTENDS Models
 
 Replication ==

@@ -1,6 +1,7 @@
 ------------------------------ MODULE MCSnapshots ------------------------------
-\* A peer whose log tells of another past is sent a snapshot, on late disks.  One server led term 2
-\* and got nothing across; another leads term 3, and has committed two entries with the third.
+\* A peer whose log has diverged is sent a snapshot, and disks are slow.  One server led term 2 and
+\* replicated nothing.  Another leads term 3, and has committed two entries together with the third
+\* server.
 EXTENDS Models, Snapshots
 
 CONSTANTS Past, First, Third, MaxWrites

@@ -1,6 +1,6 @@
 ----------------------------- MODULE MCSuccession -----------------------------
-\* A joint configuration is left by another leader than the one who entered it.  The first has just
-\* appended it; the second holds it too, and may come to lead.
+\* One leader enters a joint configuration and a different leader leaves it.  The first server has
+\* just appended the configuration.  The second holds it too, and may be elected.
 EXTENDS MCMembership
 
 Joint == Entry(2, Configuration(Server, {Second}, Server \ {Second}))
@@ -22,6 +22,6 @@ Entered ==
   /\ committed = [k \in 1..2 |-> [term |-> Begun.log[k].term, by |-> 2,
                                   configuration |-> Begun.log[k].configuration]]
 
-\* In the place of Prevs: a leader goes on from where the logs are known to agree.
+\* Replaces Prevs: a leader sends only from the index up to which the logs are known to match.
 OnlyNext(i, j) == {Max(1, node[i].match_index[j])}
 ===============================================================================

@@ -1,15 +1,18 @@
 ------------------------------ MODULE Membership ------------------------------
-\* How the members change (chapter 4), as in membership.py: one change at a time, through a joint
-\* configuration.  What is in force, and who decides, the base module says for every log.
+\* Membership changes (chapter 4), as in membership.py: one change at a time, through a joint
+\* configuration.  The base module already defines, for any log, which configuration is in effect
+\* and what counts as a quorum.
 EXTENDS Raft
 
-\* 4.1: before that, a change by an earlier leader may yet be committed.
+\* 4.1: until the leader has committed an entry of its own term, a change made by an earlier leader
+\* could still be committed.
 HasCommittedInTerm(n) == n.commit_index > 0 /\ n.log[n.commit_index].term = n.current_term
 
 WithConfiguration(n, c) == [n EXCEPT !.log = Append(@, Entry(n.current_term, c))]
 
-\* 4.3: the way to other voters begins with a configuration in which both sets decide.  Whether new
-\* ones have caught up, and whether a quorum answers, is asked so that nobody waits for long.
+\* 4.3: a change of voters starts with a joint configuration, which needs a majority of both sets.
+\* The code also checks that new voters have caught up and that a quorum is responding, but only to
+\* avoid long stalls.
 Entering(c, voters, learners) ==
   IF voters = c.voters THEN Configuration({}, voters, learners)
                        ELSE Configuration(c.voters, voters, learners)
@@ -27,8 +30,9 @@ ConfigurationRequest(i, voters, learners) ==
   /\ MayChange(i, voters, learners)
   /\ Place(i, Step(Changing(node[i], voters, learners), {}), messages)
 
-\* 4.3: once the joint configuration is committed, whoever leads goes on to the new voters alone.
-\* The code does it in the step that commits; so a model lets nothing else come first.
+\* 4.3: once the joint configuration is committed, the current leader appends a configuration with
+\* only the new voters.  The code does this in the step that commits, so the models allow no other
+\* action in between.
 MustLeave(n) ==
   /\ n.role = "Leader"
   /\ InForce(n.log).old_voters /= {}
@@ -41,7 +45,8 @@ LeaveJoint(i) ==
   /\ MustLeaveJoint(i)
   /\ Place(i, Step(Leaving(node[i]), {}), messages)
 
-\* 4.2.2: a leader that is no voter of the last configuration leads until that is committed.
+\* 4.2.2: a leader that is not a voter in the latest configuration keeps leading until that
+\* configuration is committed.
 MayRetire(i, n, applied) ==
   /\ n.role = "Leader"
   /\ applied >= ConfigurationIndex(n.log, Len(n.log))
@@ -51,7 +56,8 @@ Retire(i) ==
   /\ Place(i, Step(Follower(node[i]), {}), messages)
 
 -------------------------------------------------------------------------------
-\* Above what the cluster has committed, no log holds two configurations (4.1).
+\* No log holds more than one configuration after the last entry that the cluster has committed
+\* (4.1).
 OneUncommittedConfig ==
   \A i \in Server :
     Cardinality({k \in (Len(committed) + 1)..Len(node[i].log) :

@@ -1,17 +1,17 @@
 -------------------------------- MODULE Models --------------------------------
-\* What keeps the models small, and common to them.
+\* Definitions that the models share, and that keep their state spaces small.
 EXTENDS Truths, TLC
 
 CONSTANTS
-  MaxTerm,      \* no server campaigns beyond it
-  MaxLog,       \* no client's entry makes a log longer
-  MaxMessages,  \* on their way at once
-  Forgets       \* whether messages that can change nothing any more are taken away
+  MaxTerm,      \* no server campaigns for a higher term
+  MaxLog,       \* clients cannot make a log longer than this
+  MaxMessages,  \* the most messages that can be in flight at once
+  Forgets       \* whether to drop messages that can no longer have any effect
 
 Symmetry == Permutations(Server)
 
-\* A message that will never change its receiver, nor be answered.  The disk decides, since a crash
-\* may take the receiver back to what that holds.
+\* Whether a message can never change its receiver or get a response.  The test uses the receiver's
+\* disk, because a crash can return the receiver to that state.
 IsIdle(m, n, image) ==
   \/ m.term < image.current_term
   \/ /\ m.term = image.current_term
@@ -29,8 +29,8 @@ FewMessages == Cardinality(messages') <= MaxMessages
 TermLeft(i) == node[i].current_term < MaxTerm
 RoomLeft(i) == Len(node[i].log) < MaxLog
 
-\* A leader sends one entry at a time, from where the logs are known to agree or later; after the
-\* last one, a heartbeat.
+\* A leader sends one entry at a time, starting at or after the index up to which the logs are known
+\* to match.  After the last entry it sends a heartbeat.
 Prevs(i, j) == Max(1, node[i].match_index[j])..Len(node[i].log)
 CountAfter(i, prev) == Min(1, Len(node[i].log) - prev)
 ===============================================================================

@@ -1,52 +1,56 @@
 --------------------------------- MODULE Raft ---------------------------------
-\* Elections, replication and durability, as in huffleraft/core.
+\* Elections, replication and durability, as implemented in huffleraft/core.
 \*
-\* Handlers are pure: from what a server knows, and a message, to what it knows then and what it
-\* sends.  Actions only place such a result: into the node, its queue of writes, and the network.
-\* One action is one step of the code.  Names are those of the code, and of Figures 3.1 and 3.2 of
-\* the dissertation; rules (RV.1 to L.4, W1 to W16) are listed in docs/rules.md.
+\* Handlers are pure functions: they take a server's state and a message, and return the new state
+\* and the messages to send.  An action only applies such a result to the node, to its write queue
+\* and to the network.  One action corresponds to one step of the code.  Names follow the code and
+\* Figures 3.1 and 3.2 of the dissertation.  The rules (RV.1 to L.4, W1 to W16) are listed in
+\* docs/rules.md.
 \*
-\* A reader may skip what is said of configurations: here only the first one is ever in force.
+\* You can skip the parts about configurations on a first reading: in this module, only the initial
+\* configuration is ever in effect.
 EXTENDS Naturals, FiniteSets, Sequences
 
 CONSTANTS
-  Server,    \* every server there will ever be
-  Founders,  \* those whom the first configuration names
-  Nil,       \* no server: a vote that is not cast
-  Refusals,  \* whether refusals are sent; all that they say here is a term
+  Server,    \* all servers, including those that join later
+  Founders,  \* the members of the initial configuration
+  Nil,       \* the value of voted_for when no vote has been cast
+  Refusals,  \* whether rejections are sent; here they carry no information but a term
   Repeats,   \* whether a message may arrive more than once
-  Prompt     \* whether each write is durable with the step that issues it
+  Prompt     \* whether each write becomes durable in the step that issues it
 
 VARIABLES
-  node,      \* what each server knows: lost in a crash, but for what the disk holds
-  disk,      \* what is durable on each server
+  node,      \* each server's in-memory state, which is rebuilt from the disk after a crash
+  disk,      \* each server's durable state
   writes,    \* the writes that each server has issued and that are not durable yet, oldest first
-  messages,  \* what has left its sender
-  committed  \* for the invariants alone: each committed entry, and the term that committed it
+  messages,  \* the messages that have been sent
+  committed  \* used only by invariants: each committed entry, and the term that committed it
 
 vars == <<node, disk, writes, messages, committed>>
 
 -------------------------------------------------------------------------------
-\* Numbers, configurations, logs.
+\* Arithmetic, configurations and logs.
 
 Min(a, b) == IF a < b THEN a ELSE b
 Max(a, b) == IF a > b THEN a ELSE b
 Greatest(S) == CHOOSE k \in S : \A other \in S : other <= k
 Least(S) == CHOOSE k \in S : \A other \in S : other >= k
 
-\* In a joint configuration both sets of voters decide (4.3); else there are no old voters.
+\* A joint configuration needs a majority of both sets of voters (4.3).  In any other configuration,
+\* old_voters is empty.
 Configuration(old, new, learners) == [old_voters |-> old, voters |-> new, learners |-> learners]
 Unchanged == Configuration({}, {}, {})
 IsMajority(S, voters) == 2 * Cardinality(S \cap voters) > Cardinality(voters)
 IsQuorum(S, c) == IsMajority(S, c.voters) /\ (c.old_voters = {} \/ IsMajority(S, c.old_voters))
 HasVote(i, c) == i \in c.voters \cup c.old_voters
 
-\* An entry is its term and the configuration that it carries, if any: its place and its term name
-\* it, so what a command says is left out.
+\* An entry consists of its term and the configuration that it carries, if any.  Its index and term
+\* identify it, so the command itself is left out.
 Entry(term, configuration) == [term |-> term, configuration |-> configuration]
 FirstEntry == Entry(1, Configuration({}, Founders, {}))
 
-\* What a snapshot stands for has term 0 (Snapshots.tla): it is committed, so the same everywhere.
+\* An entry that a snapshot has replaced has term 0 (Snapshots.tla).  It matches any term, because
+\* it is committed and therefore the same on every server.
 SameTerm(a, b) == a.term = b.term \/ 0 \in {a.term, b.term}
 
 IdAt(log, k) == [term |-> IF k = 0 THEN 0 ELSE log[k].term, index |-> k]
@@ -56,7 +60,7 @@ AsLate(a, b) == a.term > b.term \/ (a.term = b.term /\ a.index >= b.index)
 Holds(log, other, k) ==
   k <= Len(log) /\ k <= Len(other) /\ \A q \in 1..k : SameTerm(log[q], other[q])
 
-\* What is in force at an index is the last configuration appended up to there (4.1).
+\* The configuration in effect at an index is the latest one at or before that index (4.1).
 ConfigurationIndex(log, k) ==
   Greatest({0} \cup {q \in 1..Min(k, Len(log)) : log[q].configuration /= Unchanged})
 ConfigurationAt(log, k) ==
@@ -65,24 +69,26 @@ ConfigurationAt(log, k) ==
 InForce(log) == ConfigurationAt(log, Len(log))
 
 -------------------------------------------------------------------------------
-\* What a server knows, and what a step makes of it.
+\* A server's state, and the result of a step.
 
 NoMatch == [j \in Server |-> 0]
 
-\* Whatever only a candidate or a leader knows is gone (Figure 3.3).
+\* Becoming a follower discards the state that only candidates and leaders keep (Figure 3.3).
 Follower(n) == [n EXCEPT !.role = "Follower", !.votes_granted = {}, !.match_index = NoMatch]
 
-\* How a server begins, from what its disk and its machine hold.  W9
+\* W9: the state of a server at startup, given its disk image and the last index that its state
+\* machine has applied.
 Recovered(image, applied) ==
   [role |-> "Follower", current_term |-> image.current_term, voted_for |-> image.voted_for,
    log |-> image.log, commit_index |-> applied, votes_granted |-> {}, match_index |-> NoMatch]
 
-\* What of it must outlive a crash: one write holds all that a step has changed of this.
+\* The part of a server's state that must survive a crash.  Everything that a step changes in this
+\* part goes into a single write.
 Image(n) == [current_term |-> n.current_term, voted_for |-> n.voted_for, log |-> n.log]
 
 Step(n, sends) == [node |-> n, sends |-> sends]
 
-\* ALL.2: whoever sees a later term enters it, as a follower that has not voted.
+\* ALL.2: a server that sees a higher term adopts it, and becomes a follower that has not voted.
 UpdateTerm(n, term) ==
   IF term > n.current_term
   THEN [Follower(n) EXCEPT !.current_term = term, !.voted_for = Nil]
@@ -91,11 +97,11 @@ UpdateTerm(n, term) ==
 -------------------------------------------------------------------------------
 \* Elections (3.4), as in election.py.
 
-\* 4.2.2: a voter of the last committed configuration, or of any after it.
+\* 4.2.2: a server may campaign if it is a voter in the last committed configuration or a later one.
 MayCampaign(i, n) ==
   {k \in n.commit_index..Len(n.log) : HasVote(i, ConfigurationAt(n.log, k))} /= {}
 
-\* C.2, L.1: a leader knows nothing of the others, and begins with an entry of its own term.
+\* C.2, L.1: a new leader knows nothing about the other logs, and appends an entry of its own term.
 BecomeLeader(n) ==
   [Follower(n) EXCEPT !.role = "Leader", !.log = Append(@, Entry(n.current_term, Unchanged))]
 
@@ -103,7 +109,7 @@ BecomeLeader(n) ==
 Elected(n) ==
   IF IsQuorum(n.votes_granted, InForce(n.log)) THEN BecomeLeader(n) ELSE n
 
-\* C.1: a new term, a vote for itself, and a request to all others.
+\* C.1: increment the term, vote for oneself, and request votes from all other voters.
 BecomeCandidate(i, n) ==
   LET term == n.current_term + 1
       candidate == [Follower(n) EXCEPT !.role = "Candidate", !.current_term = term,
@@ -114,7 +120,8 @@ BecomeCandidate(i, n) ==
       now == Elected(candidate)
   IN Step(now, IF now.role = "Leader" THEN {} ELSE {request(j) : j \in electors \ {i}})
 
-\* RV.1, RV.2: one vote a term, for a log at least as late as one's own.
+\* RV.1, RV.2: grant one vote per term, and only to a candidate whose log is at least as up-to-date
+\* as the voter's.
 HandleRequestVoteRequest(i, n, m) ==
   LET granted == /\ m.term = n.current_term
                  /\ n.voted_for \in {Nil, m.source}
@@ -124,7 +131,7 @@ HandleRequestVoteRequest(i, n, m) ==
   IN Step(IF granted THEN [n EXCEPT !.voted_for = m.source] ELSE n,
           IF granted \/ Refusals THEN {response} ELSE {})
 
-\* C.2: an answer of an earlier term is to a question that nobody asks any more.
+\* C.2: a response from an earlier term belongs to an election that has ended, and is ignored.
 HandleRequestVoteResponse(i, n, m) ==
   IF m.term = n.current_term /\ n.role = "Candidate" /\ m.vote_granted
   THEN Step(Elected([n EXCEPT !.votes_granted = @ \cup {m.source}]), {})
@@ -133,15 +140,16 @@ HandleRequestVoteResponse(i, n, m) ==
 -------------------------------------------------------------------------------
 \* Replication (3.5, 3.6.2), as in replication.py, follower.py and commit.py.
 
-\* L.1, L.3: *count* entries after *prev*.  From where a leader sends, and how many, is its own
-\* affair: next_index, probes and windows are for speed.
+\* L.1, L.3: a request with the *count* entries after index *prev*.  The leader is free to choose
+\* both, because next_index, probes and windows affect only performance.
 AppendEntriesRequest(i, n, j, prev, count) ==
   [type |-> "AppendEntriesRequest", source |-> i, to |-> j, term |-> n.current_term,
    prev_log_id |-> IdAt(n.log, prev),
    entries |-> SubSeq(n.log, prev + 1, prev + count),
    leader_commit |-> n.commit_index]
 
-\* AE.3, AE.4: what contradicts goes, with all after it; what is missing comes; the rest stays.
+\* AE.3, AE.4: delete the first conflicting entry and all that follow it, append the entries that
+\* are missing, and leave the rest of the log alone.
 Spliced(log, prev, entries) ==
   LET new == {k \in (prev + 1)..(prev + Len(entries)) :
                 k > Len(log) \/ ~SameTerm(log[k], entries[k - prev])}
@@ -151,28 +159,30 @@ Spliced(log, prev, entries) ==
 HandleAppendEntriesRequest(i, n, m) ==
   LET prev == m.prev_log_id.index
       last == prev + Len(m.entries)
-      \* C.3: whoever hears the leader of its term follows it.
+      \* C.3: a server that hears from the leader of its term becomes a follower.
       follower == IF m.term = n.current_term THEN Follower(n) ELSE n
-      \* AE.1, AE.2: not from the past, and not without the entry before.
+      \* AE.1, AE.2: the term must be current, and the log must contain the preceding entry.
       fits == /\ m.term = n.current_term
               /\ prev <= Len(n.log) /\ IdAt(n.log, prev).term \in {m.prev_log_id.term, 0}
       response == [type |-> "AppendEntriesResponse", source |-> i, to |-> m.source,
                    term |-> n.current_term, success |-> fits, match |-> IF fits THEN last ELSE 0]
   IN IF fits
-     \* AE.5: what the leader has committed, as far as this request shows that it is held here.
+     \* AE.5: adopt the leader's commit index, but only as far as this request shows the logs to
+     \* match.
      THEN Step([follower EXCEPT !.log = Spliced(@, prev, m.entries),
                                 !.commit_index = Max(@, Min(m.leader_commit, last))], {response})
      ELSE Step(follower, IF Refusals THEN {response} ELSE {})
 
-\* L.3: what a peer holds never gets less, however late an answer comes.
+\* L.3: match_index never decreases, even if a response arrives late.
 HandleAppendEntriesResponse(i, n, m) ==
   IF m.term = n.current_term /\ n.role = "Leader" /\ m.success
   THEN Step([n EXCEPT !.match_index[m.source] = Max(@, m.match)], {})
   ELSE Step(n, {})
 
-\* L.4: the last entry that a quorum holds, if it is of the leader's own term; with it all before.
-\* The leader counts itself like any other: by what its disk holds (W5).  By *c*: a configuration
-\* that this very step has appended is counted by once its write is durable, or from the next step on.
+\* L.4: commit the last entry that a quorum holds, and all entries before it, provided that it is
+\* from the leader's own term.  The leader counts itself like any other server, by what is on its
+\* disk (W5).  Quorums are those of configuration *c*.  A configuration that was appended in this
+\* same step is used once its write is durable, or from the next step on.
 AdvanceCommitIndex(i, n, durable, c) ==
   LET match(j) == IF j = i THEN durable ELSE n.match_index[j]
       holders(k) == {j \in Server : match(j) >= k}
@@ -183,30 +193,32 @@ AdvanceCommitIndex(i, n, durable, c) ==
      ELSE n
 
 -------------------------------------------------------------------------------
-\* Durability, as in durability.py: a server issues writes and goes on; each message waits for the
-\* first write after which no crash can make it a lie.
+\* Durability, as in durability.py.  A server issues writes and continues without waiting for them.
+\* Each message is held back until the first write after which no crash can make it untrue.
 
-\* Whether *image* holds the first k entries of *log*.  Those that a snapshot stands for it holds if
-\* its own snapshot includes them, or if it holds the last of them.
+\* Whether *image* holds the first k entries of *log*.  If *log* has replaced entries with a
+\* snapshot, *image* counts as holding them if its own snapshot includes them, or if it holds the
+\* last of them.
 HoldsOf(image, log, k) ==
   LET base(some) == Greatest({0} \cup {q + 1 : q \in {p \in DOMAIN some : some[p].term = 0}})
   IN k <= base(image.log) \/ Holds(image.log, log, Max(k, base(log)))
 
-\* How far each of *images* holds *log*: an entry that some write under way will take away, even if
-\* a later one brings it back, is not durable (W6).
+\* The highest index up to which all *images* hold *log*.  An entry that a pending write will remove
+\* is not durable, even if a later write restores it (W6).
 DurableIndex(log, images) ==
   Greatest({k \in 0..Len(log) : \A image \in images : HoldsOf(image, log, k)})
 
 Images(from, queue) == {from} \cup {queue[q].image : q \in DOMAIN queue}
 
-\* Whether a server with this image stands by *m*.  Every message tells a term, and so a vote (W1,
-\* W2, W4, W8); one that says what a log holds speaks of the log too (W3).
+\* Whether *m* would still be true if the server restarted from *image*.  Every message reveals a
+\* term, and with it a vote (W1, W2, W4, W8).  An acknowledgement also makes a claim about the log
+\* (W3).
 StandsBy(image, n, m) ==
   /\ image.current_term = n.current_term
   /\ image.voted_for = n.voted_for
   /\ "match" \in DOMAIN m => HoldsOf(image, n.log, m.match)
 
-\* The write that *m* waits for; 0 if it may leave at once.
+\* The position in the queue of the write that *m* waits for, or 0 if it can be sent immediately.
 WaitsFor(n, m, from, queue) ==
   Least({q \in 0..Len(queue) : /\ q = 0 => StandsBy(from, n, m)
                                /\ \A later \in Max(q, 1)..Len(queue) :
@@ -215,7 +227,7 @@ WaitsFor(n, m, from, queue) ==
 -------------------------------------------------------------------------------
 \* Actions.
 
-\* What the cluster has committed, now that a leader knows as much as *n* does.
+\* The new value of *committed*: if *n* is a leader, add the entries that it has newly committed.
 Remembered(n) ==
   LET known == Len(committed)
       more == IF n.role = "Leader" /\ n.commit_index > known THEN n.commit_index - known ELSE 0
@@ -223,10 +235,11 @@ Remembered(n) ==
        [term |-> n.log[known + k].term, configuration |-> n.log[known + k].configuration,
         by |-> n.current_term]]
 
-\* What may still arrive of *sent*.  A model may forget what can change nothing any more.
+\* The messages in *sent* that may still arrive.  A model can override this to drop messages that
+\* can no longer have any effect.
 InTransit(sent, nodes, disks) == sent
 
-\* Server i is what *step* says, on a disk that is never late.
+\* Apply the result of *step* to server i, when writes are durable immediately.
 PlaceDurably(i, step, rest) ==
   LET n == AdvanceCommitIndex(i, step.node, Len(step.node.log), InForce(step.node.log))
   IN /\ node' = [node EXCEPT ![i] = n]
@@ -235,7 +248,8 @@ PlaceDurably(i, step, rest) ==
      /\ committed' = Remembered(n)
      /\ UNCHANGED writes
 
-\* Server i is what *step* says.  What differs from the last write issued is the next one.
+\* Apply the result of *step* to server i.  If the state to be persisted differs from the last write
+\* issued, queue a new write.
 PlaceInQueue(i, step, rest) ==
   LET durable == DurableIndex(step.node.log, Images(disk[i], writes[i]))
       n == AdvanceCommitIndex(i, step.node, durable, InForce(node[i].log))
@@ -253,7 +267,7 @@ PlaceInQueue(i, step, rest) ==
 Place(i, step, rest) ==
   IF Prompt THEN PlaceDurably(i, step, rest) ELSE PlaceInQueue(i, step, rest)
 
-\* F.2, C.4: no leader was heard for an election timeout.
+\* F.2, C.4: the election timeout has elapsed without a message from a leader.
 Timeout(i) ==
   /\ node[i].role /= "Leader"
   /\ MayCampaign(i, node[i])
@@ -272,8 +286,8 @@ AppendEntries(i, j, prev, count) ==
   /\ \A k \in Max(prev, 1)..(prev + count) : node[i].log[k].term /= 0
   /\ Place(i, Step(node[i], {AppendEntriesRequest(i, node[i], j, prev, count)}), messages)
 
-\* 6.2: a leader that hears no quorum, or whose disk stands still, steps down.  When that is,
-\* time says; so here it may be at any time.
+\* 6.2: a leader steps down if it does not hear from a quorum, or if its disk has stalled.  Both
+\* depend on time, which is not modelled, so here it may step down at any moment.
 CheckQuorum(i) ==
   /\ node[i].role = "Leader"
   /\ Place(i, Step(Follower(node[i]), {}), messages)
@@ -286,20 +300,22 @@ Handle(i, n, m) ==
     [] m.type = "AppendEntriesRequest" -> HandleAppendEntriesRequest(i, n, m)
     [] m.type = "AppendEntriesResponse" -> HandleAppendEntriesResponse(i, n, m)
 
-\* F.1, ALL.2.  What is received may come again, or not; whatever is not received is lost.
+\* F.1, ALL.2.  Repeats determines whether a received message can arrive again.  A message that is
+\* never received counts as lost.
 Receive(m) ==
   /\ m.type \in {"RequestVoteRequest", "RequestVoteResponse", "AppendEntriesRequest",
                  "AppendEntriesResponse"}
   /\ Place(m.to, Handle(m.to, UpdateTerm(node[m.to], m.term), m),
            Remaining(m))
 
-\* Where messages repeat there is no need to lose any: those that never arrive are lost.
+\* When messages can repeat, there is no need to drop any: one that never arrives is as good as
+\* lost.
 Lose(m) ==
   /\ ~Repeats
   /\ messages' = messages \ {m}
   /\ UNCHANGED <<node, disk, writes, committed>>
 
-\* W7: the oldest write is durable, and what waited for it may leave.
+\* W7: the oldest pending write becomes durable, and the messages that waited for it are sent.
 Persisted(i) ==
   /\ writes[i] /= <<>>
   /\ LET now == Head(writes[i])
@@ -312,12 +328,12 @@ Persisted(i) ==
         /\ messages' = InTransit(messages \cup now.sends, node', disk')
         /\ committed' = Remembered(n)
 
-\* W10: what is applied is committed and durable.
+\* W10: an entry is applied only when it is both committed and durable.
 LastApplied(i) ==
   Min(node[i].commit_index, DurableIndex(node[i].log, Images(disk[i], writes[i])))
 
-\* A crash, and a new beginning.  What was not written is gone; of what was applied the machine
-\* still has all up to *applied*.  W9
+\* W9: the server crashes and restarts.  Pending writes are lost, and the state machine keeps the
+\* entries up to index *applied*.
 Restart(i, applied) ==
   /\ applied <= LastApplied(i)
   /\ node' = [node EXCEPT ![i] = Recovered(disk[i], applied)]
@@ -326,7 +342,8 @@ Restart(i, applied) ==
   /\ UNCHANGED <<disk, committed>>
 
 -------------------------------------------------------------------------------
-\* A founder's disk holds the first configuration; a newcomer's holds nothing.
+\* An initial member starts with the first configuration on its disk.  A server that joins later
+\* starts with an empty disk.
 Founding(i) ==
   IF i \in Founders THEN [current_term |-> 1, voted_for |-> Nil, log |-> <<FirstEntry>>]
                     ELSE [current_term |-> 0, voted_for |-> Nil, log |-> <<>>]

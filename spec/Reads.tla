@@ -1,34 +1,35 @@
 -------------------------------- MODULE Reads --------------------------------
-\* Reads that need no entry of the log (6.4), and leases that need no round (6.4.1), as in reads.py
-\* and lease.py.
+\* Reads that need no log entry (6.4), and leases that let a read skip the round of heartbeats
+\* (6.4.1), as in reads.py and lease.py.
 \*
-\* Here a round has messages of its own, and a leader has one open at a time; in the code rounds ride
-\* on AppendEntries.  Time is a countdown: Loyalty is how long a follower helps nobody depose the
-\* leader it heard, by the fastest clock; Lease is how long the leader's timer runs, by the slowest
-\* (O5).
+\* Here a round has its own messages, and a leader has one round open at a time.  In the code,
+\* rounds are piggybacked on AppendEntries.  Time is modelled with countdowns.  Loyalty is the
+\* period of leader stickiness: how long a follower that has heard from a leader refuses to help
+\* depose it, measured on the fastest clock.  Lease is how long the leader's lease timer runs,
+\* measured on the slowest clock (O5).
 EXTENDS Raft
 
 CONSTANTS Loyalty, Lease
 
 VARIABLES
-  round,  \* of each leader: its number, who has answered, and what reads need; 0 is none
-  loyal,  \* for how long each server still ignores candidates
-  lease   \* for how long each leader's timer still runs
+  round,  \* each leader's round: its number (0 for none), who has responded, and the read index
+  loyal,  \* how much longer each server ignores candidates
+  lease   \* how much longer each leader's lease timer runs
 
 readVars == <<round, loyal, lease>>
 NoRound == [number |-> 0, answered |-> {}, read_index |-> 0, asked |-> 0]
 
-\* The first entry of the leader's own term: before that is committed, it does not know how far its
-\* predecessors went.
+\* The index of the first entry of the leader's own term.  Until that entry is committed, the leader
+\* does not know how much its predecessors committed.
 TermStart(n) == Least({k \in DOMAIN n.log : n.log[k].term = n.current_term})
 
-\* What a leader knows of rounds ends with its term.
+\* A leader's round and lease are discarded when its leadership ends.
 Leaves(i) == node'[i].role /= "Leader" \/ node'[i].current_term /= node[i].current_term
 RoundsKept == [i \in Server |-> IF Leaves(i) THEN NoRound ELSE round[i]]
 LeasesKept == [i \in Server |-> IF Leaves(i) THEN 0 ELSE lease[i]]
 
-\* W15: a read waits for a round that begins after it has arrived.  W16: the lease's timer starts
-\* before the round leaves.
+\* W15: a read waits for a round that starts after the read arrived.  W16: the lease timer starts
+\* before the round's messages are sent.
 ReadRequest(i) ==
   LET n == node[i]
       number == round[i].number + 1
@@ -41,7 +42,7 @@ ReadRequest(i) ==
      /\ Place(i, Step(n, {[type |-> "RoundRequest", source |-> i, to |-> j, term |-> n.current_term,
                            read_round |-> number] : j \in Server \ {i}}), messages)
 
-\* Whoever answers a round is loyal from then on (4.2.3).
+\* A server that responds to a round starts a new period of leader stickiness (4.2.3).
 HandleRoundRequest(m) ==
   LET i == m.to
       n == UpdateTerm(node[i], m.term)
@@ -63,11 +64,11 @@ HandleRoundResponse(m) ==
      /\ round' = IF counts THEN [RoundsKept EXCEPT ![i].answered = @ \cup {m.source}] ELSE RoundsKept
      /\ lease' = LeasesKept /\ UNCHANGED loyal
 
-\* 4.2.3: who is loyal, or leads, does not even look at a candidate's request.
+\* 4.2.3: a leader, or a server in its stickiness period, ignores vote requests entirely.
 Ignores(m) ==
   m.type = "RequestVoteRequest" /\ (loyal[m.to] > 0 \/ node[m.to].role = "Leader")
 
-\* What the base module does, as far as loyalty lets it.
+\* The actions of the base module, restricted by leader stickiness.
 ReceiveLoyally(m) ==
   IF Ignores(m)
   THEN Place(m.to, Step(node[m.to], {}), Remaining(m)) /\ UNCHANGED readVars
@@ -80,7 +81,8 @@ TimeoutLoyally(i) ==
   /\ Timeout(i)
   /\ round' = RoundsKept /\ lease' = LeasesKept /\ UNCHANGED loyal
 
-\* A server does not know whom it promised loyalty before a crash: so it begins with it.
+\* After a crash, a server does not remember whether it had recently heard from a leader, so it
+\* starts with a full period of stickiness.
 RestartLoyally(i) ==
   /\ Restart(i, 0)
   /\ loyal' = [loyal EXCEPT ![i] = Loyalty]
@@ -97,10 +99,10 @@ IsConfirmed(i) == IsQuorum(round[i].answered, InForce(node[i].log))
 MayServe(i) == IsConfirmed(i) /\ round[i].read_index <= LastApplied(i)
 HoldsLease(i) == lease[i] > 0 /\ IsConfirmed(i)
 
-\* A read that may be served sees all that was committed when it was asked for (W15).
+\* A read that may be served sees every entry that was committed when it was requested (W15).
 ReadsAreCurrent == \A i \in Server : MayServe(i) => LastApplied(i) >= round[i].asked
 
-\* While anybody holds a lease, nobody leads a later term (W16).
+\* While a server holds a lease, there is no leader in a later term (W16).
 LeaseExclusion ==
   \A i, j \in Server :
     HoldsLease(i) /\ node[j].role = "Leader" => node[j].current_term <= node[i].current_term

@@ -1,31 +1,34 @@
 ------------------------------ MODULE Snapshots ------------------------------
-\* The log's beginning, replaced by what it came to (chapter 5), as in snapshot.py.
+\* Log compaction (chapter 5), as in snapshot.py: a snapshot replaces a prefix of the log.
 \*
-\* A log keeps its length.  Of what a snapshot stands for, each entry is Gone but the last, the base:
-\* that keeps its term and carries the configuration in force there, as a snapshot's record does.
-\* So nothing that the base module says of logs has to be said anew.
+\* A compacted log keeps its length.  Every entry that the snapshot covers becomes Gone, except the
+\* last one, which is called the base.  Like a snapshot's metadata, the base keeps its term and
+\* carries the configuration in effect at its index.  With this encoding, the base module's
+\* definitions for logs apply unchanged.
 EXTENDS Raft
 
 Gone == Entry(0, Unchanged)
 Base(log) == Greatest({0} \cup {k + 1 : k \in {q \in DOMAIN log : log[q] = Gone}})
 
-\* A log that begins with a snapshot up to *index*, and goes on with *rest*.
+\* A log that consists of a snapshot up to *index*, followed by *rest*.
 Beginning(index, last, rest) == [k \in 1..(index - 1) |-> Gone] \o <<last>> \o rest
 
-\* What a snapshot's record says of the last entry that it includes.
+\* The term and configuration that a snapshot records for its last included entry.
 LastIncluded(log, index) == Entry(log[index].term, ConfigurationAt(log, index))
 
 Compacted(log, index) ==
   Beginning(index, LastIncluded(log, index), SubSeq(log, index + 1, Len(log)))
 
-\* 5.1: what is applied, and durable in the machine, need not stay in the log.  How much stays is for
-\* speed (trailing_entries), so the base may be anywhere up to there.
+\* 5.1: entries that are applied, and durable in the state machine, can be removed from the log.
+\* How many are kept (trailing_entries) affects only performance, so the base may be any applied
+\* index.
 TakeSnapshot(i, index) ==
   /\ index \in (Base(node[i].log) + 1)..LastApplied(i)
   /\ Place(i, Step([node[i] EXCEPT !.log = Compacted(@, index)], {}), messages)
 
-\* 5.3: a leader sends a copy of its machine, at some index between the log's base and what it has
-\* applied.  That it is whole at the peer when this is received, the transport sees to (W11).
+\* 5.3: a leader sends a snapshot of its state machine, at any index from the base of its log to the
+\* last entry it has applied.  The transport ensures that the peer has the complete snapshot by the
+\* time it receives this message (W11).
 InstallSnapshotRequest(i, n, j, index) ==
   [type |-> "InstallSnapshotRequest", source |-> i, to |-> j, term |-> n.current_term,
    last_included_index |-> index, last_included |-> LastIncluded(n.log, index)]
@@ -34,7 +37,8 @@ InstallSnapshot(i, j, index) ==
   /\ index \in Max(1, Base(node[i].log))..LastApplied(i)
   /\ Place(i, Step(node[i], {InstallSnapshotRequest(i, node[i], j, index)}), messages)
 
-\* IS.6, IS.7: what follows the snapshot stays if the log holds its last entry; else all goes (W12).
+\* IS.6, IS.7: if the log holds the snapshot's last entry, keep the entries after it.  Otherwise,
+\* discard the whole log (W12).
 Installed(log, index, last) ==
   IF index <= Len(log) /\ SameTerm(log[index], last)
   THEN Beginning(index, last, SubSeq(log, index + 1, Len(log)))
@@ -46,7 +50,7 @@ HandleInstallSnapshotRequest(i, n, m) ==
       follower == IF current THEN Follower(n) ELSE n
       response == [type |-> "InstallSnapshotResponse", source |-> i, to |-> m.source,
                    term |-> n.current_term, match |-> IF current THEN index ELSE 0]
-  IN \* IS.1: not from a leader of the past.  IS.5: nor one that would take the machine back.
+  IN \* IS.1: reject a stale leader.  IS.5: never roll the state machine back.
      Step(IF current /\ index > n.commit_index
           THEN [follower EXCEPT !.log = Installed(@, index, m.last_included),
                                 !.commit_index = index]
@@ -66,7 +70,8 @@ ReceiveSnapshot(m) ==
         /\ Place(m.to, HandleInstallSnapshotResponse(m.to, n, m), Remaining(m))
 
 -------------------------------------------------------------------------------
-\* Every snapshot stands for what the cluster has committed, under the configuration in force there.
+\* Every snapshot covers only committed entries, and records the configuration in effect at its last
+\* index.
 SnapshotPrefix ==
   \A i \in Server : \A log \in {node[i].log, disk[i].log} :
     LET base == Base(log)

@@ -1,24 +1,27 @@
 -------------------------------- MODULE Trace --------------------------------
-\* Whether the specification allows what servers were seen to do: `huffleraft spec trace`.
+\* Checks that the specification allows the recorded behaviour of real servers.  This module is run
+\* by `huffleraft spec trace`.
 \*
-\* A line tells one step of one server: what happened, what it wrote and sent, and what is to be
-\* seen of it since.  A step of the code may be several of the specification's: an answer commits,
-\* the joint configuration is left, peers are told, and one write holds it all.  So the handlers are
-\* composed here, and what they come to is placed once.
+\* Each line of a trace records one step of one server: the event, what the server wrote and sent,
+\* and its state afterwards.  One step of the code can span several steps of the specification.  For
+\* example, a response commits an entry, the leader leaves the joint configuration and notifies its
+\* peers, and a single write covers all of it.  This module therefore composes the handlers, and
+\* applies their combined result once.
 EXTENDS Lines
 
 VARIABLES
   line,   \* the next line of the trace
-  loyal,  \* who helps nobody depose the leader that it has heard (4.2.3)
-  heard,  \* how many of each server's writes under way are durable: what waited for them was heard
-  done,   \* how far each server's machine has come
-  reads,  \* what each server knows of the reads that it is asked for
-  left    \* how many writes under way each crash has left on the disk
+  loyal,  \* whether each server refuses to help depose the leader it has heard from (4.2.3)
+  heard,  \* how many of each server's pending writes a received message proves to be durable
+  done,   \* the last index that each server's state machine has applied
+  reads,  \* each server's state for the reads that it has been asked to serve
+  left    \* for each crash, how many of the pending writes reached the disk
 
 -------------------------------------------------------------------------------
-\* What happened, as the specification has it.
+\* The event of a line, in terms of the specification.
 
-\* A message arrives that has left its sender, or that waited for a write; so that is durable then.
+\* A message can arrive if it has been sent, or if it was waiting for a write.  In the second case,
+\* its arrival shows that the write is durable.
 Waited(place) ==
   LET source == Said(place).source
   IN {q \in DOMAIN writes[source] : place \in writes[source][q].sends}
@@ -33,16 +36,18 @@ MayHappen(i, l) ==
        [] l.does = "TakeSnapshot" -> /\ l.with[1] <= done[i]
                                      /\ l.with[2] \in Base(n.log)..l.with[1]
        [] l.does = "Persisted" -> l.with <= Len(writes[i])
-       [] l.does = "Contradict" -> FALSE  \* what is applied is not what the log holds
+       [] l.does = "Contradict" -> FALSE  \* an applied entry differs from the one in the log
        [] OTHER -> TRUE
 
-\* 4.2.3: who is loyal, or leads, does not even look at a candidate's request.
+\* 4.2.3: a leader, or a server in its stickiness period, ignores vote and pre-vote requests
+\* entirely, unless they result from a leadership transfer.
 Ignores(i, place) ==
   /\ Said(place).type \in {"PreVoteRequest", "RequestVoteRequest"}
   /\ loyal[i] \/ node[i].role = "Leader"
   /\ ~IsByTransfer(place)
 
-\* 9.6: who has told a server that it could win, this answer among them if it is one of this term.
+\* 9.6: the servers that have granted i a pre-vote, including the sender of *m* if it grants one in
+\* the current term.
 Promises(i, m) ==
   IF promised[i] /= {} /\ m.vote_granted /\ m.term = node[i].current_term
   THEN promised[i] \cup {m.source} ELSE promised[i]
@@ -74,14 +79,14 @@ Happened(i, l) ==
             Step([n EXCEPT !.log = Compacted(@, l.with[2])], {})
        [] OTHER -> Step(n, {})
 
-\* Whether this is a word of the leader of the term.
+\* Whether the event is a message from the current leader.
 HearsLeader(i, l) ==
   /\ l.does = "Receive"
   /\ LET m == Said(l.with)
      IN m.type \in {"AppendEntriesRequest", "InstallSnapshotRequest"}
         /\ m.term >= node[i].current_term
 
-\* Whoever follows somebody, or votes, has no use for promises any more.
+\* A server discards the pre-votes that it has collected when it follows a leader or casts a vote.
 PromisedNow(i, l, n, sends) ==
   IF n.role /= "Follower" \/ n.current_term /= node[i].current_term \/ HearsLeader(i, l) THEN {}
   ELSE IF l.does = "Timeout" THEN {i}
@@ -92,12 +97,12 @@ PromisedNow(i, l, n, sends) ==
           ELSE promised[i]
 
 -------------------------------------------------------------------------------
-\* What every step ends with, and what is to be seen then.
+\* The work that ends every step, and the state that should be observed afterwards.
 
-\* All that a step comes to.
+\* The complete result of a step.
 Outcome(i, l) ==
   LET happened == Happened(i, l)
-      \* W7: so many writes are durable now, and the server knows it.
+      \* W7: the number of writes that the server has just learned are durable.
       count == IF l.does = "Persisted" THEN l.with ELSE 0
       from == IF count = 0 THEN disk[i] ELSE writes[i][count].image
       queue == SubSeq(writes[i], count + 1, Len(writes[i]))
@@ -105,11 +110,11 @@ Outcome(i, l) ==
       durable == DurableIndex(happened.node.log, Images(from, queue))
       advanced == AdvanceCommitIndex(i, happened.node, durable, InForce(node[i].log))
       n == IF MustLeave(advanced) THEN Leaving(advanced) ELSE advanced
-      \* A snapshot's own record is written even where the log stays as it is.
+      \* A snapshot's metadata is written even if the log does not change.
       now == IF Image(n) = issued /\ l.does /= "TakeSnapshot" THEN queue
              ELSE Append(queue, [image |-> Image(n), sends |-> {}])
       images == Images(from, now)
-      \* W11: whoever installs a snapshot applies nothing until that is durable.
+      \* W11: a server that installs a snapshot applies nothing until the snapshot is durable.
       installs == /\ done[i] < Base(n.log)
                   /\ \E image \in images : Base(image.log) < Base(n.log)
       applied == IF installs THEN 0 ELSE Min(n.commit_index, DurableIndex(n.log, images))
@@ -121,7 +126,7 @@ Outcome(i, l) ==
                                       /\ promises = {}),
       released |-> UNION {writes[i][q].sends : q \in 1..count}]
 
-\* W9: what a crash comes to that has left *q* of the writes under way on the disk.
+\* W9: the result of a crash in which *q* of the pending writes reached the disk.
 Recovering(i, l, q) ==
   LET image == IF q = 0 THEN disk[i] ELSE writes[i][q].image
       n == Recovered(image, l.seen.commit_index)
@@ -129,8 +134,8 @@ Recovering(i, l, q) ==
       applied |-> n.commit_index, promised |-> {}, loyal |-> TRUE,
       released |-> UNION {writes[i][p].sends : p \in 1..q}]
 
-\* A server as the code has it.  Of what is, and will be, on its disk: the vote, and how far that
-\* holds the log.
+\* A server's state in the form that the code reports.  For the disk and for each pending write,
+\* this includes the term, the vote, and how much of the log is durable at that point.
 Seen(o) ==
   LET n == o.node
       images == <<o.disk>> \o [q \in DOMAIN o.writes |-> o.writes[q].image]
@@ -143,7 +148,7 @@ Seen(o) ==
       disk |-> [q \in DOMAIN images |-> <<images[q].current_term, images[q].voted_for,
                                           DurableIndex(n.log, from(q))>>]]
 
-\* Whom a candidate has won, or how far a leader knows each peer to hold its log.
+\* Compares the votes that a candidate has won, or a leader's match_index for each peer.
 PeersFit(l, o) ==
   CASE o.promised /= {} -> l.peers = o.promised
     [] o.node.role = "Leader" /\ l.seen.role = "Leader" ->
@@ -151,7 +156,7 @@ PeersFit(l, o) ==
     [] o.node.role = "Candidate" /\ l.seen.role = "Candidate" -> l.peers = o.node.votes_granted
     [] OTHER -> TRUE
 
-\* L.1, 5.3, 3.10: what a leader may say at any time.
+\* L.1, 5.3, 3.10: the messages that a leader may send at any time.
 MaySay(i, o, m) ==
   LET n == o.speaker
   IN CASE m.type = "AppendEntriesRequest" ->
@@ -165,7 +170,7 @@ MaySay(i, o, m) ==
        [] m.type \in {"ReadIndexRequest", "ReadIndexResponse"} -> m.term = n.current_term
        [] OTHER -> FALSE
 
-\* A step writes what it appends, after what contradicts that is cut.
+\* A step's write truncates any conflicting entries, and contains the entries that the step appends.
 IsWritten(l, old, new) ==
   LET first == Len(new) - Len(l.entries) + 1
   IN /\ first > Base(new)
@@ -173,8 +178,9 @@ IsWritten(l, old, new) ==
      /\ l.cut = IF Len(old) >= first THEN first ELSE 0
 
 -------------------------------------------------------------------------------
-\* Reads (6.4, W15), as in Reads.tla.  What waits is known with the rounds that there were when it
-\* came: it is served once a later one is confirmed, and what that says is applied.
+\* Reads (6.4, W15), as in Reads.tla.  Each waiting read is stored with the number of rounds that
+\* had started when it arrived.  It is served once a later round is confirmed and that round's read
+\* index has been applied.
 
 NoReads == [answered |-> {}, read_index |-> 0, confirmed |-> {}, asked |-> {}, questions |-> {}]
 TermStart(n) == Least({k \in DOMAIN n.log : n.log[k].term = n.current_term})
@@ -205,7 +211,8 @@ ReadsOf(i, l, o) ==
         \cup (IF leads /\ m.type = "ReadIndexRequest"
               THEN {<<m.source, m.boot, m.number, l.before>>} ELSE {})]
 
-\* Whether reads are served, and peers' questions answered, by rounds that began after they came.
+\* Whether every read that is served, and every ReadIndex request that is answered, relies on a
+\* round that started after it arrived.
 ReadsFit(l, o, r) ==
   LET may(since, index) == \E c \in r.confirmed : c.number > since /\ c.read_index <= index
       fits(place) ==
@@ -223,7 +230,7 @@ ReadsFit(l, o, r) ==
   IN /\ \A ref \in l.serves : \E one \in r.asked : one[1] = ref /\ may(one[2], o.applied)
      /\ \A q \in DOMAIN l.sends : fits(l.sends[q][1])
 
-\* What of a line does not fit *o*.
+\* The names of the parts of a line that do not match the outcome *o*.
 Misfits(i, l, o) ==
   LET said == {Said(l.sends[q][1]) : q \in DOMAIN l.sends}
       seen == Seen(o)
@@ -239,9 +246,9 @@ Misfits(i, l, o) ==
            THEN {"reads"} ELSE {})
 
 -------------------------------------------------------------------------------
-\* Following a trace.
+\* Stepping through a trace.
 
-\* A leader forgets what it knows of those to whom it does not speak any more.
+\* A leader forgets the match_index of servers that it no longer replicates to.
 Remembering(n, l) ==
   IF n.role /= "Leader" THEN n
   ELSE LET spoken == {l.peers[q][1] : q \in DOMAIN l.peers}
@@ -270,7 +277,8 @@ Take(i, l) ==
                  ELSE [heard EXCEPT ![Said(l.with).source] = Max(@, waited)]
   /\ UNCHANGED left
 
-\* W9: what is known to be committed then is what the machine had applied, or a snapshot holds.
+\* W9: after a restart, a server knows only those entries to be committed that its state machine had
+\* applied or that its snapshot covers.
 MayRecover(i, o) == o.applied \in Base(o.disk.log)..Max(done[i], Base(o.disk.log))
 
 Recover(i, l) ==
@@ -281,13 +289,15 @@ Recover(i, l) ==
     /\ heard' = [heard EXCEPT ![i] = 0]
     /\ left' = Append(left, q)
 
-\* What *i* sent before this piece, once so many of its writes under way are durable.
+\* The messages that *i* produced before this piece of the trace, and that are sent once *after* of
+\* its pending writes are durable.
 SentBefore(i, after) ==
   LET early == {Traces[trace].early[q] : q \in DOMAIN Traces[trace].early}
   IN {one[1] : one \in {two \in early : two[2] = i /\ two[3] = after}}
 
-\* How a server begins.  A piece of a longer trace tells it: what it was last seen to know, what is
-\* durable, the writes that are under way, and messages that were sent before and come later.
+\* A server's initial state.  A piece of a longer trace supplies the server's last observed state,
+\* its durable state, its pending writes, and the messages that were sent before the piece and
+\* arrive during it.
 ImageOf(t) ==
   [current_term |-> t[1], voted_for |-> t[2], log |-> EntriesOf(Traces[trace].logs[t[3]])]
 Matches(peers) ==
@@ -344,12 +354,13 @@ Following ==
   /\ line' = line + 1
   /\ UNCHANGED <<trace, committed>>
 
-\* Nothing else is left to chance: so this tells a state.
+\* There is no other nondeterminism, so these three values identify a state.
 Whereabouts == <<trace, line, left>>
 
 Accepted == line > Len(Lines) => PrintT(<<"ACCEPTED", trace>>)
 
-\* Of a trace that is not accepted: how far it is, and what the specification says to the next line.
+\* For a trace that is rejected: print how far it got, and what the specification expects of the
+\* next line.
 Told ==
   line <= Len(Lines) =>
     \E l \in {LineOf(Lines[line])} :
@@ -362,8 +373,8 @@ Told ==
       ELSE \E o \in {Outcome(l.of, l)} :
              PrintT(<<"AT", trace, line, Misfits(l.of, l, o), Seen(o), o.sends>>)
 
-\* The same as Greatest, AdvanceCommitIndex and DurableIndex, found sooner.  Greatest compares each
-\* index behind a snapshot with all below it.
+\* Faster equivalents of Greatest, AdvanceCommitIndex and DurableIndex.  Greatest is slow on
+\* compacted logs, because it compares each index that a snapshot covers with all lower ones.
 QuickGreatest(S) == CHOOSE k \in S : k + 1 \notin S /\ \A other \in S : other <= k
 QuickAdvance(i, n, durable, c) ==
   LET match(j) == IF j = i THEN durable ELSE n.match_index[j]

@@ -1,5 +1,5 @@
 ---------------------------- MODULE VectorsCampaigns ----------------------------
-\* PreVote and transfer around a server that lacks what is committed.
+\* PreVote and leadership transfer, with one server that is missing a committed entry.
 EXTENDS MCCampaigns, Vectors
 
 CanDo(i) ==
@@ -7,8 +7,9 @@ CanDo(i) ==
    may_hand_over |-> IF node[i].role = "Leader" THEN {j \in Server \ {i} : HoldsAll(node[i], j)}
                                                ELSE {}]
 
-\* The code campaigns in the step in which the last promise arrives; and whoever leads is loyal to
-\* itself, so that it does not even answer those who ask for promises (4.2.3).
+\* The code campaigns in the same step in which the last pre-vote it needs arrives.  Leader
+\* stickiness also applies to the leader itself, so a leader does not respond to pre-vote requests
+\* (4.2.3).
 MustCampaign(i) == IsQuorum(promised[i], InForce(node[i].log))
 IsLoyal(m) == m.type = "PreVoteRequest" /\ node[m.to].role = "Leader"
 

@@ -1,6 +1,6 @@
 ------------------------------ MODULE VectorsLogs ------------------------------
-\* Logs that have parted, as in the paper's Figure 8, and a leader of term 4 that mends them; clients
-\* want something of it, too.
+\* The logs have diverged as in Figure 8 of the paper.  The leader of term 4 repairs them, and also
+\* handles client requests.
 EXTENDS MCFigure8, Vectors
 
 Elected4 == [current_term |-> 4, voted_for |-> First,

@@ -1,13 +1,13 @@
 --------------------------- MODULE VectorsMembership ---------------------------
-\* A leader replaces voters, itself among them, while its disk or another is late; and another leader
-\* goes on with what it has begun.
+\* A leader replaces voters, including itself, while its own disk or another one is slow.  A second
+\* leader finishes the change that the first one started.
 EXTENDS MCSuccession, Vectors
 
-\* Nobody is in force, so what remains of the guard is the time for a change.
+\* The empty configuration is never in effect, so this tests only whether a change may start now.
 CanDo(i) == [may_change |-> MayChange(i, {}, {})]
 MustRetire(i) == MayRetire(i, node[i], LastApplied(i))
 
-\* The code leaves a joint configuration, and steps down, in the step that lets it.
+\* The code leaves a joint configuration, and steps down, in the same step that makes it possible.
 Steps ==
   IF \E i \in Server : MustLeaveJoint(i) THEN \E i \in Server : LeaveJoint(i)
   ELSE IF \E i \in Server : MustRetire(i) THEN \E i \in Server : Retire(i)

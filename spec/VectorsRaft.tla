@@ -1,5 +1,5 @@
 ------------------------------ MODULE VectorsRaft ------------------------------
-\* Elections, replication and durability, from the beginning.
+\* Elections, replication and durability, starting from a new cluster.
 EXTENDS Models, Vectors
 
 Steps ==

@@ -1,5 +1,5 @@
 ------------------------------ MODULE VectorsReads ------------------------------
-\* Rounds, what may be served, and who is loyal to whom, while nobody's time passes.
+\* Read rounds, the reads that may be served, and leader stickiness.  No time passes in this model.
 EXTENDS MCReads, Vectors
 
 CanDo(i) ==
@@ -9,7 +9,7 @@ CanDo(i) ==
    may_serve |-> node[i].role = "Leader" /\ round[i].number > 0 /\ MayServe(i),
    holds_lease |-> HoldsLease(i)]
 
-\* In the code, reads that come while a round is open wait for the next one.
+\* In the code, reads that arrive while a round is open wait for the next round.
 IsOpen(i) == round[i].number > 0 /\ ~IsConfirmed(i)
 
 Steps ==

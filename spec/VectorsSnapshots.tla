@@ -1,15 +1,17 @@
 ---------------------------- MODULE VectorsSnapshots ----------------------------
-\* Snapshots taken by anybody, and sent to a peer whose log tells of another past.
+\* Both the leader and a peer take snapshots, and the leader sends one to that peer, whose log has
+\* diverged.
 EXTENDS MCSnapshots, Vectors
 
-\* In the place of Kept: the members have changed, so each snapshot tells other ones.
+\* Replaces Kept.  The membership has changed, so each snapshot records a different configuration.
 Changed ==
   LET joint == Configuration(Server, {First, Third}, {Past})
       new == Configuration({}, {First, Third}, {Past})
   IN [current_term |-> 3, voted_for |-> First,
       log |-> <<FirstEntry, Entry(3, Unchanged), Entry(3, joint), Entry(3, new)>>]
 
-\* One that includes the first entry alone is not to be seen in the log.
+\* Snapshots start at index 2, because one that covers only the first entry leaves the log
+\* unchanged.
 Steps ==
   \/ \E i \in Server : Persisted(i)
   \/ Restart(Past, Base(disk[Past].log))
