@@ -1,12 +1,14 @@
-"""What must always hold: over every single step, and over a cluster.
+"""Safety invariants of a single step and of a whole cluster.
 
-A cluster-wide truth fails many steps after the step that broke it; truths about one step fail
-at once.  Each is written apart from the code it judges: what was written is replayed, what a
-message promises is compared with the disk as it will be, counts are balanced.
+A cluster-wide invariant usually fails many steps after the step that broke it, whereas an invariant
+of a single step fails immediately.  The checks are written independently of the code that they
+check: they replay writes, compare each message with what the disk will hold when it is sent, and
+balance the counts of requests and replies.
 
-`check_cluster` compares servers, disks and messages with each other.  `check_step` looks at
-everything in one step; both are for tests and simulation.  `check_step_fast` costs the same
-whatever the log holds, and stays on in production: better no answer than a wrong one.
+`check_cluster` compares servers, disks and messages with each other, and `check_step` checks
+everything about one step.  Both are meant for tests and simulation.  The cost of `check_step_fast`
+does not depend on the size of the log, so it stays enabled in production, where giving no answer is
+better than giving a wrong one.
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ __all__ = [
 
 
 def check_step(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """Check every property of one step; raises `InvariantViolation`."""
+    """Check every invariant of one step, and raise `InvariantViolation` if one fails."""
     check_step_fast(old, event, new, effects)
     one_write_tells_the_difference(old, event, new, effects)
     sends_wait_for_what_they_promise(old, new, effects)

@@ -1,4 +1,4 @@
-"""What clients are told: once each, in order, and true."""
+"""Invariants of replies to clients: each is sent once, in order, and is true."""
 
 from __future__ import annotations
 
@@ -24,9 +24,10 @@ from huffleraft.core.types import Ref
 
 
 def applied_is_what_is_said(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """`Apply` hands over exactly the entries by which `last_applied` rose, in order.  ALL.1
+    """Check that `Apply` delivers exactly the entries that `last_applied` advanced over.  ALL.1
 
-    What a `Restore` stands for is not applied, and nothing is applied before it.
+    They must be in order.  Entries that a `Restore` covers are not applied, and nothing is applied
+    before the `Restore`.
     """
     machine = [effect for effect in effects if isinstance(effect, Apply | Restore)]
     first = old.last_applied + 1
@@ -45,7 +46,7 @@ def applied_is_what_is_said(old: Server, new: Server, effects: tuple[Effect, ...
 def replies_tell_the_truth(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """W14: a ref's outcome is that of its own entry, told after the entry's `Apply`."""
+    """W14: a reply reports the outcome of the request's own entry, after that entry's `Apply`."""
     proposals = {ref: index for index, ref in _proposals(old)}
     proposals.update({ref: index for index, ref in _proposals(new)})
     applied_upto = old.last_applied
@@ -84,11 +85,14 @@ def replies_tell_the_truth(
                         event,
                     )
                 case HandedOver():
-                    pass  # `transfer` knows
+                    pass  # checked in `transfer`
 
 
 def _is_in_force_already(event: Event, new: Server, reply: Reply) -> None:
-    """What needed no entry: a configuration in force, and applied, where it is said to be."""
+    """Check the reply to a configuration request that needed no new entry.
+
+    The requested configuration must already be in effect, and applied, at the reported index.
+    """
     outcome = reply.outcome
     assert isinstance(outcome, Committed)
     require(
@@ -111,7 +115,7 @@ def _proposals(server: Server) -> Iterable[tuple[int, Ref]]:
 def every_ref_is_answered_once(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """Refs of the old server and the event are those answered and those of the new server."""
+    """Check that each new or waiting request is either answered once or still waiting."""
     told = [effect.ref for effect in effects if isinstance(effect, Reply | ReadReady)]
     asked = sorted([*refs_of_event(event), *_refs_of_server(old)])
     answered = sorted([*told, *_refs_of_server(new)])

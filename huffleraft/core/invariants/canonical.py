@@ -1,8 +1,8 @@
-"""One value for all servers that differ only by how long they have run.
+"""A canonical form for server states that differ only in how long the server has run.
 
-A server's writes are numbered from its boot on, so that an explorer would never meet the same
-situation twice.  What is decided by them is decided by their order alone: so they may be numbered
-anew, and `step` does the same to the one as to the other.
+A server numbers its writes from the time it boots, so a state-space search would never see the same
+state twice.  Only the order of the numbers affects behaviour.  The writes can therefore be
+renumbered, and `step` treats the renumbered server in the same way as the original.
 """
 
 from __future__ import annotations
@@ -12,16 +12,17 @@ from huffleraft.core.types import WriteNumber, replace
 
 
 def durable_writes(server: Server) -> WriteNumber:
-    """The number of the last write that *server* knows to be durable; 0 before the first."""
+    """Return the number of the last write that *server* knows to be durable, or 0 if none is."""
     disk = server.disk
     return disk.outstanding[0].number - 1 if disk.outstanding else disk.issued
 
 
 def canonical(server: Server) -> Server:
-    """*server* with its outstanding writes numbered from 1.
+    """Return *server* with its outstanding writes renumbered from 1.
 
-    What has left it keeps its number: rounds, boots and questions are in messages, and a ref
-    is whatever the embedder says it is.  All are bounded by the number of requests and of starts.
+    Numbers that are visible outside the server do not change: those of rounds, boots and ReadIndex
+    requests appear in messages, and refs are chosen by the embedder.  All of them are bounded by
+    the number of requests and restarts.
     """
     durable = durable_writes(server)
     if not durable:
@@ -35,7 +36,7 @@ def canonical(server: Server) -> Server:
     )
     role = server.role
     if isinstance(role, Leader) and role.disk_witness is not None:
-        # A witness that is durable can never be the oldest write that is not: it is none.
+        # A witness that is already durable can never be the oldest pending write, so drop it.
         later = role.disk_witness - durable
         role = replace(role, disk_witness=later if later > 0 else None)
     return replace(server, disk=disk, role=role)

@@ -1,9 +1,9 @@
-"""What must hold between servers, disks, and messages on their way.  Figure 3.2 and more.
+"""Invariants that relate servers, disks and messages in flight.  Figure 3.2, and others.
 
-The paper's five properties fail only when the damage is done.  Four more look ahead, and fail
-as soon as it has become possible: MatchTruth, AckTruth, CommitDurable, ElectableComplete.
+The five properties in the paper fail only after the damage is done.  Four more fail earlier, as
+soon as the damage becomes possible: MatchTruth, AckTruth, CommitDurable and ElectableComplete.
 
-Those of elections stand in `elections`.
+The invariants of elections are in `elections`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from huffleraft.core.types import EntryId, LogIndex, NodeId, Term
 
 
 def check_cluster(cluster: Cluster, history: History) -> None:
-    """Check every property of this moment; raises `InvariantViolation`."""
+    """Check the cluster's current state, and raise `InvariantViolation` if an invariant fails."""
     elections_are_safe(cluster, history)
     _log_matching(cluster, history)
     _state_machine_safety(cluster, history)
@@ -36,10 +36,12 @@ def check_cluster(cluster: Cluster, history: History) -> None:
 
 
 def _log_matching(cluster: Cluster, history: History) -> None:
-    """One id names one entry, and one entry before it: so by induction equal prefixes.
+    """Check that an entry id determines both the entry and the id of its predecessor.
 
-    What a server made in a term that its disk does not know yet nobody else has seen: a crash may
-    undo it, term and all.
+    By induction, two logs that share an id have the same prefix up to it.
+
+    Entries are not added to the history while a server's term is not yet durable.  No other server
+    has seen what it created in that term, and a crash may undo both the entries and the term.
     """
     for server in cluster.servers.values():
         log, before = server.log, server.log.base
@@ -66,7 +68,7 @@ def _log_matching(cluster: Cluster, history: History) -> None:
 
 
 def _state_machine_safety(cluster: Cluster, history: History) -> None:
-    """What is committed at an index is committed there for ever, and the same for all."""
+    """Check that the entry committed at an index never changes, and is the same on all servers."""
     for server in cluster.servers.values():
         known = min(server.commit_index, len(history.committed))
         for entry in server.log.between(1, known):
@@ -83,7 +85,7 @@ def _state_machine_safety(cluster: Cluster, history: History) -> None:
 
 
 def _leader_completeness(cluster: Cluster, history: History) -> None:
-    """A leader holds every entry that was committed in an earlier term."""
+    """Check that a leader holds every entry that was committed in an earlier term."""
     for server, _ in cluster.leaders():
         for entry, term in history.committed:
             if term < server.current_term:
@@ -99,10 +101,10 @@ def _leader_completeness(cluster: Cluster, history: History) -> None:
 
 
 def _commit_durable(cluster: Cluster, history: History) -> None:
-    """What is committed stands on the disks of a quorum, from then on.
+    """Check that committed entries are on the disks of a quorum, and stay there.
 
-    Of a joint configuration's two majorities the new one is enough for ever: whoever committed
-    later entries may have counted by what follows it.
+    In a joint configuration, only a majority of the new voters is required, because later entries
+    may have been committed under the configuration that follows it.
     """
     if not history.committed:
         return
@@ -122,14 +124,15 @@ def _commit_durable(cluster: Cluster, history: History) -> None:
 
 
 def _holds(log: Log, committed: EntryId) -> bool:
-    """Whether the entry of this id stands in *log*, or before its base."""
+    """Return whether *log* contains the committed entry, or has compacted it away."""
     return committed.index < log.base.index or log.agrees_with(committed)
 
 
 def _electable_complete(cluster: Cluster, history: History) -> None:
-    """Whoever could win an election now holds all that is committed.
+    """Check that any server that could win an election now holds every committed entry.
 
-    Logs are compared as voters would: in memory where a server runs, else as its disk has it.
+    Logs are compared as the voters would compare them.  A running server uses its log in memory,
+    and a crashed server the log on its disk.
     """
     if not history.committed:
         return
@@ -150,7 +153,10 @@ def _electable_complete(cluster: Cluster, history: History) -> None:
 
 
 def _match_truth(cluster: Cluster) -> None:
-    """What a leader believes of a peer is so on the peer's disk, while it knows no later term."""
+    """Check that a peer's disk matches the leader's log up to the leader's `match_index` for it.
+
+    This is required only while the peer's disk has no later term.
+    """
     for server, role in cluster.leaders():
         for peer, progress in role.progress:
             disk = cluster.disks[peer]
@@ -159,10 +165,11 @@ def _match_truth(cluster: Cluster) -> None:
 
 
 def _ack_truth(cluster: Cluster) -> None:
-    """What an acknowledgement on its way says is so on its sender's disk, in its own term.
+    """Check that the entries that a message in flight acknowledges are on its sender's disk.
 
-    It speaks of the step that built it: once its sender knows a later term it may have lost
-    those entries, and its leader can no longer commit by it alone.
+    An acknowledgement describes the step that created it, so this is required only within its term.
+    Once the sender knows of a later term it may have lost those entries, and the old leader can no
+    longer commit on the strength of that acknowledgement alone.
     """
     for message in cluster.messages:
         if not isinstance(message, AppendEntriesResponse | InstallSnapshotResponse):
@@ -174,7 +181,7 @@ def _ack_truth(cluster: Cluster) -> None:
 
 
 def _require_shared(leader: Server, log: Log, match: LogIndex, name: str, peer: NodeId) -> None:
-    # Below either base all is committed, and so the same for both.
+    # Entries up to the base of either log are committed, so the two logs agree on them.
     compacted = match <= max(log.base.index, leader.log.base.index)
     require(
         match <= log.last_index and (compacted or log.term_at(match) == leader.log.term_at(match)),
@@ -188,7 +195,7 @@ def _require_shared(leader: Server, log: Log, match: LogIndex, name: str, peer: 
 
 
 def _snapshot_prefix(cluster: Cluster, history: History) -> None:
-    """Every snapshot stands for a committed prefix, under the configuration in force at its end."""
+    """Check that each snapshot covers a committed prefix and has that prefix's configuration."""
     snapshots = [(one.id, one.snapshot) for one in cluster.servers.values()]
     snapshots += [(node, disk.snapshot) for node, disk in cluster.disks.items()]
     for node, snapshot in snapshots:
@@ -209,9 +216,10 @@ def _snapshot_prefix(cluster: Cluster, history: History) -> None:
 
 
 def _one_uncommitted_config(cluster: Cluster, history: History) -> None:
-    """No log holds two configurations above what the cluster has committed.
+    """Check that no log holds two configurations after the cluster's last committed entry.
 
-    Above what its own server knows to be committed it may: a joint and a final one (§4.3).
+    A log may hold two after its own server's commit index, which can lag behind: a joint
+    configuration and the final one (§4.3).
     """
     committed = len(history.committed)
     for server in cluster.servers.values():
@@ -228,7 +236,10 @@ def _one_uncommitted_config(cluster: Cluster, history: History) -> None:
 
 
 def _lease_exclusion(cluster: Cluster) -> None:
-    """While anybody holds a lease, nobody leads a later term (W16), where clocks keep to O5."""
+    """Check that no server leads a later term while another holds a lease (W16).
+
+    This assumes that the clocks satisfy O5.
+    """
     for holder, role in cluster.leaders():
         for other, _ in cluster.leaders():
             require(

@@ -1,4 +1,8 @@
-"""What keeps servers in contact: addresses before messages, and no election beside a leader."""
+"""Invariants that keep servers in contact.
+
+An address is reported before a message is sent to it, and a server that hears from its leader does
+not start an election.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,9 @@ from huffleraft.core.types import NodeId, Timer
 
 
 def sends_have_addresses(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """An embedder that carries out the effects in order has the latest address for each message.
+    """Check that an embedder that runs the effects in order has each recipient's latest address.
 
-    Only a peer that is a member neither before the step nor after it has none.
+    The only peer without an address is one that is not a member either before or after the step.
     """
     before = _addresses(ConfigurationChanged(old.configuration, old.membership.leaving))
     after = _addresses(ConfigurationChanged(new.configuration, new.membership.leaving))
@@ -51,9 +55,10 @@ def _addresses(change: ConfigurationChanged) -> dict[NodeId, str]:
 def appends_reset_the_election_timer(
     old: Server, event: Event, effects: tuple[Effect, ...]
 ) -> None:
-    """Every append from the current leader resets the timer, whether it is accepted or not.
+    """Check that every append from the current leader resets the timer, even if it is rejected.
 
-    No other append does.  One that no leader of this cluster can have sent is not the leader's.
+    No other append may reset it.  A request that no leader of this cluster could have sent does not
+    count as coming from the leader.
     """
     request = event.message if isinstance(event, Received) else None
     if not isinstance(request, AppendEntriesRequest) or any(isinstance(e, Halt) for e in effects):

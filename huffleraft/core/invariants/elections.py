@@ -1,7 +1,7 @@
-"""What must hold between those who vote, those who campaign and those who lead.
+"""Invariants that relate voters, candidates and leaders.
 
-Two leaders of one term are seen only when the damage is done.  Two properties look ahead: VoteTruth
-and OfficeDurable fail as soon as a crash could make somebody vote again.
+By the time a term has two leaders, the damage is done.  VoteTruth and OfficeDurable fail earlier,
+as soon as a crash could let a server vote twice.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from huffleraft.core.messages import RequestVoteRequest, RequestVoteResponse
 
 
 def elections_are_safe(cluster: Cluster, history: History) -> None:
-    """All that this file knows of one moment."""
+    """Check all election invariants against the cluster's current state."""
     _election_safety(cluster, history)
     _vote_once(cluster, history)
     vote_truth(cluster)
@@ -21,7 +21,7 @@ def elections_are_safe(cluster: Cluster, history: History) -> None:
 
 
 def _election_safety(cluster: Cluster, history: History) -> None:
-    """At most one leader a term."""
+    """Check that there is at most one leader in each term."""
     for server, _ in cluster.leaders():
         first = history.leaders.setdefault(server.current_term, server.id)
         require(
@@ -35,9 +35,10 @@ def _election_safety(cluster: Cluster, history: History) -> None:
 
 
 def _vote_once(cluster: Cluster, history: History) -> None:
-    """No disk ever names two candidates in one term.
+    """Check that no disk ever records votes for two candidates in the same term.
 
-    Who stood itself, and lost, may forget that: a majority without it has elected the leader.
+    A candidate that lost may forget its vote for itself, because a majority that does not include
+    it has elected the leader.
     """
     for node, disk in cluster.disks.items():
         vote = disk.vote
@@ -57,9 +58,10 @@ def _vote_once(cluster: Cluster, history: History) -> None:
 
 
 def vote_truth(cluster: Cluster) -> None:
-    """Whoever says on the network that it has voted has done so on its disk, or is past that.
+    """Check that a granted vote in flight is on the voter's disk, unless that has a later term.
 
-    Who asks for votes has entered the term; its own vote it may forget when it has lost.
+    A server that requests votes must have the term on its disk.  Its vote for itself is not
+    required, because it may forget that vote after losing.
     """
     for message in cluster.messages:
         grants = isinstance(message, RequestVoteResponse) and message.vote_granted
@@ -78,10 +80,11 @@ def vote_truth(cluster: Cluster) -> None:
 
 
 def _office_durable(cluster: Cluster) -> None:
-    """A quorum never again votes in a term that has a leader, whoever crashes.
+    """Check that a quorum can never vote again in a term that has a leader, whatever crashes.
 
-    It is looked at until the leader has committed something, and where its members are those that
-    elected it.  Its own vote needs no disk yet where it is the only voter.
+    The check applies until the leader has committed an entry, and only while its configuration is
+    the one that elected it.  The leader's own vote is counted without looking at its disk, because
+    a sole voter can lead before its vote is durable.
     """
     for server, role in cluster.leaders():
         if server.membership.index < role.term_start > server.commit_index:

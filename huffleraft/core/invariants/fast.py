@@ -1,6 +1,6 @@
-"""The properties whose check costs the same whatever the log holds.
+"""The invariants whose cost does not depend on the size of the log.
 
-They stay on in production: better no answer than a wrong one.
+They stay enabled in production, where giving no answer is better than giving a wrong one.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _CLAIMS = (AppendEntriesResponse, InstallSnapshotResponse)
 
 
 def check_step_fast(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """Check what costs O(1), or O(what this step did); raises `InvariantViolation`."""
+    """Run the checks that cost O(1) or O(work done in the step).  Raises `InvariantViolation`."""
     if new.vote is not old.vote:
         _vote_is_kept(old, new)
     last_index = new.log.last_index
@@ -50,9 +50,10 @@ def check_step_fast(old: Server, event: Event, new: Server, effects: tuple[Effec
 
 
 def _vote_is_kept(old: Server, new: Server) -> None:
-    """A vote stands for its term.
+    """Check that the term does not decrease, and that a vote does not change within its term.
 
-    Only who stood itself, and lost, may forget that: a majority without it has elected the leader.
+    The exception is a candidate that lost.  It may forget its vote for itself, because a majority
+    that does not include it has elected the leader.
     """
     before, after = old.vote, new.vote
     require(after.current_term >= before.current_term, "TermMonotone", "{} {}", before, after)
@@ -87,9 +88,10 @@ def _included(server: Server) -> LogIndex:
 
 
 def _effects_are_right(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """One write a step, one answer a request, and no claim to hold what is not held.
+    """Check a step's writes, replies and acknowledgements in a single pass over its effects.
 
-    All are told from one look at the effects.
+    A step issues at most one write, each request gets one reply, and the server never acknowledges
+    entries that it does not hold.
     """
     written: list[WriteNumber] = []
     answered, held = 0, new.log.last_index
@@ -142,7 +144,7 @@ def _in_rounds(rounds: tuple[ReadRound, ...]) -> int:
 
 
 def refs_of_event(event: Event) -> tuple[Ref, ...]:
-    """The requests that *event* brings; each must be answered."""
+    """Return the refs of the requests in *event*.  Each of them must get a reply."""
     match event:
         case Received() | TimerExpired():
             return ()

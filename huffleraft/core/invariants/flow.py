@@ -1,4 +1,4 @@
-"""How much a leader sends each peer, and has under way to it.  §10.2.2"""
+"""Flow control: limits on the size of appends, and on how much is in flight to a peer.  §10.2.2"""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from huffleraft.core.state import Leader, Replicate, Server
 
 
 def flow_keeps_its_limits(new: Server, effects: tuple[Effect, ...]) -> None:
-    """All that this file knows of one step."""
+    """Check all flow control invariants for one step."""
     for effect in effects:
         if isinstance(effect, Send) and isinstance(effect.message, AppendEntriesRequest):
             _is_no_larger_than_allowed(new, effect.message)
@@ -20,7 +20,10 @@ def flow_keeps_its_limits(new: Server, effects: tuple[Effect, ...]) -> None:
 
 
 def _is_no_larger_than_allowed(server: Server, request: AppendEntriesRequest) -> None:
-    """One entry may be of any size; more are within the limits, which are wider for catching up."""
+    """Check that a request is within the limits, which are higher for a peer that is catching up.
+
+    A request with a single entry may be of any size.
+    """
     limits, entries = server.limits, request.entries
     behind = bool(entries) and entries[0].index <= server.commit_index
     most = limits.catch_up_entries if behind else limits.entries_per_append
@@ -37,7 +40,10 @@ def _is_no_larger_than_allowed(server: Server, request: AppendEntriesRequest) ->
 
 
 def _has_no_more_under_way(server: Server, peer: str, mode: Replicate) -> None:
-    """So many requests; and only the last of them may have gone beyond so many bytes."""
+    """Check the limits on the number and total size of the requests in flight to a peer.
+
+    Only the last request may take the total over the byte limit.
+    """
     limits = server.limits
     before_the_last = sum(size for _, size in mode.in_flight[:-1])
     require(

@@ -1,4 +1,4 @@
-"""A `Cluster` is a picture of one moment; a `History` remembers what earlier moments decided."""
+"""A `Cluster` is the state at one moment, and a `History` records what was decided earlier."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from huffleraft.core.types import EntryId, NodeId, Term
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """All that exists at one moment.
+    """The state of the whole cluster at one moment.
 
-    - ``servers``: those that run.  A crashed one is absent; its disk is not.
-    - ``disks``: what is durable on each node.
-    - ``messages``: what may still arrive, as far as it has left its sender.
+    - ``servers``: the running servers.  A crashed server is absent, but its disk is still listed.
+    - ``disks``: the durable state of each node.
+    - ``messages``: the messages that have been sent and may still arrive.
     """
 
     servers: Mapping[NodeId, Server]
@@ -27,7 +27,7 @@ class Cluster:
     messages: tuple[Message, ...] = ()
 
     def leaders(self) -> Iterator[tuple[Server, Leader]]:
-        """The servers that lead, each in its own term, with their role."""
+        """Yield each leader with its role.  There can be several, in different terms."""
         for server in self.servers.values():
             if isinstance(server.role, Leader):
                 yield server, server.role
@@ -35,16 +35,17 @@ class Cluster:
 
 @dataclass(slots=True)
 class History:
-    """What the cluster has ever decided; `check_cluster` adds to it.
+    """Everything that the cluster has decided so far.  `check_cluster` adds to it.
 
-    Who looks only now and then calls `learn` before a server crashes: it may be alone in knowing
-    that an entry is committed.
+    If you do not check the cluster after every step, call `learn` before a server crashes.  That
+    server may be the only one that knows that an entry is committed.
 
-    - ``leaders``: who led each term.
-    - ``votes``: whom each node's disk has ever named in each term.
-    - ``entries``: each entry ever seen, by id, with the id before it.
-    - ``logs``: each server's log as it was last compared with ``entries``, which has all of it.
-    - ``committed``: entry i at place i - 1, with the term in which it was first known committed.
+    - ``leaders``: the leader of each term.
+    - ``votes``: the vote first seen on each node's disk in each term.
+    - ``entries``: every entry seen so far, by id, with the id of its predecessor.
+    - ``logs``: each server's log when it was last checked.  All its entries are in ``entries``.
+    - ``committed``: the committed entries, with entry i at position i - 1.  Each is paired with the
+      term in which it was first known to be committed.
     """
 
     leaders: dict[Term, NodeId] = field(default_factory=dict)
@@ -60,6 +61,6 @@ class History:
             self.logs, self.committed = {}, cast("list[tuple[Entry, Term]]", fourth)
 
     def learn(self, server: Server) -> None:
-        """Remember what *server* knows to be committed."""
+        """Record the entries that *server* knows to be committed."""
         newly = server.log.between(len(self.committed) + 1, server.commit_index)
         self.committed.extend((entry, server.current_term) for entry in newly)

@@ -1,4 +1,4 @@
-"""When a leader may take it for granted that nobody else leads.  §6.4.1, W16"""
+"""Invariants of leases, which let a leader assume that no other server leads.  §6.4.1, W16"""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from huffleraft.core.types import Timer
 
 
 def leases_are_right(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """All that this file knows of one step."""
+    """Check all lease invariants for one step."""
     before, lease = _lease(old), _lease(new)
     _transfers_end_leases(old, new, effects)
     require(lease is None or new.limits.lease, "LeaseIsWanted", "{} has {}", new.id, lease)
@@ -32,7 +32,7 @@ def _lease(server: Server) -> Lease | None:
 
 
 def _transfers_end_leases(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """From the first TimeoutNow on there is none in this term."""
+    """Check that a leader that has sent TimeoutNow holds no lease for the rest of its term."""
     if not isinstance(new.role, Leader) or not new.limits.lease:
         return
     told = any(isinstance(one, Send) and isinstance(one.message, TimeoutNow) for one in effects)
@@ -47,7 +47,7 @@ def _transfers_end_leases(old: Server, new: Server, effects: tuple[Effect, ...])
 
 
 def _timer_ends_with_it(before: Lease | None, event: Event, effects: tuple[Effect, ...]) -> None:
-    """What ends before its time has its timer cancelled: a later lease starts it anew."""
+    """Check that a lease that ends early cancels its timer.  The next lease starts a new one."""
     fired = event == TimerExpired(Timer.LEASE)
     require(
         before is None or fired or CancelTimer(Timer.LEASE) in effects,
@@ -59,7 +59,11 @@ def _timer_ends_with_it(before: Lease | None, event: Event, effects: tuple[Effec
 
 
 def _timer_starts_before_the_round(old: Server, lease: Lease, effects: tuple[Effect, ...]) -> None:
-    """Loyalty is counted from the answers, so the timer from before the questions."""
+    """Check that the lease timer starts before the round's requests are sent.
+
+    A follower's period of leader stickiness starts when it responds, so the timer must start
+    earlier than that.
+    """
     begun = old.role.reads.begun if isinstance(old.role, Leader) else 0
     first_send = next(
         (place for place, one in enumerate(effects) if isinstance(one, Send)), len(effects)
@@ -76,7 +80,7 @@ def _timer_starts_before_the_round(old: Server, lease: Lease, effects: tuple[Eff
 
 
 def _it_goes_on(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """One lease has one timer, and one configuration."""
+    """Check that a continuing lease keeps the same timer and the same configuration."""
     require(
         old.configuration == new.configuration,
         "LeaseEndsWithItsConfiguration",
@@ -97,7 +101,7 @@ def _it_goes_on(old: Server, event: Event, new: Server, effects: tuple[Effect, .
 
 
 def _a_quorum_is_loyal(new: Server, lease: Lease) -> None:
-    """A quorum of the configuration in force has answered a round that the timer is older than."""
+    """Check that a current quorum has answered a round that started after the lease timer did."""
     assert isinstance(new.role, Leader)
     answered = {peer for peer, one in new.role.progress if one.read_round >= lease.round}
     require(

@@ -1,4 +1,4 @@
-"""How logs change, and what may be committed.  Figure 3.2, §3.5, §3.6.2."""
+"""Invariants of how logs change and which entries may be committed.  Figure 3.2, §3.5, §3.6.2."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def leader_append_only(old: Server, new: Server) -> None:
 
 
 def truncation_needs_a_conflict(old: Server, event: Event, effects: tuple[Effect, ...]) -> None:
-    """AE.3: an entry goes only because a leader shows another one at its index."""
+    """AE.3: an entry is removed only when a leader has a different entry at the same index."""
     for effect in effects:
         if not isinstance(effect, Persist) or effect.truncate_from is None:
             continue
@@ -63,7 +63,7 @@ def truncation_needs_a_conflict(old: Server, event: Event, effects: tuple[Effect
 
 
 def commit_needs_a_quorum(old: Server, event: Event, new: Server) -> None:
-    """L.4 for a leader, AE.5 for a follower."""
+    """Check that the commit index advances only as allowed: L.4 on a leader, AE.5 on a follower."""
     if new.commit_index == old.commit_index:
         return
     role = leader_in_step(old, event, new)

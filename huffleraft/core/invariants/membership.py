@@ -1,6 +1,7 @@
-"""How the cluster's members may change, and what the change asks of each server.  Chapter 4
+"""Invariants of membership changes, and of what a change requires of each server.  Chapter 4
 
-Majorities are counted here once more, apart from `configuration`, which is judged by it.
+This module counts majorities itself instead of using the code in `configuration`, because that code
+is what it checks.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from huffleraft.core.types import NodeId, replace
 
 
 def decides(configuration: Configuration, servers: AbstractSet[NodeId]) -> bool:
-    """Whether *servers* hold more than half of the voters, and of the old ones where there are."""
+    """Return whether *servers* include a majority of the voters, and of the old voters if any."""
     sets = [configuration.voters, configuration.old_voters]
     return bool(configuration.voters) and all(
         2 * len(servers & set(voters)) > len(voters) for voters in sets if voters
@@ -34,10 +35,10 @@ def _votes(configuration: Configuration, node: NodeId) -> bool:
 
 
 def leader_in_step(old: Server, event: Event, new: Server) -> Leader | None:
-    """The leadership under which a step was taken; None if it was not a leader's.
+    """Return the leader state under which a step was taken, or None if no leader took it.
 
-    That of one who retires ends with the step: it knew what it knew before, and what the event
-    told it.
+    A leader that has been removed steps down during the step, so *new* no longer has its leader
+    state.  In that case the state is reconstructed from *old* and from the response in *event*.
     """
     if isinstance(new.role, Leader):
         return new.role
@@ -58,7 +59,7 @@ def leader_in_step(old: Server, event: Event, new: Server) -> Leader | None:
 def membership_is_right(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """All that this file knows of one step."""
+    """Check all membership invariants for one step."""
     _latest_is_in_force(new)
     appended = [
         entry.index
@@ -80,7 +81,7 @@ def membership_is_right(
 
 
 def _latest_is_in_force(new: Server) -> None:
-    """The last configuration of the log is in force, committed or not, and no other.  §4.1"""
+    """Check that the log's last configuration is the one in effect, committed or not.  §4.1"""
     latest = new.log.configurations_since(new.log.last_index, new.snapshot)[-1]
     in_force = (new.membership.index, new.membership.configuration)
     require(
@@ -93,7 +94,7 @@ def _latest_is_in_force(new: Server) -> None:
 
 
 def _changes_are_joint(new: Server, first: int) -> None:
-    """Of any two configurations that follow each other, two quorums share a server.  §4.3"""
+    """Check that the quorums of any two consecutive configurations overlap.  §4.3"""
     chain = new.log.configurations_since(first - 1, new.snapshot)
     for (_, before), (index, after) in pairwise(chain):
         same_voters = (before.voters, before.old_voters) == (after.voters, after.old_voters)
@@ -111,10 +112,11 @@ def _changes_are_joint(new: Server, first: int) -> None:
 
 
 def _leader_changes_one_at_a_time(old: Server, event: Event, new: Server) -> None:
-    """A leader leaves a joint configuration once it is committed, and begins nothing before that.
+    """Check that a leader appends a configuration only after the previous one is committed.
 
-    The new voters must have shown that they hold anything (§4.2.1).  That the core waits for an
-    entry of its own term (§4.1) is not asked for: with joint configurations no harm comes of it.
+    A joint configuration must be followed by its final one.  Each new voter must have acknowledged
+    at least one entry (§4.2.1).  The core also waits until it has committed an entry in its term
+    (§4.1).  That is not checked here, because joint configurations are safe without it.
     """
     before, index = old.configuration, old.membership.index
     if before.is_joint:
@@ -152,7 +154,10 @@ def _leader_changes_one_at_a_time(old: Server, event: Event, new: Server) -> Non
 
 
 def _everybody_is_fed(new: Server, role: Leader) -> None:
-    """A leader speaks to all members but itself, and to those who have to hear that they left."""
+    """Check that a leader replicates to exactly the right peers.
+
+    These are the other members, and removed members that still have to learn of their removal.
+    """
     leaving = {node for node, _ in new.membership.leaving}
     wanted = (leaving | set(new.configuration.members)) - {new.id}
     fed = {peer for peer, _ in role.progress}
@@ -160,7 +165,7 @@ def _everybody_is_fed(new: Server, role: Leader) -> None:
 
 
 def _the_removed_retires(new: Server) -> None:
-    """§4.2.2: whoever is no voter leads no longer than to the commit of that."""
+    """§4.2.2: a leader that is no longer a voter steps down once that change is committed."""
     require(
         _votes(new.configuration, new.id) or new.last_applied < new.membership.index,
         "RemovedLeaderRetires",
@@ -172,7 +177,7 @@ def _the_removed_retires(new: Server) -> None:
 
 
 def _leavers_are_told(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """Those who leave hear of the commit in the step that knows of it."""
+    """Check that removed members are notified in the step that commits their removal."""
     index = new.membership.index
     if not old.commit_index < index <= new.commit_index:
         return

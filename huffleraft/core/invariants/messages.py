@@ -1,4 +1,4 @@
-"""What a message promises, against the disk as it will be when it leaves."""
+"""Invariants that compare what a message claims with what the disk holds when it is sent."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ _ANSWERS = (
 
 
 def sends_wait_for_what_they_promise(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """No message reveals a term, a vote or an entry that the disk could still forget.
+    """Check that no message reveals a term, a vote or an entry that a crash could still erase.
 
-    For each message the disk as it is after the write it waits for must already hold what the
-    message tells: W1-W4, W8.
+    Each message waits for a write.  Once that write is durable, the disk must hold everything that
+    the message claims: W1-W4, W8.
     """
     for effect in effects:
         if not isinstance(effect, Send | SendSnapshot):
@@ -70,7 +70,7 @@ def sends_wait_for_what_they_promise(old: Server, new: Server, effects: tuple[Ef
 
 
 def disk_after(server: Server, write: int) -> tuple[Vote, int]:
-    """The vote, and the last index still wanted, that the disk holds once *write* is durable."""
+    """Return the vote and the last valid log index on the disk once *write* is durable."""
     done = [one for one in server.disk.outstanding if one.number <= write]
     if done:
         return done[-1].vote, done[-1].last_index
@@ -84,7 +84,10 @@ def _persist_comes_first(old: Server, effects: tuple[Effect, ...]) -> None:
 
 
 def answers_to_installs_are_true(event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """An answer to an install speaks of that snapshot, and of what is known to be committed."""
+    """Check that an InstallSnapshot response acknowledges only the snapshot in the request.
+
+    The server must also know that the index it acknowledges is committed.
+    """
     for effect in effects:
         if not (isinstance(effect, Send) and isinstance(effect.message, InstallSnapshotResponse)):
             continue
@@ -103,7 +106,7 @@ def answers_to_installs_are_true(event: Event, new: Server, effects: tuple[Effec
 
 
 def answers_to_appends_are_true(event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """A success speaks of no more than the request showed, and of what the log now holds.  W3"""
+    """Check that a success acknowledges only what the request covered and the log holds.  W3"""
     for effect in effects:
         if not (isinstance(effect, Send) and isinstance(effect.message, AppendEntriesResponse)):
             continue
@@ -115,7 +118,7 @@ def answers_to_appends_are_true(event: Event, new: Server, effects: tuple[Effect
             continue
         shown = request.prev_log_id.index + len(request.entries)
         require(message.match <= shown, "AckOnlyShown", "{} for {}", message, request)
-        # What is before the base is in a snapshot, committed, and so what any leader has.
+        # Entries up to the base are in a snapshot.  They are committed, so every leader has them.
         base = new.log.base.index
         held = new.log.between(request.prev_log_id.index + 1, shown)
         wanted = tuple(entry for entry in request.entries if entry.index > base)
@@ -132,7 +135,7 @@ def answers_to_appends_are_true(event: Event, new: Server, effects: tuple[Effect
 def answers_of_the_past_change_nothing(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """An answer to what was asked in an earlier term says nothing about this one.  F.1"""
+    """Check that a response from an earlier term changes nothing and has no effects.  F.1"""
     answer = event.message if isinstance(event, Received) else None
     if isinstance(answer, _ANSWERS) and answer.term < old.current_term:
         require(

@@ -1,4 +1,8 @@
-"""When a read may be served: confirmed by a round, by the leader's word, or by a lease.  §6.4"""
+"""Invariants of reads.  §6.4
+
+A read may be served only after it has been confirmed: by a round of heartbeats, by the leader's
+response to a ReadIndex request (an "ask"), or by a lease.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from huffleraft.core.types import LogIndex, Ref
 
 
 def reads_are_right(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """All that this file knows of one step."""
+    """Check all read invariants for one step."""
     role = leader_in_step(old, event, new)
     served = {effect.ref for effect in effects if isinstance(effect, ReadReady)}
     if role is None:
@@ -34,9 +38,12 @@ def reads_are_right(old: Server, event: Event, new: Server, effects: tuple[Effec
 def _served_by_a_round(
     old: Server, event: Event, new: Server, role: Leader, served: set[Ref]
 ) -> None:
-    """W15: a round begun after the read arrived, a commit in this term, and the apply.
+    """Check the reads that a leader serves.
 
-    W16: a read that a lease confirms waits for no round, but was asked so, while it was held.
+    W15: a quorum must have answered a round that started after the read arrived, the leader must
+    have committed an entry in this term, and the read index must be applied.
+
+    W16: a read needs no round if it asked to use the lease and arrived while the lease was held.
     """
     if not served:
         return
@@ -68,7 +75,7 @@ def _served_by_a_round(
 
 
 def _rounds_are_answered(old: Server, new: Server, role: Leader) -> None:
-    """A round counts as confirmed only once a quorum has answered it, or a later one."""
+    """Check that a round is confirmed only after a quorum has answered it or a later round."""
     done = {one.number for one in _reads(old).confirmed}
     for one in role.reads.confirmed:
         if one.number not in done:
@@ -76,9 +83,10 @@ def _rounds_are_answered(old: Server, new: Server, role: Leader) -> None:
 
 
 def _rounds_are_not_joined(old: Server, event: Event, role: Leader) -> None:
-    """W15: what arrives while a round is under way waits for the next.
+    """W15: a read that arrives while a round is in flight waits for the next round.
 
-    A round may stand here more than once: reads that a lease confirms name the one it rests on.
+    The same round number can appear more than once, because reads that a lease confirms are filed
+    under the round on which the lease is based.
     """
     before = [(one.number, asked) for one in _rounds(_reads(old)) for asked in one.refs + one.asks]
     by_lease = set(_refs_under_lease(old, event))
@@ -99,7 +107,11 @@ def _rounds_are_not_joined(old: Server, event: Event, role: Leader) -> None:
 def _asks_are_answered(
     old: Server, event: Event, new: Server, role: Leader, effects: tuple[Effect, ...]
 ) -> None:
-    """W15, for a peer: its own question, a round begun after it, and an index that is committed."""
+    """Check the leader's ReadIndex responses.  W15
+
+    Each must answer a request from that peer, rely on a round that started after the request
+    arrived, and carry a committed index.
+    """
     reads = _reads(old)
     waited = {ask: one for one in _rounds(reads) for ask in one.asks}
     done = {one.number for one in reads.confirmed}
@@ -171,7 +183,11 @@ def _ask_of(message: object) -> ReadAsk | None:
 
 
 def _served_by_the_leaders_word(old: Server, event: Event, new: Server, served: set[Ref]) -> None:
-    """W15: the answer to that very question, of the leader it was put to, and the apply."""
+    """Check the reads that a follower serves.  W15
+
+    The read index must come from the response to that read's own request, from the leader that the
+    request was sent to, and it must be applied.
+    """
     known = _answered_before(old) | _answered_now(old, event, new)
     for ref in served:
         require(
@@ -212,7 +228,7 @@ def _answered_now(old: Server, event: Event, new: Server) -> dict[Ref, LogIndex]
 
 
 def _asks_are_named_once(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """A question has a name of this boot that no earlier one had, or it is the one still open."""
+    """Check that a ReadIndex request's number is new in this boot, unless it is a retry."""
     for effect in effects:
         if not (isinstance(effect, Send) and isinstance(effect.message, ReadIndexRequest)):
             continue
@@ -233,7 +249,7 @@ def _asks_are_named_once(old: Server, new: Server, effects: tuple[Effect, ...]) 
 
 
 def _reads_end_with_their_leader(old: Server, new: Server) -> None:
-    """Nobody waits for the word of a leader that is followed no more."""
+    """Check that no read keeps waiting for a leader that the server no longer follows."""
     if not isinstance(old.role, Follower):
         return
     followed = (old.current_term, old.role.leader)

@@ -1,4 +1,4 @@
-"""What a snapshot stands for: a committed and applied beginning of the log.  Chapter 5."""
+"""Invariants of snapshots, which replace a committed and applied prefix of the log.  Chapter 5."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from huffleraft.core.state import Server
 
 
 def snapshots_are_true(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """A new snapshot is our own machine's, or the one a leader sent, to the letter.
+    """Check that a new snapshot is of our own state machine, or exactly the one a leader sent.
 
-    Its configuration is the one in force at its index, whatever has been appended since; the log
-    begins no later than it ends.
+    Its configuration must be the one in effect at its index, regardless of what has been appended
+    since.  There must be no gap between the snapshot and the log.
     """
     for effect in effects:
         if isinstance(effect, SendSnapshot):
@@ -69,7 +69,7 @@ def snapshots_are_true(old: Server, event: Event, new: Server, effects: tuple[Ef
 
 
 def restored_is_durable(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """W11: the machine is replaced by what the disk holds, forwards, and by nothing else."""
+    """W11: the state machine is restored only from a durable snapshot, and only moves forward."""
     for effect in effects:
         if isinstance(effect, Restore):
             index = effect.snapshot.last_included_index

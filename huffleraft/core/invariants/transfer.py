@@ -1,4 +1,4 @@
-"""When leadership may be transferred, and what is said of it.  §3.10"""
+"""Invariants of leadership transfer: when it may happen, and how it is reported.  §3.10"""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from huffleraft.core.state import Follower, Leader, Server, Transfer
 def transfers_are_right(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """All that this file knows of one step."""
+    """Check all leadership transfer invariants for one step."""
     for effect in effects:
         if isinstance(effect, Send) and isinstance(effect.message, TimeoutNow):
             _is_told_rightly(old, new, effect)
@@ -24,12 +24,12 @@ def transfers_are_right(
 
 
 def transfer_of(server: Server) -> Transfer | None:
-    """The transfer that *server* has under way."""
+    """Return the transfer that *server* has in progress, if any."""
     return server.role.transfer if isinstance(server.role, Leader) else None
 
 
 def _is_told_rightly(old: Server, new: Server, send: Send) -> None:
-    """To a voter that holds the whole log, once, and when no proposal is in doubt any more."""
+    """Check that TimeoutNow is sent once, to a caught-up voter, when no proposal is pending."""
     transfer, role = transfer_of(new), new.role
     if transfer is None or not isinstance(role, Leader):
         raise InvariantViolation("TransferIsAsked", f"{new.id} sends {send} unasked")
@@ -66,10 +66,11 @@ def _is_told_rightly(old: Server, new: Server, send: Send) -> None:
 
 
 def _the_log_stands_still(old: Server, new: Server, effects: tuple[Effect, ...]) -> None:
-    """While leadership is being transferred no command of a client is appended.
+    """Check that no client command is appended during a leadership transfer.
 
-    Who is to have it would miss the entry, and lose the election.  A change of members would be no
-    better, but the core refuses that for its own sake: whoever leads in the end goes on with it.
+    The target would be missing that entry, and would lose the election.  A configuration entry has
+    the same effect, but is not checked here: the core separately refuses new membership changes
+    during a transfer, and whichever server ends up as leader finishes one that is in progress.
     """
     if transfer_of(old) is None or not isinstance(new.role, Leader):
         return
@@ -79,7 +80,10 @@ def _the_log_stands_still(old: Server, new: Server, effects: tuple[Effect, ...])
 
 
 def _is_answered_truly(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """Nothing was done, if it is said so; and the leader stepped down, if that is said."""
+    """Check the reply to a transfer request.
+
+    `Rejected` must mean that no TimeoutNow was sent, and `HandedOver` that the leader stepped down.
+    """
     transfer = transfer_of(old)
     asked = event.ref if isinstance(event, TransferRequested) else None
     for effect in effects:
@@ -113,7 +117,10 @@ def _is_answered_truly(old: Server, event: Event, new: Server, effects: tuple[Ef
 def _wanted_or_asked_before(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """Who campaigns either was told to, and says so, or has had a quorum's pre-vote.  §9.6"""
+    """Check that a candidate either won a pre-vote or received TimeoutNow.  §9.6
+
+    Its vote requests must have `leadership_transfer` set in the second case, and only then.
+    """
     message = event.message if isinstance(event, Received) else None
     wanted = isinstance(message, TimeoutNow) and message.term == new.current_term - 1
     for effect in effects:

@@ -1,27 +1,27 @@
-"""How a broken property is told.
+"""The exception that reports a violated invariant.
 
-Checks cost little where they hold: the text is made only where one does not.
+A check that passes is cheap, because the message is formatted only on failure.
 """
 
 from __future__ import annotations
 
 
-class InvariantViolation(AssertionError):  # noqa: N818 - it is no error of the caller's
-    """A safety property does not hold: this program is wrong, and nothing it says may be used.
+class InvariantViolation(AssertionError):  # noqa: N818 - it is not an error by the caller
+    """A safety property does not hold.  The program has a bug, and its output cannot be trusted.
 
-    ``name`` is the property's name; the message says what was seen.
+    ``name`` is the name of the property, and the message describes what was observed.
     """
 
     def __init__(self, name: str, seen: str) -> None:
-        """Name the property and say what was seen."""
+        """Take the name of the property and a description of what was observed."""
         super().__init__(f"{name} does not hold: {seen}")
         self.name = name
 
 
 def require(holds: bool, name: str, seen: str, *values: object) -> None:
-    """Raise `InvariantViolation` of property *name* unless it *holds*.
+    """Raise `InvariantViolation` for the property *name* unless *holds* is true.
 
-    *values* fill the places in *seen*, and only then: what is right costs no text.
+    *seen* is a format string for *values*.  It is formatted only if the check fails.
     """
     if not holds:
         raise InvariantViolation(name, seen.format(*values))

@@ -1,4 +1,4 @@
-"""To whom votes go, and who becomes leader by them.  Figure 3.1, §3.4, §3.6.1, §4.2.3."""
+"""Invariants of granting votes and winning elections.  Figure 3.1, §3.4, §3.6.1, §4.2.3."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from huffleraft.core.types import NodeId, Vote
 
 
 def votes_are_earned(old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-    """RV.1, RV.2, §3.6.1, §4.2.3: to whom a vote goes; C.2: who may lead."""
+    """Check who is granted a vote (RV.1, RV.2, §3.6.1, §4.2.3) and who becomes leader (C.2)."""
     for effect in effects:
         if isinstance(effect, Send) and isinstance(
             effect.message, RequestVoteResponse | PreVoteResponse

@@ -1,4 +1,4 @@
-"""The one write of a step, and the records of writes under way."""
+"""Invariants of a step's single write, and of the server's records of its pending writes."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from huffleraft.core.types import LogIndex, Vote, WriteNumber
 def one_write_tells_the_difference(
     old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """The step's `Persist`, carried out on the old disk's future, gives the new value.
+    """Check that replaying the step's `Persist` on the old state produces the new state.
 
-    And the records of writes under way are the old ones, cut, plus this one: so by induction
-    they say what the disk will hold.
+    Also check that the new records of pending writes are the old ones, adjusted for any truncation,
+    plus this write.  By induction, the records describe what the disk will hold.
     """
     persist = next((effect for effect in effects if isinstance(effect, Persist)), None)
     written = replay(persist, Image(old.vote, old.snapshot, old.log))
@@ -42,7 +42,7 @@ def one_write_tells_the_difference(
 def _records_track_the_disk(
     old: Server, event: Event, new: Server, persist: Persist | None
 ) -> None:
-    """The records of writes under way: less what is done, cut where the log was, and one more."""
+    """Check the records of pending writes: drop finished ones, truncate, and add the new one."""
     name, disk = "WritesTrackTheDisk", old.disk  # W6
     if isinstance(event, Persisted):
         name, disk = "PersistedByNumber", _done(old.disk, event.write)  # W7
@@ -66,7 +66,7 @@ def _records_track_the_disk(
 
 
 def _done(disk: Disk, number: WriteNumber) -> Disk:
-    """What is known of *disk* once write *number*, and every earlier one, is durable."""
+    """Return the record of *disk* after write *number* and all earlier writes are durable."""
     done = [write for write in disk.outstanding if write.number <= number]
     newest = done[-1] if done else disk
     return Disk(
@@ -79,10 +79,10 @@ def _done(disk: Disk, number: WriteNumber) -> Disk:
 
 
 def _still_true(old: Server, persist: Persist) -> LogIndex | None:
-    """Up to where the old log stays true under *persist*; None where all of it does.
+    """Return the last index of the old log that stays valid after *persist*, or None if all do.
 
-    A base that the old log does not hold voids all of it but what is committed: the snapshot
-    includes that.
+    If the old log does not contain the new base, only its committed entries stay valid, because the
+    snapshot includes them.
     """
     if persist.base is not None and not old.log.agrees_with(persist.base):
         return old.commit_index if old.commit_index < old.log.last_index else None
@@ -91,7 +91,7 @@ def _still_true(old: Server, persist: Persist) -> LogIndex | None:
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """What a disk holds of one server."""
+    """The contents of one server's disk."""
 
     vote: Vote
     snapshot: Snapshot | None
@@ -99,7 +99,7 @@ class Image:
 
 
 def replay(persist: Persist | None, disk: Image) -> Image:
-    """What *disk* holds after *persist*: less all up to the base, less a tail, and more entries."""
+    """Return *disk* after *persist*, which may compact the log, truncate it and append to it."""
     if persist is None:
         return disk
     log = disk.log
@@ -113,9 +113,9 @@ def replay(persist: Persist | None, disk: Image) -> Image:
 
 
 def disk_will_agree(server: Server, disk: Image, writes: Iterable[Persist]) -> None:
-    """Once *writes*, all that are under way, are on its *disk*, a restart would find this server.
+    """Check that a restart would recover *server* once all pending *writes* are on its *disk*.
 
-    So it is after a restart, too: what the disk had is not forgotten.
+    This also holds just after a restart, where it shows that recovery lost nothing from the disk.
     """
     for persist in writes:
         disk = replay(persist, disk)
