@@ -1,63 +1,75 @@
 """Raft as values and functions: ``step(server, event) -> (server, effects)``.
 
-**Theory of operation.**  A `Server` is everything one server knows, as a frozen value.  An
-event has happened to it: a message came, a timer fell due, clients asked, a write became
-durable.  `step` answers with the server after the event and a tuple of effects: what to write,
-send, apply, answer, and which timers to start.  Nothing here touches a clock, dice, a disk, a
-socket or a log file, so a server can be kept, compared, copied, replayed and explored.
+**Theory of operation.**  A `Server` is the whole state of one server, as an immutable value.  An
+event is something that happened to it: a message arrived, a timer expired, clients made requests,
+or a write became durable.  `step` returns the server's state after the event and a tuple of
+effects, which say what to write, send, apply and reply, and which timers to start.  Nothing in this
+package uses a clock, random numbers, a disk, a socket or a log file, so a server can be stored,
+compared, copied, replayed and explored.  The program that calls `step` and carries out the effects
+is called the embedder.
 
-*Elections.*  A follower that hears no leader for an election timeout asks whether it could win
-(PreVote); with a quorum of promises it enters a new term and asks for votes; with a quorum of
-votes it leads and appends a no-op.  A vote goes, once a term, to a log at least as up-to-date
-as the voter's.  Since any two quorums overlap, a term has one leader, and it holds everything
-that was ever committed.
+*Elections.*  A follower that has not heard from a leader for an election timeout first asks its
+peers whether it could win (PreVote).  If a quorum agrees, it starts a new term and requests votes.
+With a quorum of votes it becomes leader and appends a no-op.  A server votes once per term, and
+only for a candidate whose log is at least as up-to-date as its own.  Since any two quorums overlap,
+a term has at most one leader, and that leader holds every entry that was ever committed.
 
-*Replication.*  The leader appends commands to its log and sends them to its peers, each after
-the entry that precedes it; a peer that does not hold that entry refuses and says where the logs
-may still agree.  An entry of the leader's own term that a quorum holds durably is committed,
-and with it all before it.  Committed and locally durable entries are applied, and answered.
+*Replication.*  The leader appends commands to its log and sends them to its peers, along with the
+id of the preceding entry.  A peer that does not hold that entry rejects the request, with a hint
+about where the logs may still match.  An entry from the leader's current term is committed once a
+quorum has stored it durably, and this commits all earlier entries too.  When an entry is both
+committed and durable locally, it is applied and its client gets a reply.
 
-*Durability.*  A server issues numbered writes and goes on without waiting.  Each message that
-would be a lie if a write were lost carries that write's number and must not leave before it.
-The rules are one file, `durability`; no handler knows them.
+*Durability.*  A server issues numbered writes and continues without waiting for them.  If losing a
+write would make a message untrue, the message carries that write's number and must not be sent
+until the write is durable.  These rules are all in `durability`, and the handlers do not know about
+them.
 
-*Snapshots.*  What is applied, and durable in the state machine, need not stay in the log: a
-snapshot stands for it.  A peer that needs what is gone is sent a copy of the machine instead.
+*Snapshots.*  Entries that have been applied and are durable in the state machine can be dropped
+from the log, because a snapshot replaces them.  A peer that needs dropped entries is sent the
+snapshot instead.
 
-*Membership.*  The voters change by entries of the log.  Each such entry is in force from its append
-on, and from one set of voters to another the cluster goes through a joint configuration that needs
-a majority of both, so at no moment could two sets decide apart.  Newcomers learn before they vote.
+*Membership.*  The set of voters is changed by configuration entries in the log, each of which takes
+effect as soon as it is appended.  To move from one set of voters to another, the cluster goes
+through a joint configuration that requires a majority of both, so the two sets can never make
+decisions independently.  A new server catches up as a learner before it becomes a voter.
 
-*Reads.*  A read waits for a round of heartbeats that began after it arrived and that a quorum
-has answered, and for the state machine to reach the commit index of that moment.  A follower asks
-its leader for that index and serves from its own machine.  Where clocks can be trusted to drift
-little, a leader may hold a lease, and needs no round while its quorum's loyalty lasts.
+*Reads.*  A read waits until a quorum has acknowledged a round of heartbeats that began after the
+read arrived, and until the state machine has reached the commit index as of that round.  A follower
+asks its leader for that index and then serves the read from its own state machine.  If clock drift
+is known to be small, a leader may hold a lease.  It then needs no round for as long as leader
+stickiness prevents its quorum from electing another server.
 
-*Transfer.*  A leader transfers leadership by bringing another voter's log up to its own and
-telling it to campaign at once.  Meanwhile it takes no proposals; what it had taken is answered.
+*Transfer.*  A leader transfers leadership by bringing another voter's log up to date and asking it
+to campaign immediately.  During the transfer it accepts no new proposals, but it still replies to
+those it had already accepted.
 
-**What the embedder owes.**  Seven things, and nothing else:
+**The embedder's obligations.**  There are exactly seven:
 
-- O1  One step at a time.  Effects are carried out in order; `Apply`, `Restore`, `Reply` and
-  `ReadReady` form one queue.
-- O2  Writes become durable in order, each whole.  Merging neighbours is welcome.
-- O3  No `Send` leaves before its `after` is durable.  After that the network may do anything.
-- O4  Before any other event, every timer already due is delivered; one reset or cancelled since
-  it fell due is not.  The clock runs while the machine sleeps.
-- O5  Stickiness lasts equally long on all nodes, an election timeout at least as long, and a lease
-  less long by more than any two clocks drift apart in that time.  Towards a leader that is known to
-  keep no leases, both timers may end sooner.
-- O6  A `ref` is unlike every other outstanding one; `boot` is durably raised before each
-  `recover`; a node id dies with its disk, is never given again, and belongs to one cluster.
-- O7  Nothing after `Halt`.
+- O1  Run one step at a time, and carry out its effects in order.  `Apply`, `Restore`, `Reply` and
+  `ReadReady` form a single queue.
+- O2  Make writes durable in order, and each one atomically.  Consecutive writes may be merged.
+- O3  Do not carry out a `Send` until the write named by its `after` is durable.  From then on, the
+  network may do anything with the message.
+- O4  Deliver every timer that has already expired before any other event, unless it has been reset
+  or cancelled since it expired.  Use a clock that keeps running while the machine is suspended.
+- O5  Make the stickiness timer equally long on all nodes, and the election timeout at least that
+  long.  Make the lease shorter by more than any two clocks can drift apart in that time.  If the
+  leader is known not to use leases, the stickiness and election timers may expire earlier.
+- O6  Give each outstanding request a distinct `ref`.  Durably increment `boot` before each call to
+  `recover`.  A node id belongs to one disk and one cluster, and is never reused once that disk is
+  lost.
+- O7  Deliver no events after `Halt`.
 
-**Reading order** is import order: `types`, `queue`, `quorum`, `configuration`, `log`, `messages`,
-`possible`, `events`, `effects`, `state`, then `roles`, `in_force`, `progress`, `replication`,
-`commit`, `follower`, `election`, `snapshot`, `membership`, `lease`, `forwarded_reads`, `reads`,
-`transfer`, then `durability`, `recovery`, `step`, and last `invariants`, which says what must
-always hold.  Section marks (§) are those of the Raft dissertation; rule ids such as AE.3 count the
-lines of its Figure 3.1, IS.1 to IS.8 those of its Figure 5.3; W and O numbers are those of
-`durability` and of the list above.
+**Reading order.**  Read the modules in import order: `types`, `queue`, `quorum`, `configuration`,
+`log`, `messages`, `possible`, `events`, `effects`, `state`, then `roles`, `in_force`, `progress`,
+`replication`, `commit`, `follower`, `election`, `snapshot`, `membership`, `lease`,
+`forwarded_reads`, `reads`, `transfer`, then `durability`, `recovery`, `step`, and finally
+`invariants`, which states what must always hold.
+
+Section marks (§) refer to the Raft dissertation.  Rule ids such as AE.3 number the lines of its
+Figure 3.1, and IS.1 to IS.8 number those of its Figure 5.3.  W numbers refer to the durability
+rules (see `durability`), and O numbers to the list above.
 """
 
 from huffleraft.core.configuration import NOBODY, Configuration

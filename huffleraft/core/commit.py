@@ -1,4 +1,4 @@
-"""When an entry is committed: a quorum holds it, durably.  §3.5, §3.6.2"""
+"""Committing entries once a quorum has stored them durably.  §3.5, §3.6.2"""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from huffleraft.core.types import replace
 
 
 def advance_commit_index(server: Server) -> Server:
-    """Commit the last entry of this term that a quorum holds durably, and all before it.
+    """Commit up to the last entry of this term that a quorum has stored durably.
 
-    Copies of an entry from an earlier term prove nothing by their number (§3.6.2, the paper's
-    Figure 8); they commit with the first of this term.  The leader counts itself as any other:
-    up to what its own disk holds (W5, §10.2.1).
+    An entry from an earlier term is never committed by counting its replicas (§3.6.2; Figure 8 of
+    the Raft paper).  It is committed along with the first entry of this term.  The leader counts
+    itself like any other voter, only up to the index that is durable on its own disk (W5, §10.2.1).
 
     L.4 (§3.6.2).  Spec: ``AdvanceCommitIndex``.
     """

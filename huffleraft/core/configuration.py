@@ -1,8 +1,9 @@
-"""Who votes, who only listens, and where they are.  Chapter 4
+"""Cluster configurations: the voters, the learners and their addresses.  Chapter 4
 
-A configuration is carried by an entry of the log and is in force from its append on (§4.1).
-The first one is entry 1 of term 1, the same on every founder's disk.  From one set of voters to
-another the cluster goes through a joint configuration, in which both decide together (§4.3).
+A configuration is stored in a log entry and takes effect as soon as that entry is appended (§4.1).
+The first one is entry 1 of term 1, which is identical on all initial members.  To move from one set
+of voters to another, the cluster goes through a joint configuration, in which decisions need a
+majority of both sets (§4.3).
 """
 
 from __future__ import annotations
@@ -19,15 +20,17 @@ from huffleraft.core.types import NodeId, replace
 class Configuration:
     """The members of a cluster and the address each advertises.
 
-    - ``voters`` decide.  In a joint configuration they are the new ones.
-    - ``addresses`` holds one (node id, address) for each member.  The core carries addresses and
-      never reads them.
-    - ``learners`` get the log and never count (§4.2.1).
-    - ``old_voters`` are empty but in a joint configuration, where their majority is needed too.
-    - ``level`` says which formats all members understand.  The core carries it too; it never falls.
-    - ``machine`` is the name of the state machine that they replicate.  It never changes.
+    - ``voters`` are the voting members.  In a joint configuration they are the new voters.
+    - ``addresses`` holds one (node id, address) pair per member.  The core passes addresses along
+      but never interprets them.
+    - ``learners`` receive the log but never count towards a quorum (§4.2.1).
+    - ``old_voters`` is empty except in a joint configuration, where a majority of them is also
+      required.
+    - ``level`` is the cluster version, which says which formats all members understand.  The core
+      passes it along as well, and it never decreases.
+    - ``machine`` is the name of the replicated state machine.  It never changes.
 
-    All are sorted, so equal configurations are equal values.
+    All tuples are sorted, so equivalent configurations compare equal.
     """
 
     voters: tuple[NodeId, ...]
@@ -46,10 +49,10 @@ class Configuration:
         level: int = 1,
         machine: str = "",
     ) -> Configuration:
-        """Make the configuration in which all of *addresses* vote and all *learners* listen.
+        """Build a configuration with the nodes in *addresses* as voters, plus *learners*.
 
-        Raises ValueError if nobody votes, since nobody could ever be elected, and if somebody
-        both votes and only listens.
+        Raises ValueError if there are no voters, since no leader could ever be elected, or if a
+        node is both a voter and a learner.
         """
         learners = learners or {}
         if not addresses:
@@ -67,17 +70,18 @@ class Configuration:
             machine=machine,
         )
 
-    # Changing.  §4.3
+    # Configuration changes.  §4.3
 
     @property
     def is_joint(self) -> bool:
-        """Whether it stands between two sets of voters, and needs a majority of each."""
+        """Whether this is a joint configuration, which needs majorities of two sets of voters."""
         return bool(self.old_voters)
 
     def entering(self, new: Configuration) -> Configuration:
-        """What comes after this one on the way to *new*: *new* itself if the same servers vote.
+        """Return the next configuration on the way from this one to *new*.
 
-        Else the joint one, in which both sets of voters decide.
+        That is *new* itself if the voters are the same, and otherwise the joint configuration of
+        both sets of voters.
         """
         if new.voters == self.voters:
             return new
@@ -93,15 +97,15 @@ class Configuration:
         )
 
     def leaving(self) -> Configuration:
-        """What follows this joint configuration: the new voters alone."""
+        """Return the configuration that follows this joint one, with only the new voters."""
         addresses = _restricted(dict(self.addresses), {*self.voters, *self.learners})
         return replace(self, addresses=addresses, old_voters=())
 
-    # Who is who.
+    # Members.
 
     @property
     def electors(self) -> tuple[NodeId, ...]:
-        """Everybody whose vote may matter: the voters, old and new."""
+        """All servers whose vote may count: the old and the new voters."""
         if not self.old_voters:
             return self.voters
         return tuple(sorted({*self.voters, *self.old_voters}))
@@ -112,26 +116,26 @@ class Configuration:
 
     @property
     def members(self) -> tuple[NodeId, ...]:
-        """Everybody who gets the log: voters, old and new, and learners."""
+        """All servers that receive the log: old and new voters, and learners."""
         return tuple(sorted({*self.voters, *self.old_voters, *self.learners}))
 
     def address_of(self, node: NodeId) -> str | None:
         """The address that *node* advertises; None if this configuration does not name it."""
         return dict(self.addresses).get(node)
 
-    # Who decides.
+    # Quorums.
 
     def is_quorum(self, servers: AbstractSet[NodeId]) -> bool:
-        """Whether *servers* can decide for the cluster.  §3.2; joint: §4.3"""
+        """Whether *servers* form a quorum.  §3.2; for joint configurations, §4.3"""
         if not is_majority(self.voters, servers):
             return False
         return not self.old_voters or is_majority(self.old_voters, servers)
 
     def reached_by_quorum(self, reached: Callable[[NodeId], int]) -> int:
-        """The greatest number that a quorum has reached, each voter by *reached*.
+        """Return the highest value that a quorum has reached.  *reached* gives each voter's value.
 
-        Of match indexes it is what may be committed (§3.5); of read rounds, the newest one
-        that confirms the leader (§6.4).
+        For match indexes, this is the highest index that may be committed (§3.5).  For read rounds,
+        it is the latest round that confirms the leader (§6.4).
         """
         mark = reached_by_majority(self.voters, reached)
         if not self.old_voters:
@@ -146,4 +150,4 @@ def _restricted(
 
 
 NOBODY = Configuration(())
-"""The configuration of an empty log: nobody votes, so nobody may campaign."""
+"""The configuration of an empty log.  It has no voters, so no server may campaign."""

@@ -1,20 +1,24 @@
-"""What a step must write, and what each message must wait for.  §3.8, §10.2.1
+"""Works out what each step must write, and which write each message waits for.  §3.8, §10.2.1
 
-No handler writes or waits.  It changes the value, and here, at the end of every step, the old
-value is compared with the new: what differs in vote, snapshot and log *is* the step's one
-write, and every message is stamped with the write it must wait for.  So nobody can forget either.
+Handlers never write or wait.  They only return a new `Server`.  At the end of every step, this
+module compares the old value with the new one.  The differences in the vote, the snapshot and the
+log *are* the step's single write, and every message is stamped with the write that it must wait
+for.  A handler therefore cannot forget either one.
 
-A server's writes form one numbered stream, and write k durable implies all before it.  The
-server keeps, for each write under way, what will be true of the disk once it is durable:
+A server's writes form one numbered sequence, and if a write is durable, so are all earlier ones.
+For each write in flight, the server records what the disk will hold once that write is durable.
+The rules are:
 
-- A message carries its sender's term and so reveals its vote: it waits for the write of the
-  (term, voted_for) it was built under (W1 a grant, W2 a request, W4 an append, W8 a refusal).
-- A successful answer to an append, or to a snapshot, waits also for all up to the index it
-  claims, as entries or in the snapshot (W3, W11).
-- Truncation lowers at once what is, and what will be, durable (W6): an entry that replaces
-  another at the same index is a different entry, and no older write speaks for it.
-- A snapshot's record, the end of what it stands for, and what becomes of the rest go in one write
-  (W11, W12).
+- Every message carries its sender's term, and so reveals its election state.  It waits for the
+  write of the (term, voted_for) under which it was created.  This covers granted votes (W1), vote
+  requests (W2), appends (W4) and rejections (W8).
+- A successful response to an append or a snapshot also waits until everything up to the index that
+  it acknowledges is durable, either as entries or in the snapshot (W3, W11).
+- A truncation immediately lowers the durable index, and that of each write in flight (W6).  An
+  entry that replaces another at the same index is a different entry, so an older write does not
+  make it durable.
+- A snapshot's metadata, the removal of the entries that it covers, and any change to the rest of
+  the log go into one write (W11, W12).
 """
 
 from __future__ import annotations
@@ -29,9 +33,10 @@ from huffleraft.core.types import LogIndex, WriteNumber, replace
 
 
 def issue_write(old: Server, new: Server) -> tuple[Server, Persist | None]:
-    """Number the write that makes *new* durable, given that *old* is or will be; None if equal.
+    """Issue the write that takes the disk from *old* to *new*, or None if nothing changed.
 
-    However much a step changes, it is one write (W12).
+    *old* must be durable already, or covered by writes in flight.  However much a step changes, it
+    issues a single write (W12).
     """
     if new.log is old.log and new.vote is old.vote and new.snapshot is old.snapshot:
         return new, None
@@ -43,7 +48,7 @@ def issue_write(old: Server, new: Server) -> tuple[Server, Persist | None]:
         return new, None
 
     disk = cut(new.disk, kept) if kept < old.log.last_index else new.disk
-    end = max(kept, base.index)  # what the base takes away needs no truncation
+    end = max(kept, base.index)  # entries removed by the new base need no truncation
     included = new.snapshot.last_included_index if new.snapshot else 0
     write = OutstandingWrite(disk.issued + 1, new.vote, new.log.last_index, included)
     outstanding = disk.outstanding + (write,)  # noqa: RUF005 - which would copy all
@@ -60,9 +65,9 @@ def issue_write(old: Server, new: Server) -> tuple[Server, Persist | None]:
 
 
 def _kept(old: Server, new: Server) -> LogIndex:
-    """The last index up to which the old log stays true, as entries or in the snapshot.
+    """Return the last index up to which the old log is still valid, as entries or in the snapshot.
 
-    Of a log that an install voids that is what was known to be committed (W6).
+    If an installed snapshot discards the log, that is the old commit index (W6).
     """
     base = new.log.base
     if base.index > old.log.base.index and not old.log.agrees_with(base):
@@ -71,7 +76,7 @@ def _kept(old: Server, new: Server) -> LogIndex:
 
 
 def cut(disk: Disk, kept: LogIndex) -> Disk:
-    """What is and will be durable when all above *kept* is truncated (W6)."""
+    """Lower the durable index, and that of each write in flight, to at most *kept* (W6)."""
     outstanding = Queue(
         replace(write, last_index=min(write.last_index, kept)) for write in disk.outstanding
     )
@@ -79,7 +84,9 @@ def cut(disk: Disk, kept: LogIndex) -> Disk:
 
 
 def persisted(server: Server, number: WriteNumber) -> Server:
-    """Write *number*, and every earlier one, is durable: raise the marks by its record (W7).
+    """Advance the durable state to what was recorded for write *number* (W7).
+
+    All earlier writes are durable too.
 
     Spec: ``Persisted``.
     """
@@ -114,9 +121,10 @@ def _stamped(server: Server, effect: Effect) -> Effect:
 
 
 def write_to_wait_for(server: Server, message: Message) -> WriteNumber | None:
-    """The earliest write after which *message* may leave; None if it may at once.
+    """Return the earliest write after which *message* may be sent, or None if it need not wait.
 
-    W1, W2, W4, W8 for what it reveals of our vote; W3, W11 for what it claims that we hold.
+    W1, W2, W4 and W8 cover the term and vote that it reveals.  W3 and W11 cover the entries that it
+    acknowledges.
     """
     assert message.term == server.current_term, "a message carries its sender's term"
     disk, waits = server.disk, 0
@@ -126,7 +134,7 @@ def write_to_wait_for(server: Server, message: Message) -> WriteNumber | None:
         isinstance(message, (AppendEntriesResponse, InstallSnapshotResponse))
         and message.match > disk.last_index
     ):
-        # Their last indexes never fall: what cuts the log lowers those before it.
+        # These writes are sorted by last index, because a truncation also lowers the earlier ones.
         holding = bisect_left(disk.outstanding, message.match, key=lambda write: write.last_index)
         waits = max(waits, disk.outstanding[holding].number)
     return waits or None

@@ -1,6 +1,6 @@
-"""What a server asks of the world.
+"""The outputs of `step`: actions that the embedder must perform.
 
-Effects are orders, in the imperative, to be carried out in the order of the list (O1).
+Effects are named in the imperative, and must be carried out in the order given (O1).
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from huffleraft.core.types import EntryId, LogIndex, NodeId, Ref, Term, Timer, V
 
 @dataclass(frozen=True, slots=True)
 class Persist:
-    """One atomic write, durable after every earlier one (O2).  At most one a step.
+    """One atomic write, which must become durable after all earlier writes (O2).
 
-    The log loses all up to *base*, then all from *truncate_from* on, then gains *entries*.
-    None means unchanged.
+    First remove the entries up to *base*, then remove those from *truncate_from* onwards, and then
+    append *entries*.  None means no change.  A step produces at most one `Persist`.
     """
 
     write: WriteNumber
@@ -33,9 +33,10 @@ class Persist:
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Offer *message* to a network that may lose, repeat, delay or reorder it.
+    """Send *message* over a network that may lose, duplicate, delay or reorder it.
 
-    It may leave once write *after* is durable; with None, or durable already, at once (O3).
+    The message must wait until write *after* is durable.  If *after* is None or already durable, it
+    may be sent immediately (O3).
     """
 
     to: NodeId
@@ -45,12 +46,12 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class SendSnapshot:
-    """Stream a copy of the machine at exactly *message.snapshot* to a peer that needs it.
+    """Stream the state machine's state, exactly as of *message.snapshot*, to a peer.
 
-    Once it is whole and durable there, *message* is received there.  The stream may begin when
-    a `Send` might leave, and ends here in exactly one `SnapshotSent`, without which the peer
-    waits for ever.  A store that keeps no copies makes one, reports `SnapshotTaken`, and sends
-    the server's snapshot as it then is.
+    The peer receives *message* once the data is complete and durable there.  The stream may start
+    when a `Send` with the same *after* could be sent.  The embedder must report its end with
+    exactly one `SnapshotSent`, or the peer will wait forever.  A store that does not keep snapshots
+    takes one, reports `SnapshotTaken`, and then sends the server's updated snapshot.
     """
 
     to: NodeId
@@ -60,54 +61,57 @@ class SendSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class Restore:
-    """Replace the state machine by the received *snapshot*, which is durable here."""
+    """Replace the state machine's state with the received *snapshot*, which is durable locally."""
 
     snapshot: Snapshot
 
 
 @dataclass(frozen=True, slots=True)
 class Apply:
-    """Give *entries* to the state machine: committed, durable here, in order, each once a boot.
+    """Apply *entries*, which are committed and durable locally, to the state machine.
 
-    No-ops and configurations are among them, so that the machine's index has no holes.
+    Entries are delivered in order, and once per boot.  No-ops and configurations are included, so
+    that the state machine sees no gaps in the indexes.
     """
 
     entries: tuple[Entry, ...]
 
 
 class Reason(Enum):
-    """Why a request was refused."""
+    """Why a request was rejected."""
 
     NOT_LEADER = "not-leader"
-    """This server does not lead; the answer names who does, if it is known."""
+    """This server is not the leader.  The reply names the leader if it is known."""
     OVERLOADED = "overloaded"
-    """Too many bytes wait to be committed: ask again later."""
+    """Too many bytes are waiting to be committed.  Retry later."""
     TOO_LARGE = "too-large"
-    """The command alone exceeds the limit: it can never be accepted."""
+    """The command exceeds the size limit, so it can never be accepted."""
     HALTED = "halted"
-    """This server's disk failed: it answers nothing any more."""
+    """This server's disk failed, and it no longer serves requests."""
     NOT_READY = "not-ready"
-    """The leader has committed nothing in its own term yet, or does not know yet who is alive: ask
-    again (§4.1, §6.2)."""
+    """The leader is not ready for this request yet.  Retry (§4.1, §6.2).
+
+    It has not committed an entry in its current term, or does not yet know which peers are alive.
+    """
     CHANGE_PENDING = "change-pending"
-    """Another change of the configuration is under way: ask again when it is done (§4.1)."""
+    """Another configuration change is in progress.  Retry when it has finished (§4.1)."""
     VOTER_BEHIND = "voter-behind"
-    """A new voter lacks too much of the log, or is no learner yet: ask again later (§4.2.1)."""
+    """A new voter is too far behind, or is not a learner yet.  Retry later (§4.2.1)."""
     QUORUM_AT_RISK = "quorum-at-risk"
-    """Those who answer would be no quorum of it, so that it could not even be undone."""
+    """The responding servers would not form a quorum, so the change could not even be undone."""
     CONFIGURATION_INVALID = "configuration-invalid"
-    """It names nobody who votes, or somebody twice: it can never be accepted."""
+    """The configuration has no voters or lists a node twice, so it can never be accepted."""
     TRANSFER_PENDING = "transfer-pending"
-    """The leader is transferring leadership: ask again, whoever leads then (§3.10)."""
+    """A leadership transfer is in progress.  Retry with the leader that results (§3.10)."""
     TARGET_INVALID = "target-invalid"
-    """Only a voter can take leadership over, and only another one (§3.10)."""
+    """The target of a transfer must be a voter other than the leader (§3.10)."""
     TARGET_BEHIND = "target-behind"
-    """Who shall lead does not answer, or lacks too much of the log: ask again later (§3.10)."""
+    """The target of the transfer is not responding or is too far behind.  Retry later (§3.10)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Committed:
-    """The command is committed at this index and term, and the `Apply` before this names it."""
+    """The command was committed at this index and term.  An earlier `Apply` contains it."""
 
     index: LogIndex
     term: Term
@@ -123,16 +127,16 @@ class Rejected:
 
 @dataclass(frozen=True, slots=True)
 class Unknown:
-    """It may or may not take effect, now or later (W14; the paper's Figure 8)."""
+    """The request may or may not take effect, now or later (W14; Figure 8 of the Raft paper)."""
 
     leader: NodeId | None
 
 
 @dataclass(frozen=True, slots=True)
 class HandedOver:
-    """This server asked *to* to lead, and has stepped down for a later term since.  §3.10
+    """This server asked *to* to take over, and has since stepped down for a later term.  §3.10
 
-    Whether *to* won is for the term's leader to tell.
+    Only the leader of that term can confirm whether *to* won the election.
     """
 
     to: NodeId
@@ -143,7 +147,7 @@ Outcome: TypeAlias = Committed | Rejected | Unknown | HandedOver
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """Answer the request named *ref*; there is exactly one answer for each."""
+    """Reply to the request *ref*.  Each request is answered exactly once."""
 
     ref: Ref
     outcome: Outcome
@@ -151,31 +155,32 @@ class Reply:
 
 @dataclass(frozen=True, slots=True)
 class ReadReady:
-    """Serve the read named *ref* now: every `Apply` it needs stands before this.  §6.4"""
+    """Serve the read *ref* now.  Every `Apply` that it depends on precedes this effect.  §6.4"""
 
     ref: Ref
 
 
 @dataclass(frozen=True, slots=True)
 class ResetTimer:
-    """Start *timer* afresh; how long it runs is the embedder's affair (O4, O5)."""
+    """Start or restart *timer*.  The embedder chooses its duration (O4, O5)."""
 
     timer: Timer
 
 
 @dataclass(frozen=True, slots=True)
 class CancelTimer:
-    """Stop *timer*; an expiry that nobody has delivered yet is void (O4)."""
+    """Stop *timer*, and discard any expiry that has not been delivered yet (O4)."""
 
     timer: Timer
 
 
 @dataclass(frozen=True, slots=True)
 class ConfigurationChanged:
-    """Another configuration is in force: connect to those it names.
+    """A different configuration is in effect, so connect to its members.
 
-    Keep the links to those who are *leaving*, (node id, address) each, since they still have to be
-    told so.  Let everybody else go.  It comes before any message that needs an address from it.
+    Keep the connections to the servers in *leaving*, given as (node id, address), because they have
+    yet to learn that they were removed.  Close all other connections.  This effect comes before any
+    message that needs one of its addresses.
     """
 
     configuration: Configuration
@@ -184,7 +189,7 @@ class ConfigurationChanged:
 
 @dataclass(frozen=True, slots=True)
 class Halt:
-    """Stop for good: no event may follow (O7)."""
+    """Stop permanently.  No further events may be delivered (O7)."""
 
     reason: str
 

@@ -1,8 +1,9 @@
-"""Elections: how the cluster agrees on one leader a term, and keeps the one it has.
+"""Elections: choosing at most one leader per term, and keeping a working leader in place.
 
-A server that misses its leader first asks whether it could win (PreVote, §9.6), and only then
-enters a new term and asks for votes (§3.4).  Nobody helps depose a leader it has just heard
-(§4.2.3), and a leader that a quorum no longer answers deposes itself (CheckQuorum, §6.2).
+A server that stops hearing from its leader first asks whether it could win (PreVote, §9.6).  Only
+then does it start a new term and request votes (§3.4).  A server that has recently heard from a
+leader ignores these requests (leader stickiness, §4.2.3), and a leader steps down if a quorum stops
+responding to it (CheckQuorum, §6.2).
 """
 
 from __future__ import annotations
@@ -33,10 +34,10 @@ from huffleraft.core.types import EntryId, Timer, Vote, replace
 
 
 def timeout(server: Server) -> Transition:
-    """Nobody was heard for an election timeout: campaign, beginning with a pre-vote.
+    """Handle the election timer: start a campaign, beginning with a pre-vote.
 
-    Who may not vote for long yet, or no longer, waits on for a leader; a leader's timer is a late
-    one.
+    A server that may not campaign, because it is not a voter yet or has been removed, keeps waiting
+    for a leader.  A leader ignores the timer, which is stale.
 
     F.2, C.4 (§3.4); §4.2.2; §9.6.  Spec: ``Timeout``.
     """
@@ -54,7 +55,7 @@ def timeout(server: Server) -> Transition:
 
 
 def _wait_for_a_leader(server: Server) -> Transition:
-    """Wait on: the one there was is lost, and with it the reads it was asked for."""
+    """Forget the old leader, reject the reads that depended on it, and keep waiting."""
     assert isinstance(server.role, Follower), "whoever campaigns was allowed to, and still is"
     lost = reject_asked(server, leader=None)
     waiting = replace(server, role=Follower(sticky=server.role.sticky))
@@ -62,9 +63,10 @@ def _wait_for_a_leader(server: Server) -> Transition:
 
 
 def become_candidate(server: Server, *, leadership_transfer: bool = False) -> Transition:
-    """Enter a new term, vote for ourselves, and ask for the votes of the others.
+    """Start a new term, vote for ourselves, and request the other servers' votes.
 
-    With *leadership_transfer*, the leader wants it (§3.10), and the requests say so.
+    *leadership_transfer* means that the leader asked for this election (§3.10).  The flag is passed
+    on in the requests.
 
     C.1 (§3.4).  Spec: ``RequestVote``.
     """
@@ -84,10 +86,10 @@ def become_candidate(server: Server, *, leadership_transfer: bool = False) -> Tr
 
 
 def _become_leader(server: Server) -> Transition:
-    """Become leader: know nothing of the peers but who voted, and put a no-op in the log.
+    """Become leader and append a no-op.  All we know of the peers is which ones voted for us.
 
-    The no-op is the first entry of this term, so what earlier terms left uncommitted can
-    commit without waiting for a client (§3.6.2, §6.4).
+    The no-op is the first entry of this term.  It lets uncommitted entries from earlier terms be
+    committed without waiting for a client request (§3.6.2, §6.4).
 
     C.2, L.1 (§3.4).  Spec: ``BecomeLeader``.
     """
@@ -119,9 +121,9 @@ def _to_electors(
 
 
 def handle_pre_vote_request(server: Server, request: PreVoteRequest) -> Transition:
-    """Say whether the sender could have our vote in the term after its own.
+    """Reply whether we would vote for the sender in its next term.
 
-    It binds to nothing, so nothing changes: no vote, no timer.
+    The answer is not binding, so no vote is recorded and no timer is reset.
 
     §9.6.  Spec: ``HandlePreVoteRequest``.
     """
@@ -138,9 +140,9 @@ def handle_request_vote_request(server: Server, request: RequestVoteRequest) -> 
     """
     assert request.term <= server.current_term, "update_term comes first"
     granted = (
-        # RV.1: a candidate from the past gets nothing.
+        # RV.1: deny a candidate from an earlier term.
         request.term == server.current_term
-        # RV.2: one vote a term, and only for a log at least as up-to-date as ours.
+        # RV.2: vote once per term, and only for a log at least as up-to-date as ours.
         and server.vote.voted_for in (None, request.source)
         and is_up_to_date(server, request.last_log_id)
     )
@@ -155,10 +157,11 @@ def handle_request_vote_request(server: Server, request: RequestVoteRequest) -> 
 
 
 def is_up_to_date(server: Server, last_log_id: EntryId) -> bool:
-    """Whether a log that ends in *last_log_id* holds all that ours may have committed.
+    """Whether a log that ends in *last_log_id* is at least as up-to-date as ours.
 
-    Ids compare as logs do: the later term, then the longer log (§3.6.1).  Our own log counts
-    as it is in memory: the answer waits for its write.
+    Such a log contains every entry of ours that may be committed.  Ids compare the way logs do: by
+    term, and then by length (§3.6.1).  We compare against our log as it is in memory, because the
+    response waits for its write.
     """
     return last_log_id >= server.log.last_id
 
@@ -167,7 +170,7 @@ def is_up_to_date(server: Server, last_log_id: EntryId) -> bool:
 
 
 def handle_pre_vote_response(server: Server, response: PreVoteResponse) -> Transition:
-    """Count a promise that we could win; with a quorum of them, campaign in earnest.
+    """Count a pre-vote, and start the real election once a quorum has granted one.
 
     §9.6.  Spec: ``HandlePreVoteResponse``.
     """
@@ -181,7 +184,7 @@ def handle_pre_vote_response(server: Server, response: PreVoteResponse) -> Trans
 
 
 def handle_request_vote_response(server: Server, response: RequestVoteResponse) -> Transition:
-    """Count a vote of this term; with a quorum of them, lead.
+    """Count a vote from this term, and become leader once a quorum has granted one.
 
     C.2 (§3.4).  Spec: ``HandleRequestVoteResponse``.
     """
@@ -199,10 +202,10 @@ def handle_request_vote_response(server: Server, response: RequestVoteResponse) 
 
 
 def check_quorum(server: Server) -> Transition:
-    """Step down unless a quorum has answered since the last look, and our own disk has too.
+    """Step down unless a quorum, and our own disk, have responded since the last check.
 
-    A leader that nobody hears keeps its clients waiting for nothing; one whose disk stands
-    still can apply nothing, while others could lead (W13).
+    A leader that is cut off would keep its clients waiting in vain.  A leader whose disk has
+    stalled cannot apply anything, while another server could lead in its place (W13).
 
     §6.2.  Spec: ``CheckQuorum``.
     """
@@ -221,7 +224,7 @@ def check_quorum(server: Server) -> Transition:
 
 
 def forget_leader(server: Server) -> Transition:
-    """A minimum election timeout has passed since the last word from a leader.  §4.2.3"""
+    """End stickiness, a minimum election timeout after the last message from a leader.  §4.2.3"""
     if not isinstance(server.role, Follower):
         return server, ()
     return replace(server, role=replace(server.role, sticky=False)), ()

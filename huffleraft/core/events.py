@@ -1,4 +1,4 @@
-"""What can happen to a server.  Events are facts, named in the past tense."""
+"""The inputs to `step`.  An event has already happened, so it is named in the past tense."""
 
 from __future__ import annotations
 
@@ -11,23 +11,24 @@ from huffleraft.core.types import LogIndex, NodeId, Ref, Timer, WriteNumber
 
 @dataclass(frozen=True, slots=True)
 class Received:
-    """A message came from a peer, whole and validated; perhaps late, repeated, or reordered."""
+    """A complete, validated message arrived.  It may be delayed, duplicated or out of order."""
 
     message: Message
 
 
 @dataclass(frozen=True, slots=True)
 class TimerExpired:
-    """A timer fell due; delivered before any other event that comes after it (O4)."""
+    """A timer expired.  This must be delivered before any event that happened later (O4)."""
 
     timer: Timer
 
 
 @dataclass(frozen=True, slots=True)
 class ClientRequested:
-    """Clients offered these commands since the last turn: one event, one append a peer.
+    """Clients submitted these commands since the embedder's last loop iteration.
 
-    A prefix may be accepted, an entry for each; every ref gets its own `Reply`.
+    They are batched into one event so that each peer gets one append.  The leader may accept only a
+    prefix of them, and creates one entry per accepted command.  Every ref gets a separate `Reply`.
     """
 
     requests: tuple[tuple[Ref, bytes], ...]
@@ -35,11 +36,12 @@ class ClientRequested:
 
 @dataclass(frozen=True, slots=True)
 class ConfigurationRequested:
-    """Somebody wants these voters and these learners, each a (node id, address).  Chapter 4
+    """A client asked for these voters and learners, given as (node id, address).  Chapter 4
 
-    Answered when the configuration that consists of them is committed, after its `Apply`.  With
-    ``force``, also where those who answer now would be no quorum of it.  ``level`` is the one that
-    they all understand; a lower one than is in force changes nothing.
+    The reply comes when the requested configuration is committed, after its `Apply`.  With
+    ``force``, the change is accepted even if the servers that are currently responding would not
+    form a quorum of it.  ``level`` is the cluster version that all members support.  A value below
+    the current one has no effect.
     """
 
     ref: Ref
@@ -51,9 +53,10 @@ class ConfigurationRequested:
 
 @dataclass(frozen=True, slots=True)
 class TransferRequested:
-    """Somebody wants the voter *to* to lead; None: whichever other voter is best able to.  §3.10
+    """A client asked to transfer leadership to the voter *to*.  §3.10
 
-    Answered when this server has stepped down, or leads on.
+    If *to* is None, the leader picks the most suitable other voter.  The reply comes when this
+    server has stepped down, or when the transfer has failed and it remains leader.
     """
 
     ref: Ref
@@ -62,10 +65,10 @@ class TransferRequested:
 
 @dataclass(frozen=True, slots=True)
 class ReadRequested:
-    """Clients asked to read since the last turn; all of them share one round.  §6.4
+    """Clients requested these reads since the last loop iteration.  They share one round.  §6.4
 
-    With ``lease`` a leader that holds one needs no round (§6.4.1); nobody but the leader may serve
-    them then.
+    With ``lease``, only the leader may serve the reads, and it needs no round if it holds a lease
+    (§6.4.1).
     """
 
     refs: tuple[Ref, ...]
@@ -74,9 +77,9 @@ class ReadRequested:
 
 @dataclass(frozen=True, slots=True)
 class Persisted:
-    """Write number *write*, and every earlier one, is durable.
+    """Write number *write* and all earlier writes are durable.
 
-    A number not above the last one reported says nothing.
+    A number that is not above the last one reported is ignored.
     """
 
     write: WriteNumber
@@ -84,16 +87,16 @@ class Persisted:
 
 @dataclass(frozen=True, slots=True)
 class StorageFailed:
-    """A write failed, or nobody knows: this server can promise nothing any more (W13)."""
+    """A write failed or its outcome is unknown, so this server must stop (W13)."""
 
     reason: str
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotTaken:
-    """The state machine's state at *index*, or past it, is durable (W11).
+    """The state machine's state at *index*, or at a later index, is durable (W11).
 
-    When to take one is the embedder's affair; one that is not above the last says nothing.
+    The embedder decides when to take a snapshot.  One that is not newer than the last is ignored.
     """
 
     index: LogIndex
@@ -101,7 +104,7 @@ class SnapshotTaken:
 
 @dataclass(frozen=True, slots=True)
 class SnapshotSent:
-    """The stream of a `SendSnapshot` ended: whole and durable at the peer, or given up."""
+    """A `SendSnapshot` stream ended: it is complete and durable at the peer, or it failed."""
 
     to: NodeId
     ok: bool

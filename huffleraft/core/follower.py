@@ -1,6 +1,7 @@
-"""AppendEntries, as a follower takes it: what continues its log stays, what contradicts it goes.
+"""The follower's side of AppendEntries.  Figure 3.1; §3.5
 
-Figure 3.1; §3.5.  The other end of `replication`.
+The follower appends the leader's entries and deletes any existing ones that conflict with them.
+See `replication` for the leader's side.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from huffleraft.core.types import EntryId, replace
 
 
 def handle_append_entries_request(server: Server, request: AppendEntriesRequest) -> Transition:
-    """Accept a leader's entries where they continue our log; say where to look if they do not.
+    """Accept the leader's entries if they continue our log, or else reject them with a hint.
 
     Figure 3.1, AppendEntries RPC (§3.5).  Spec: ``HandleAppendEntriesRequest``.
     """
@@ -25,13 +26,13 @@ def handle_append_entries_request(server: Server, request: AppendEntriesRequest)
         return server, (_refusal(server, request, conflict=None),)
     if isinstance(server.role, Leader):
         return halt(server, f"{request.source} leads term {server.current_term}, and so do I")
-    # One log of the two is not this cluster's: what is here stays, and nobody was heard.
+    # One of the two logs belongs to another cluster.  Keep ours, and ignore the request.
     if request.entries and not server.log.can_match(request.prev_log_id, request.entries):
         return server, ()
 
     server, heard = hear_from(server, request.source)
-    # AE.2: without the entry before them, the new ones prove nothing.  What a snapshot stands
-    # for is committed, and so is the same in the leader's log.
+    # AE.2: reject the entries unless we have the one before them.  Entries covered by our snapshot
+    # are committed, so they are known to match the leader's.
     prev_index, base_index = request.prev_log_id.index, server.log.base.index
     if prev_index >= base_index and not server.log.agrees_with(request.prev_log_id):
         conflict = conflict_hint(server.log, request.prev_log_id)
@@ -40,7 +41,7 @@ def handle_append_entries_request(server: Server, request: AppendEntriesRequest)
     log = spliced(server.log, request.entries)
     if log.common_last_index(server.log) < server.commit_index:
         return halt(server, f"{request.source} contradicts what is committed here")
-    # AE.5: what the leader has committed, as far as this request shows that we hold it.
+    # AE.5: adopt the leader's commit index, but only as far as this request shows a match.
     last_shown = request.prev_log_id.index + len(request.entries)
     commit_index = max(server.commit_index, min(request.leader_commit, last_shown))
     server = replace(server, log=log, commit_index=commit_index)
@@ -57,25 +58,25 @@ def handle_append_entries_request(server: Server, request: AppendEntriesRequest)
 
 
 def spliced(log: Log, entries: tuple[Entry, ...]) -> Log:
-    """*log* with *entries* in it: what it holds already stays, a contradiction goes.
+    """Merge *entries* into *log*, keeping existing entries unless they conflict.
 
-    A stale request shorter than our log contradicts nothing, and truncates nothing.
+    A stale request that ends before our log does is not a conflict, and truncates nothing.
     """
     for place, entry in enumerate(entries):
         if entry.index <= log.base.index:
             continue
         term = log.term_at(entry.index)
-        # AE.3: an entry that contradicts goes, and all after it.
+        # AE.3: delete a conflicting entry and all that follow it.
         if term is not None and term != entry.term:
             return log.truncated(entry.index).append(entries[place:])
-        # AE.4: append what we do not hold.
+        # AE.4: append the entries that we do not have yet.
         if term is None:
             return log.append(entries[place:])
     return log
 
 
 def conflict_hint(log: Log, prev: EntryId) -> EntryId:
-    """The last id of *log* that could still stand in a log that holds *prev*.  §3.5"""
+    """Return the last id in *log* that could also be in a log that contains *prev*.  §3.5"""
     index = last_possible_agreement(log, prev)
     return EntryId(log.term_at(index) or 0, index)
 

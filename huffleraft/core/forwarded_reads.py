@@ -1,10 +1,14 @@
-"""Linearizable reads on a follower: it asks its leader what it must have applied.  §6.4, W15
+"""Linearizable reads on a follower, using a read index from the leader.  §6.4, W15
 
-The leader answers once a round has confirmed it, as for reads of its own; the follower serves when
-it has applied as much.  A question has a name that no other has, so that no late answer fits
-another; it may be lost, so it is asked again at each heartbeat, under that name, for which the
-leader begins no second round.  At most one question of a node is open, and not for ever: a leader
-that is heard, and does not hear us, would let its clients wait in vain.
+The follower sends a ReadIndex request.  The leader responds once a round has confirmed its
+leadership, just as for its own reads, and the follower serves the reads when it has applied up to
+that index.
+
+Each request has a unique id, so a late response cannot be mistaken for the response to another
+request.  A request may be lost, so the follower resends it with the same id at each heartbeat, and
+the leader does not start a second round for it.  A follower has at most one request outstanding,
+and eventually gives up on it.  Otherwise its clients would wait forever if it could hear the leader
+but the leader could not hear it.
 """
 
 from __future__ import annotations
@@ -30,24 +34,25 @@ from huffleraft.core.types import NodeId, Ref, replace
 
 
 def ask_later(server: Server, role: Follower, refs: tuple[Ref, ...]) -> Server:
-    """Let *refs* wait for the next question."""
+    """Queue *refs* for the next ReadIndex request."""
     reads = replace(role.reads, waiting=role.reads.waiting + refs)
     return replace(server, role=replace(role, reads=reads))
 
 
 REPEATS = 20
-"""How often a question is asked again before its reads are refused.
+"""How many times a ReadIndex request is resent before its reads are rejected.
 
-A leader that could not answer for so many heartbeats, three election timeouts as a rule, would have
-stepped down: this one does not hear us.
+This many heartbeats usually take three election timeouts.  A leader that could not confirm a round
+for that long would have stepped down, so this leader must not be receiving our messages.
 """
 
 
 def ask_leader(old: Server, server: Server, event: Event) -> Transition:
-    """Ask for all reads that wait, if no question is open; ask an open one again at a heartbeat.
+    """Send a ReadIndex request for the waiting reads, or resend the open one at a heartbeat.
 
-    What begins a round is no heartbeat: it may be the round that the question waits for.  Nor is
-    what tells of a commit, of which there are many.
+    A new request is sent only if none is outstanding.  An append that starts a round does not count
+    as a heartbeat, because it may be the round that our request is waiting for.  Neither does one
+    that advances the commit index, because those are frequent.
 
     Spec: ``AskReadIndex``.
     """
@@ -97,7 +102,7 @@ def _closed(reads: AskedReads) -> AskedReads:
 
 
 def handle_read_index_response(server: Server, response: ReadIndexResponse) -> Transition:
-    """Learn what must be applied before the reads of the open question are served.
+    """Record the index that must be applied before the open request's reads are served.
 
     Spec: ``HandleReadIndexResponse``.
     """
@@ -116,10 +121,11 @@ def handle_read_index_response(server: Server, response: ReadIndexResponse) -> T
 
 
 def handle_read_index_request(server: Server, request: ReadIndexRequest) -> Transition:
-    """Let the question wait for a round that begins from now on (W15).
+    """Queue the request for a round that starts after this point (W15).
 
-    One that waits already needs no other round; an older one of the same node has been given up.
-    Who does not lead says nothing: the asker follows somebody else by now, or will.
+    A request that is already queued does not need another round, and an older request from the same
+    node has been abandoned.  A server that is not the leader does not respond, because the sender
+    already follows another leader or soon will.
 
     Spec: ``HandleReadIndexRequest``.
     """
@@ -141,7 +147,7 @@ def handle_read_index_request(server: Server, request: ReadIndexRequest) -> Tran
 
 
 def _is_as_new(held: ReadAsk, ask: ReadAsk) -> bool:
-    """Whether *held* is *ask*, or a later question of the same node."""
+    """Whether *held* is *ask*, or a later request from the same node."""
     return held.node == ask.node and (held.boot, held.number) >= (ask.boot, ask.number)
 
 
@@ -150,7 +156,7 @@ def _of_others(asks: Iterable[ReadAsk], ask: ReadAsk) -> tuple[ReadAsk, ...]:
 
 
 def answer_asks(server: Server) -> Transition:
-    """Tell peers what they must apply, once it is confirmed and known to be committed."""
+    """Send peers their read index, once its round is confirmed and the index is committed."""
     role = server.role
     if not isinstance(role, Leader) or not role.reads.confirmed:
         return server, ()
@@ -158,7 +164,7 @@ def answer_asks(server: Server) -> Transition:
     for one in role.reads.confirmed:
         if one.asks and one.read_index <= server.commit_index:
             answers += (_answer(server, ask, one) for ask in one.asks)
-            one = replace(one, asks=())  # noqa: PLW2901 - the same round, with less to do
+            one = replace(one, asks=())  # noqa: PLW2901 - the same round, minus the answered asks
         if one.refs or one.asks:
             kept.append(one)
     if not answers:

@@ -1,7 +1,8 @@
-"""Which configuration is in force, and what follows for one server.  §4.1, §4.2.2
+"""Which configuration is in effect, and what that means for one server.  §4.1, §4.2.2
 
-It is the last one in the log, committed or not: from its append on, and no longer once it is
-truncated.  Whoever waited for its commit would count by a majority that others no longer ask.
+A server uses the last configuration in its log, committed or not.  A configuration takes effect
+when it is appended, and stops applying if it is truncated.  A server that waited for the commit
+would be counting majorities of a configuration that other servers had already left.
 """
 
 from __future__ import annotations
@@ -19,10 +20,10 @@ def find_membership(
     snapshot: Snapshot | None,
     commit_index: LogIndex,
 ) -> Membership:
-    """What *log*, after *snapshot*, says of the cluster's members.  §4.1
+    """Derive the cluster's membership from *log* and *snapshot*.  §4.1
 
-    Who belongs to a configuration that may still be the one to come, the last committed or one
-    after it, is spoken to though the one in force does not name it.
+    The last committed configuration, or any later one, could still end up in effect.  Their members
+    must therefore still be contacted, even if the current configuration does not include them.
     """
     *earlier, (index, configuration) = log.configurations_since(commit_index, snapshot)
     named = {id, *configuration.members}
@@ -36,9 +37,9 @@ def find_membership(
 
 
 def adopt(server: Server, persist: Persist | None) -> Server:
-    """Put in force what this step's write has put at the log's end.  §4.1
+    """Switch to the configuration that is last in the log after this step's write.  §4.1
 
-    Where an installed snapshot replaces the log, its configuration is in force (IS.8).
+    If an installed snapshot replaces the log, the snapshot's configuration takes effect (IS.8).
     """
     if persist is None or not _moves_the_last_one(server, persist):
         return server
@@ -61,18 +62,19 @@ def _moves_the_last_one(server: Server, persist: Persist) -> bool:
 
 
 def _table(server: Server, role: Leader) -> tuple[tuple[NodeId, Progress], ...]:
-    """A leader's record of each peer; of one that is new it knows nothing yet."""
+    """Rebuild the leader's progress table, with a fresh record for each new peer."""
     known = dict(role.progress)
     newcomer = Progress(next_index=server.log.last_index, active_before=None)
     return tuple((peer, known.get(peer, newcomer)) for peer in server.peers)
 
 
 def may_campaign(server: Server) -> bool:
-    """Whether a configuration that may be the one to come has this server vote.
+    """Whether this server is a voter in any configuration that could still end up in effect.
 
-    That is the last one known to be committed, or any after it.  A voter on its way out may be
-    the only one to hold the final configuration: it must still be able to win that through, or
-    both majorities live and nobody can lead.
+    That means the last one known to be committed, or any later one.  A voter that is being removed
+    may be the only server that has the final configuration.  It must still be able to win an
+    election and commit that configuration.  Otherwise the cluster could be unable to elect a leader
+    even though majorities of both sets are alive.
 
     §4.2.2.
     """
@@ -83,9 +85,10 @@ def may_campaign(server: Server) -> bool:
 
 
 def let_go(server: Server, role: Leader) -> tuple[Server, Leader]:
-    """Speak no more to those who left and hold the configuration that says so, or are silent.
+    """Stop contacting removed servers that have the new configuration or are not responding.
 
-    Its commit was announced to them as soon as it was known, and with each heartbeat since.
+    The leader announced the commit of that configuration to them as soon as it happened, and again
+    with every heartbeat since.
 
     §4.2.2.
     """

@@ -1,13 +1,15 @@
-"""Leases: reads that need no round for a while.  §6.4.1, W16
+"""Leader leases, which let a leader serve reads without a round of heartbeats.  §6.4.1, W16
 
-Whoever answers a leader's round is loyal to it for at least a minimum election timeout from then
-on (§4.2.3).  So once a quorum has answered, nobody else can be elected for that long, counted from
-a moment before the round left; for a little less by the leader's own clock, since clocks drift.
+A server that acknowledges a leader's round stays sticky for at least a minimum election timeout
+afterwards (§4.2.3).  So once a quorum has acknowledged a round, no other leader can be elected for
+that long, counted from just before the round was sent.  The leader uses a slightly shorter time to
+allow for clock drift.
 
-The timer is never started afresh while it runs: a lease ends when its own timer says so, and the
-first round after that begins the next.  It ends before with every configuration, whose quorum need
-not be the one that answered.  And from the first TimeoutNow on there is none in this term: that
-word waives loyalty, and may arrive at any time.
+The lease timer is never restarted while it is running.  A lease ends when its timer expires, and
+the first round after that starts the next lease.  Any configuration change ends the lease early,
+because the servers that acknowledged the round may not be a quorum of the new configuration.  Once
+a leader has sent TimeoutNow, it holds no lease for the rest of its term, because that message
+overrides stickiness and may arrive at any time.
 """
 
 from __future__ import annotations
@@ -18,9 +20,9 @@ from huffleraft.core.types import Ref, Timer, replace
 
 
 def by_lease(server: Server, refs: tuple[Ref, ...]) -> ReadRound:
-    """*refs* as if a round for them had been answered: the one that the lease is held by.
+    """Return *refs* as a confirmed round, reusing the round that established the lease.
 
-    Their index is no less than this term's first entry, as any round's.
+    As in any round, the read index is at least the first entry of this term.
     """
     role = server.role
     assert isinstance(role, Leader), "a lease is a leader's"
@@ -29,9 +31,13 @@ def by_lease(server: Server, refs: tuple[Ref, ...]) -> ReadRound:
 
 
 def keep_lease(old: Server, server: Server) -> Transition:
-    """End the lease with its configuration, hold it once a quorum answered, or seek the next one.
+    """Update the lease at the end of a leader's step.
 
-    The timer starts before the round leaves that seeks it.  Spec: ``KeepLease``.
+    A configuration change ends the lease.  If there is none, a new round starts acquiring one, and
+    it is held once a quorum has acknowledged that round.  The timer starts before the round is
+    sent.
+
+    Spec: ``KeepLease``.
     """
     role = server.role
     if not isinstance(role, Leader) or not server.limits.lease:
@@ -62,7 +68,7 @@ def _is_answered(server: Server, role: Leader, lease: Lease) -> bool:
 
 
 def bar_lease(server: Server) -> Transition:
-    """None from now on in this term: somebody is told to campaign."""
+    """End the lease and allow no more in this term, because TimeoutNow is being sent."""
     role = server.role
     assert isinstance(role, Leader), "only a leader says TimeoutNow"
     if not server.limits.lease:
@@ -72,7 +78,7 @@ def bar_lease(server: Server) -> Transition:
 
 
 def lease_expired(server: Server) -> Transition:
-    """It is over: the next round seeks another.  Spec: ``LeaseExpired``."""
+    """Drop the expired lease.  The next round starts another.  Spec: ``LeaseExpired``."""
     role = server.role
     if not isinstance(role, Leader):
         return server, ()

@@ -1,10 +1,11 @@
-"""The replicated log, as a value.
+"""The replicated log, as an immutable value.
 
-A `Log` is a view: a shared list, the id just before its first entry (`base`), and a length.
-Appending at the list's tip extends the list in place, and only new views see the new part;
-appending anywhere else copies.  So a log of any length is appended to, sliced and truncated
-cheaply, older views stay true for ever, and a branch never disturbs another.  Beside the entries
-stands how many bytes go before each, so that a leader need not add them up for whoever lags.
+A `Log` is a view that consists of a shared list, the id just before its first entry (`base`), and a
+length.  Appending at the end of the list extends the list in place, and only the new view sees the
+new entries.  Appending anywhere else copies the list.  As a result, a log of any length is cheap to
+append to, slice and truncate, older views remain valid, and views that diverge never affect each
+other.  The log also keeps a running total of bytes for each entry, so that a leader does not have
+to add up sizes for a lagging peer.
 """
 
 from __future__ import annotations
@@ -19,12 +20,12 @@ from huffleraft.core.configuration import NOBODY, Configuration
 from huffleraft.core.types import ORIGIN, EntryId, LogIndex, Term
 
 Payload: TypeAlias = bytes | Configuration | None
-"""What an entry carries: a command, a configuration, or nothing (a new leader's no-op)."""
+"""The content of an entry: a command, a configuration, or None (a new leader's no-op)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One cell of the log.  §3.5"""
+    """One log entry.  §3.5"""
 
     term: Term
     index: LogIndex
@@ -42,16 +43,16 @@ class Entry:
 
 
 def bytes_of(entries: Iterable[Entry]) -> int:
-    """The bytes of commands in *entries*: the sum of their sizes."""
+    """Return the total size of the commands in *entries*."""
     return sum([len(entry.payload) for entry in entries if isinstance(entry.payload, bytes)])
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """What a copy of the state machine stands for: the log up to here, applied.  §5.1
+    """The metadata of a snapshot, which replaces a prefix of the log.  §5.1
 
-    The copy itself is the embedder's.  ``configuration`` is the one in force at
-    ``last_included_index``, wherever the log has gone since.
+    The embedder stores the snapshot's data.  ``configuration`` is the one in effect at
+    ``last_included_index``, regardless of any later entries.
     """
 
     last_included_index: LogIndex
@@ -65,12 +66,12 @@ class Snapshot:
 
 
 class Log:
-    """Entries ``base.index + 1 .. last_index``, each knowing its own term and index.
+    """The entries ``base.index + 1 .. last_index``, each with its term and index.
 
-    - Indexes are contiguous and terms never fall.
-    - A view never changes; `append` and `truncated` make new ones.
-    - Equality compares entries; the hash is O(1) over base and last id, which under Log
-      Matching determine the rest.
+    - Indexes are contiguous, and terms never decrease.
+    - A view never changes.  `append` and `truncated` return new views.
+    - Equality compares the entries.  The hash takes O(1) time because it uses only the base and the
+      last id, which by Log Matching determine the rest.
     """
 
     __slots__ = ("_bytes", "_entries", "_length", "base", "last_index")
@@ -79,10 +80,10 @@ class Log:
     """The id of the entry just before the first one held here."""
 
     last_index: LogIndex
-    """The index of the last entry; the base's when there is none."""
+    """The index of the last entry, or of the base if the log is empty."""
 
     def __init__(self, base: EntryId = ORIGIN, entries: Iterable[Entry] = ()) -> None:
-        """Hold *entries*, which must continue *base* without a gap; ValueError if not."""
+        """Create a log of *entries*.  Raises ValueError unless they directly follow *base*."""
         self.base = base
         self._entries = list(entries)
         self._bytes = _bytes_before(self._entries)
@@ -100,7 +101,7 @@ class Log:
         log.last_index = base.index + length
         return log
 
-    # What it holds.
+    # Queries.
 
     @property
     def first_index(self) -> LogIndex:
@@ -109,7 +110,7 @@ class Log:
 
     @property
     def last_id(self) -> EntryId:
-        """The id of the last entry; the base's when there is none."""
+        """The id of the last entry, or the base if the log is empty."""
         return self._entries[self._length - 1].id if self._length else self.base
 
     def term_at(self, index: LogIndex) -> Term | None:
@@ -128,25 +129,26 @@ class Log:
         return self._entries[index - self.base.index - 1]
 
     def between(self, first: LogIndex, last: LogIndex) -> tuple[Entry, ...]:
-        """The entries *first* to *last*, both included, as far as they are held here."""
+        """Return the entries from *first* to *last* inclusive, omitting any not in this log."""
         start = max(first, self.first_index) - self.base.index - 1
         stop = min(last, self.last_index) - self.base.index
         return tuple(self._entries[start:stop]) if start < stop else ()
 
     def bytes_between(self, first: LogIndex, last: LogIndex) -> int:
-        """The bytes of commands in the entries *first* to *last*, as far as they are held here."""
+        """Return the total size of the commands in ``between(first, last)``."""
         start = max(first, self.first_index) - self.base.index - 1
         stop = min(last, self.last_index) - self.base.index
         return self._bytes[stop] - self._bytes[start] if start < stop else 0
 
     def agrees_with(self, prev: EntryId) -> bool:
-        """Whether this log holds *prev*: by Log Matching it then holds all before it.  AE.2"""
+        """Whether this log contains *prev*, and so, by Log Matching, all earlier entries.  AE.2"""
         return self.term_at(prev.index) == prev.term
 
     def can_match(self, prev: EntryId, entries: tuple[Entry, ...]) -> bool:
-        """Whether *entries*, which follow *prev*, can stand in a log of the same cluster.
+        """Whether *entries*, which follow *prev*, could come from a log of the same cluster.
 
-        Log Matching (Figure 3.2): one id names one entry, and all before it.
+        By Log Matching (Figure 3.2), two entries with the same id must be identical, and so must
+        all entries before them.
         """
         if prev.index >= self.last_index:
             return True
@@ -160,10 +162,10 @@ class Log:
         return True
 
     def configuration_at(self, index: LogIndex, snapshot: Snapshot | None) -> Configuration:
-        """The configuration in force at *index*, given the *snapshot* that goes before.
+        """Return the configuration in effect at *index*, given the log's *snapshot*.
 
-        It is the last one appended up to there (§4.1), or the snapshot's where none was since;
-        *index* must not be before the snapshot's.
+        This is the last configuration appended at or before *index* (§4.1), or the snapshot's if
+        none has been appended since.  *index* must not be before the end of the snapshot.
         """
         first = self.first_index if snapshot is None else snapshot.last_included_index + 1
         for entry in reversed(self.between(first, index)):
@@ -174,10 +176,10 @@ class Log:
     def configurations_since(
         self, index: LogIndex, snapshot: Snapshot | None
     ) -> tuple[tuple[LogIndex, Configuration], ...]:
-        """The configuration in force at *index*, and all appended after it, each with its index.
+        """Return the configuration in effect at *index* and all later ones, with their indexes.
 
-        Where only the *snapshot* tells a configuration, it stands at the snapshot's end; *index*
-        must not be before that.
+        A configuration that is known only from *snapshot* is given the snapshot's last index.
+        *index* must not be before that.
         """
         included = 0 if snapshot is None else snapshot.last_included_index
         found = [(included, NOBODY if snapshot is None else snapshot.configuration)]
@@ -188,15 +190,15 @@ class Log:
                 found.append((entry.index, entry.payload))
         return tuple(found)
 
-    # What it can become.
+    # Deriving new logs.
 
     def append(self, entries: tuple[Entry, ...]) -> Log:
-        """This log with *entries* at its end; they must follow on without a gap."""
+        """Return this log with *entries* appended.  They must follow it without a gap."""
         if not entries:
             return self
         assert entries[0].index == self.last_index + 1, "entries continue the log"
         shared, sizes = self._entries, self._bytes
-        if len(shared) > self._length:  # another view has gone on from here: this one branches
+        if len(shared) > self._length:  # another view has already appended here, so copy
             shared, sizes = shared[: self._length], sizes[: self._length + 1]
         shared.extend(entries)
         sizes.extend(_bytes_before(entries, sizes.pop()))
@@ -209,7 +211,7 @@ class Log:
         return Log._view(self.base, self._entries, self._bytes, length)
 
     def compacted(self, base: EntryId) -> Log:
-        """This log without the entries up to *base*, which it holds.  §5.1"""
+        """This log without the entries up to and including *base*, which it must contain.  §5.1"""
         if base == self.base:
             return self
         assert self.term_at(base.index) == base.term, "only what is held can be dropped"
@@ -218,10 +220,11 @@ class Log:
         return Log._view(base, kept, self._bytes[dropped : self._length + 1], len(kept))
 
     def common_last_index(self, other: Log) -> LogIndex:
-        """The last index up to which both hold the same, for two versions of one server's log.
+        """Return the last index up to which two versions of one server's log are identical.
 
-        By Log Matching it is enough to find the last id they share, so the cost is the number
-        of entries removed, not the length.  What only one of them has compacted away both hold.
+        By Log Matching it is enough to find the last id they share, so the cost depends on the
+        number of entries removed and not on the length of the log.  Entries that only one of them
+        has compacted count as shared.
         """
         index = min(self.last_index, other.last_index)
         if self._entries is other._entries:
@@ -231,7 +234,7 @@ class Log:
             index -= 1
         return index
 
-    # A value among values.
+    # Value semantics.
 
     def __len__(self) -> int:
         return self._length
@@ -262,7 +265,10 @@ class Log:
 
 
 def _bytes_before(entries: Sequence[Entry], before: int = 0) -> array[int]:
-    """The bytes of commands before each entry, *before* the first, and last of all in total."""
+    """Return the running total of command bytes before each entry, and after the last one.
+
+    The total starts at *before*.
+    """
     sizes = [len(one.payload) if isinstance(one.payload, bytes) else 0 for one in entries]
     return array("q", accumulate(sizes, initial=before))
 

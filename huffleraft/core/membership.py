@@ -1,9 +1,10 @@
-"""How the members of a cluster change: one change at a time, through a joint configuration.
+"""Membership changes: one at a time, through a joint configuration.  Chapter 4
 
-Chapter 4.  Any two majorities of one set share a server; majorities of two different sets need
-not.  So from one set of voters to another the cluster goes through a configuration in which a
-majority of each is needed (§4.3): the leader appends it, and once it is committed, whoever leads
-then appends the new set alone.  Learners never count, and change in one step.
+Any two majorities of the same set have a server in common, but majorities of two different sets
+need not.  To move from one set of voters to another, the cluster therefore goes through a joint
+configuration that requires a majority of each (§4.3).  The leader appends it, and once it is
+committed, the leader at that time appends a configuration with only the new set.  Learners never
+count towards a quorum, so they are changed in a single step.
 """
 
 from __future__ import annotations
@@ -17,26 +18,27 @@ from huffleraft.core.roles import become_follower
 from huffleraft.core.state import Leader, Server, Transition
 from huffleraft.core.types import replace
 
-# What is asked.
+# Requesting a change.
 
 
 def configuration_request(server: Server, event: ConfigurationRequested) -> Transition:
-    """Begin the way to the configuration asked for, or say why not.
+    """Start the change to the requested configuration, or reject it with a reason.
 
-    What is in force already, and applied, needs no entry.
+    If that configuration is already in effect and applied, the request succeeds without a new
+    entry.
 
     §4.1, §4.2.1, §4.3.  Spec: ``ConfigurationRequest``.
     """
     role = server.role
     if not isinstance(role, Leader):
         return _refused(server, event, Reason.NOT_LEADER)
-    # §3.10: the log stands still, and who is to lead stays a voter.
+    # §3.10: during a transfer the log must not grow, and the target must remain a voter.
     if role.transfer is not None:
         return _refused(server, event, Reason.TRANSFER_PENDING)
     wanted = _configuration(event, server.configuration)
     if wanted is None:
         return _refused(server, event, Reason.CONFIGURATION_INVALID)
-    # Before an entry of this term is committed, an earlier leader's change may yet commit.
+    # Until an entry of this term is committed, an earlier leader's change may still commit.
     if server.commit_index < role.term_start:
         return _refused(server, event, Reason.NOT_READY)
     if server.configuration.is_joint or server.last_applied < server.membership.index:
@@ -54,7 +56,7 @@ def configuration_request(server: Server, event: ConfigurationRequested) -> Tran
 
 
 def _configuration(event: ConfigurationRequested, now: Configuration) -> Configuration | None:
-    """The configuration that *event* asks for instead of *now*; None if there can be none."""
+    """Build the configuration that *event* requests in place of *now*, or None if it is invalid."""
     voters, learners = dict(event.voters), dict(event.learners)
     named_once = len({*voters, *learners}) == len(event.voters) + len(event.learners)
     if not (voters and named_once):
@@ -68,7 +70,10 @@ def _refused(server: Server, event: ConfigurationRequested, reason: Reason) -> T
 
 
 def _in_force(server: Server) -> Committed:
-    """Where the configuration in force stands; a snapshot's end if only that tells it now."""
+    """Return the index and term of the current configuration's entry.
+
+    If only the snapshot records that configuration, this is the snapshot's last entry.
+    """
     index = server.membership.index
     term = server.log.term_at(index)
     assert term is not None, "the log begins no later than its snapshot ends"
@@ -76,10 +81,10 @@ def _in_force(server: Server) -> Committed:
 
 
 def _caught_up(server: Server, role: Leader, wanted: Configuration) -> bool:
-    """Whether each new voter holds nearly all that is committed, so that it holds up nobody.
+    """Whether every new voter has nearly all committed entries, so it will not delay commits.
 
-    However short the log is, it holds some of it: who is no learner yet, or holds nothing, has not
-    shown that it even answers.
+    However short the log is, a new voter must have at least one entry.  A server that is not a
+    learner yet, or has no entries, has not even shown that it responds.
 
     §4.2.1.
     """
@@ -90,9 +95,10 @@ def _caught_up(server: Server, role: Leader, wanted: Configuration) -> bool:
 
 
 def _risk(server: Server, role: Leader, wanted: Configuration) -> Reason | None:
-    """Why the way to *wanted* might end at its first step; None if those who answer can decide it.
+    """Return why the change to *wanted* could get stuck at its first entry, if it could.
 
-    Until the quorum has been looked at once, who never answered may be dead, or about to answer.
+    The result is None if the servers that are responding form a quorum for that entry.  Before the
+    first quorum check, a peer that has not responded may be dead, or may be about to respond.
     """
     first = server.configuration.entering(wanted)
     answering = {peer for peer, one in role.progress if one.is_heard}
@@ -107,13 +113,14 @@ def _appended(server: Server, role: Leader, configuration: Configuration) -> Ser
     return replace(server, log=extended(server, [configuration]), role=role)
 
 
-# What follows from it.
+# Completing a change.
 
 
 def leave_joint(server: Server) -> Server:
-    """Append the new set of voters once the joint configuration is committed, whoever began it.
+    """Once the joint configuration is committed, append the one with only the new voters.
 
-    The answer waits for this last one.
+    The current leader does this even if another leader started the change.  The reply to the client
+    waits for this final entry.
 
     §4.3.  Spec: ``LeaveJoint``.
     """
@@ -128,9 +135,10 @@ def leave_joint(server: Server) -> Server:
 
 
 def must_announce(old: Server, new: Server) -> bool:
-    """Whether this step commits a configuration that some do not belong to any more.
+    """Whether this step commits a configuration that removes servers.
 
-    They hear it at once: later nobody has to speak to them, and they would campaign for ever.
+    The commit must be announced immediately.  Later on, no server is obliged to contact the removed
+    ones, and they would keep campaigning forever.
 
     §4.2.2.
     """
@@ -141,10 +149,11 @@ def must_announce(old: Server, new: Server) -> bool:
 
 
 def retire(server: Server) -> Transition:
-    """Step down once the configuration without this server is committed, and applied.
+    """Step down once a configuration in which this server has no vote is committed and applied.
 
-    Until then it manages a cluster it is no voter of, and does not count itself.  Who follows
-    forgets those who left: they are a leader's to tell.
+    Until then, the leader manages a cluster in which it is not a voter, and does not count itself
+    in majorities.  A server that is not the leader forgets the removed servers, because notifying
+    them is the leader's job.
 
     §4.2.2.
     """

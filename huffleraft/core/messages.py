@@ -1,7 +1,8 @@
-"""What servers say to each other.
+"""The messages that servers exchange.
 
-Names are raft.tla's.  Every message carries the sender's id and the sender's *real* current
-term, so one rule (ALL.2) reads them all; PreVote has messages of its own instead of a flag.
+The names follow raft.tla.  Every message carries the sender's id and its *actual* current term, so
+a single rule (ALL.2) applies to all of them.  PreVote uses separate message types instead of a
+flag.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from huffleraft.core.types import EntryId, LogIndex, NodeId, Term
 
 @dataclass(frozen=True, slots=True)
 class PreVoteRequest:
-    """Would you vote for me in the term after mine?  §9.6"""
+    """Asks whether the receiver would vote for the sender in the sender's next term.  §9.6"""
 
     source: NodeId
     term: Term
@@ -24,7 +25,7 @@ class PreVoteRequest:
 
 @dataclass(frozen=True, slots=True)
 class PreVoteResponse:
-    """What I would answer to a vote request now; it binds me to nothing.  §9.6"""
+    """Says whether the sender would grant its vote now.  The answer is not binding.  §9.6"""
 
     source: NodeId
     term: Term
@@ -33,10 +34,10 @@ class PreVoteResponse:
 
 @dataclass(frozen=True, slots=True)
 class RequestVoteRequest:
-    """Vote for me in this term.  Figure 3.1, RequestVote RPC
+    """Requests a vote in this term.  Figure 3.1, RequestVote RPC
 
-    ``leadership_transfer``: the leader itself has asked the sender to campaign (§3.10), so that
-    loyalty to a leader is no reason not to answer (§4.2.3).
+    ``leadership_transfer`` is set if the leader itself asked the sender to campaign (§3.10).  The
+    receiver then handles the request despite leader stickiness (§4.2.3).
     """
 
     source: NodeId
@@ -47,7 +48,7 @@ class RequestVoteRequest:
 
 @dataclass(frozen=True, slots=True)
 class RequestVoteResponse:
-    """My vote in this term, or my refusal.  Figure 3.1, RequestVote RPC"""
+    """Grants or denies the sender's vote in this term.  Figure 3.1, RequestVote RPC"""
 
     source: NodeId
     term: Term
@@ -56,10 +57,10 @@ class RequestVoteResponse:
 
 @dataclass(frozen=True, slots=True)
 class AppendEntriesRequest:
-    """Append *entries* after *prev_log_id*; empty, it is a heartbeat.  Figure 3.1
+    """Asks the receiver to append *entries* after *prev_log_id*.  Figure 3.1
 
-    *read_round* is the newest round of leadership confirmation the leader has begun (§6.4);
-    the answer echoes it.
+    A request without entries is a heartbeat.  *read_round* is the latest round of leadership
+    confirmation that the leader has started (§6.4), and the response echoes it.
     """
 
     source: NodeId
@@ -72,12 +73,15 @@ class AppendEntriesRequest:
 
 @dataclass(frozen=True, slots=True)
 class AppendEntriesResponse:
-    """Whether the entries now stand in my log, and if not, where to look.  Figure 3.1, §3.5
+    """Reports whether the entries were accepted, and if not, where to retry.  Figure 3.1, §3.5
 
-    - ``prev_log_id`` and ``read_round`` echo the request, so a late answer is known as late.
-    - ``success``: my log equals the leader's up to ``match``, at most the request's last entry.
-    - refused: ``match`` is 0 and ``conflict`` is the last id I hold that could still agree:
-      at or before ``prev_log_id.index``, and of no later term.
+    - ``prev_log_id`` and ``read_round`` echo the request, so the leader can recognise a stale
+      response.
+    - On ``success``, the sender's log matches the leader's up to ``match``, which is at most the
+      index of the request's last entry.
+    - On rejection, ``match`` is 0 and ``conflict`` is the last id in the sender's log that could
+      still match.  It is at or before ``prev_log_id.index``, and its term is no later than that of
+      ``prev_log_id``.
     """
 
     source: NodeId
@@ -91,10 +95,10 @@ class AppendEntriesResponse:
 
 @dataclass(frozen=True, slots=True)
 class InstallSnapshotRequest:
-    """Take *snapshot* in the place of your log's beginning.  Figure 5.3, InstallSnapshot RPC
+    """Asks the receiver to replace a log prefix with *snapshot*.  Figure 5.3, InstallSnapshot RPC
 
-    It is delivered when its data is whole and durable at the receiver; the pieces in which it
-    travels are the transport's.
+    The message is delivered only once the snapshot's data is complete and durable at the receiver.
+    Splitting the data into chunks is the transport's job.
     """
 
     source: NodeId
@@ -105,9 +109,9 @@ class InstallSnapshotRequest:
 
 @dataclass(frozen=True, slots=True)
 class InstallSnapshotResponse:
-    """My log equals the leader's up to ``match``, durably; 0 refuses a leader of the past.
+    """Reports that the sender's log durably matches the leader's up to ``match``.
 
-    ``read_round`` echoes the request.
+    A ``match`` of 0 rejects a leader from an earlier term.  ``read_round`` echoes the request.
     """
 
     source: NodeId
@@ -118,7 +122,7 @@ class InstallSnapshotResponse:
 
 @dataclass(frozen=True, slots=True)
 class TimeoutNow:
-    """Campaign at once: I lead, and want you to.  §3.10"""
+    """Sent by the leader to make the receiver campaign immediately.  §3.10"""
 
     source: NodeId
     term: Term
@@ -126,10 +130,10 @@ class TimeoutNow:
 
 @dataclass(frozen=True, slots=True)
 class ReadIndexRequest:
-    """What must I have applied to serve the reads that I hold?  §6.4
+    """Asks the leader which index the sender must apply before it serves a batch of reads.  §6.4
 
-    (``source``, ``boot``, ``number``) names them and no others, ever: asked again under the same
-    name, it is the same question (W15).
+    (``source``, ``boot``, ``number``) identifies the batch and is never reused for another, so a
+    second request with the same id is a retry (W15).
     """
 
     source: NodeId
@@ -140,9 +144,10 @@ class ReadIndexRequest:
 
 @dataclass(frozen=True, slots=True)
 class ReadIndexResponse:
-    """Up to ``read_index``: I led when you asked, and nothing beyond was committed then.  §6.4
+    """Gives a follower the index that it must apply before it serves its reads.  §6.4
 
-    ``boot`` and ``number`` echo the request.
+    The sender was the leader when the request was made, and nothing after ``read_index`` was
+    committed at that time.  ``boot`` and ``number`` echo the request.
     """
 
     source: NodeId

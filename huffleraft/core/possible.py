@@ -1,8 +1,8 @@
-"""What no server can say, whatever it knows.  Such a message is not heard.
+"""Detects messages that no correct server could send, so that they can be ignored.
 
-The rules of the protocol ask how a message fits what this server knows; they take for granted
-that it fits itself.  An embedder's decoder should see to that, and say what is wrong (ours does);
-where it does not, a log with a hole in it must still not come from one bad message.
+The rules of the protocol compare a message with the server's state, and assume that the message is
+internally consistent.  The embedder's decoder should check this and report what is wrong, as ours
+does.  Even if it does not, one bad message must not be able to leave a gap in the log.
 """
 
 from __future__ import annotations
@@ -18,22 +18,25 @@ from huffleraft.core.messages import (
 from huffleraft.core.types import ORIGIN, EntryId, LogIndex, Term
 
 GREATEST = 1 << 62
-"""No term and no index gets here: a million a second would take 146,000 years.
+"""An upper bound on terms and indexes.
 
-Disks and other languages hold twice as much, so whatever follows from it can be stored and sent.
+At a million per second, reaching it would take 146,000 years.  Disk formats and other languages can
+represent twice this value, so numbers derived from it can still be stored and sent.
 """
 
 FARTHEST = 1 << 48
-"""Nobody is so many terms, or entries, behind: a million a second would take nine years.
+"""An upper bound on how many terms or entries a server can be behind.
 
-Whoever followed a number near the greatest could not go on from there, nor take back what it heard.
+At a million per second, falling this far behind would take nine years.  Without the bound, a server
+could adopt a number close to `GREATEST`, and could then neither advance nor go back.
 """
 
 
 def is_possible(message: Message, term: Term, index: LogIndex) -> bool:
-    """Whether some server could have said *message* to one in *term* whose log ends at *index*.
+    """Whether *message* could have been sent to a server in *term* whose log ends at *index*.
 
-    Answers claim nothing that their handlers do not compare with what was asked.
+    Only the term of a response is checked here, because its handler compares the rest with what was
+    requested.
     """
     if message.term > min(term + FARTHEST, GREATEST):
         return False
@@ -53,12 +56,12 @@ def is_possible(message: Message, term: Term, index: LogIndex) -> bool:
 
 
 def _can_be_held(id_: EntryId, term: Term) -> bool:
-    """Whether a log of a server in *term* can hold *id_*.  Before the first entry both are 0."""
+    """Whether the log of a server in *term* could contain *id_*, or *id_* is `ORIGIN`."""
     return (0 < id_.term <= term and 0 < id_.index <= GREATEST) or id_ == ORIGIN
 
 
 def _is_piece_of_a_log(request: AppendEntriesRequest) -> bool:
-    """Whether the entries follow on from each other, and their terms never fall.  §3.5"""
+    """Whether the entries have consecutive indexes and terms that never decrease.  §3.5"""
     prev, highest = request.prev_log_id, request.term
     index, term = prev.index, prev.term
     if not ((0 < term <= highest and 0 < index <= GREATEST) or prev == ORIGIN):

@@ -1,8 +1,8 @@
-"""What a leader learns of one peer, answer by answer.
+"""How a leader updates its record of one peer.
 
-Four facts move it: a request went out, an answer agreed, an answer refused, the stream of a
-snapshot ended.  Each is one function from a `Progress` to the next; who is asked for what, and
-when, is `replication`'s.
+Four things change the record: a request is sent, the peer accepts a request, the peer rejects one,
+or a snapshot stream ends.  Each is a function from one `Progress` to the next.  `replication`
+decides what to send to which peer, and when.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from huffleraft.core.types import EntryId, Limits, LogIndex, replace
 
 
 def may_send(progress: Progress, log: Log, limits: Limits) -> bool:
-    """Whether another request with entries may leave now, as far as this peer is concerned.
+    """Whether flow control allows sending this peer another request with entries now.
 
-    A probe waits for its answer, since all after a wrong guess would be refused; a replicating
-    peer that lacks any may have so many requests with entries under way, and bytes in them; one
-    that is installing a snapshot has no use for any.
+    A probe waits for its response, because every request that followed a wrong guess would be
+    rejected.  A replicating peer that lacks entries may have a limited number of requests and bytes
+    in flight.  A peer that is installing a snapshot cannot use entries yet.
     """
     match progress.mode:
         case Replicate(in_flight=in_flight):
             if progress.next_index > log.last_index:
-                return False  # it lacks none
+                return False  # it has been sent every entry
             few = len(in_flight) < limits.appends_in_flight
             return few and progress.mode.bytes_in_flight < limits.bytes_in_flight
         case Probe(waiting=waiting):
@@ -42,31 +42,33 @@ def may_send(progress: Progress, log: Log, limits: Limits) -> bool:
 
 
 def needs_snapshot(progress: Progress, log: Log) -> bool:
-    """Whether the entry before the next one is gone from *log*, so that nothing can follow it."""
+    """Whether the entry before ``next_index`` was compacted, so no append can refer to it."""
     return progress.next_index <= log.base.index
 
 
 def must_gather(progress: Progress) -> bool:
-    """Whether a request that is not full should wait, since an answer is on its way.
+    """Whether a request that is not full should wait because another is still in flight.
 
-    What comes meanwhile joins it: under load requests fill up by themselves, and alone none
-    waits (Nagle's rule; measured, it is the greatest lever on the cost of an operation).
+    Entries that arrive in the meantime join the batch.  Requests therefore fill up under load,
+    while a lone request is never delayed.  This is Nagle's algorithm, and in measurements it has
+    the largest effect on the cost of an operation.
     """
     return isinstance(progress.mode, Replicate) and bool(progress.mode.in_flight)
 
 
 def must_announce(progress: Progress, commit_index: LogIndex) -> bool:
-    """Whether the peer must be told *commit_index* now, in a request of its own if need be.
+    """Whether the peer must be sent *commit_index* now, in an empty request if necessary.
 
-    At once where the logs are known to agree; elsewhere it could not be used.  While an answer
-    is on its way it gathers too: it goes with what follows that answer, or alone if nothing does.
+    This applies only if the logs are known to match, since the peer could not use it otherwise.
+    While a request is in flight, the commit index waits too.  After the response it is sent with
+    the next entries, or alone if there are none.
     """
     agrees = isinstance(progress.mode, Replicate) and not must_gather(progress)
     return agrees and progress.commit_sent < commit_index
 
 
 def sent(progress: Progress, request: AppendEntriesRequest) -> Progress:
-    """*request* went out.  A replicating peer is taken at its word: the next one follows on."""
+    """Record that *request* was sent.  For a replicating peer, assume that it will be accepted."""
     commit_sent = max(progress.commit_sent, request.leader_commit)
     match progress.mode:
         case Replicate(in_flight=in_flight) if request.entries:
@@ -84,28 +86,29 @@ def sent(progress: Progress, request: AppendEntriesRequest) -> Progress:
 
 
 def stream_begun(progress: Progress, request: InstallSnapshotRequest) -> Progress:
-    """A snapshot is on its way to the peer."""
+    """Record that a snapshot is being sent to the peer."""
     return replace(progress, mode=Installing(request.snapshot.last_included_index))
 
 
 def stream_ended(progress: Progress, log: Log, newest: LogIndex, *, ok: bool) -> Progress:
-    """The stream of a snapshot ended; the *newest* one here goes up to there.
+    """Record that a snapshot stream ended.  *newest* is the last index of our latest snapshot.
 
-    What came whole is asked for at once.  What did not waits for a heartbeat: a peer that is down
-    must not be sent the same bytes in a loop.
+    After a success, the peer is probed immediately.  After a failure, the retry waits for a
+    heartbeat, so that a peer that is down is not sent the same bytes in a tight loop.
     """
     if not (ok and isinstance(progress.mode, Installing)):
         return progress
     next_index = max(progress.next_index, progress.mode.last_included_index + 1)
-    if next_index <= log.base.index:  # a later one may have gone in its place: the peer can tell
+    if next_index <= log.base.index:  # a newer snapshot may have been sent instead, so probe there
         next_index = newest + 1
     return replace(progress, next_index=next_index, mode=Probe())
 
 
 def asked_again(progress: Progress, *, streaming: bool) -> Progress:
-    """A heartbeat is due: an unanswered probe is asked again, and a snapshot begun that failed.
+    """On a heartbeat, retry an unanswered probe or a snapshot that failed to arrive.
 
-    *streaming*: one is on its way.  Who is silent is not sent another.
+    *streaming* means that a snapshot is still in flight.  A peer that is not responding is not sent
+    another one.
     """
     match progress.mode:
         case Probe(waiting=True):
@@ -119,7 +122,7 @@ def asked_again(progress: Progress, *, streaming: bool) -> Progress:
 def answered(
     progress: Progress, response: AppendEntriesResponse | InstallSnapshotResponse
 ) -> Progress:
-    """The peer lives, and has recognised this leader in *response*'s read round.  §6.2, §6.4"""
+    """Record that the peer is alive and recognised us in *response*'s read round.  §6.2, §6.4"""
     read_round = max(progress.read_round, response.read_round)
     if progress.recently_active and read_round == progress.read_round:
         return progress  # nothing new
@@ -127,14 +130,15 @@ def answered(
 
 
 def begun_anew(progress: Progress) -> Progress:
-    """The quorum was looked at: whether the peer lives is asked afresh.  §6.2"""
+    """After a quorum check, start a new interval in which the peer must respond again.  §6.2"""
     return replace(progress, recently_active=False, active_before=progress.recently_active)
 
 
 def agreed(progress: Progress, match: LogIndex, log: Log) -> Progress:
-    """The peer's log equals ours up to *match*, durably; late answers change nothing.  L.3
+    """Record that the peer's log durably matches ours up to *match*.  L.3
 
-    A peer that is installing a snapshot still needs it until it holds what *log* begins after.
+    Stale responses change nothing.  A peer that is installing a snapshot still needs it until its
+    log reaches the base of *log*.
     """
     if match <= progress.match_index and isinstance(progress.mode, Replicate):
         return progress  # nothing new
@@ -148,11 +152,11 @@ def agreed(progress: Progress, match: LogIndex, log: Log) -> Progress:
 
 
 def refused(progress: Progress, response: AppendEntriesResponse, log: Log) -> Progress:
-    """The peer does not hold the request's `prev_log_id`: guess again, further back.  L.3, §3.5
+    """The peer does not have the request's `prev_log_id`, so probe further back.  L.3, §3.5
 
-    A refusal is late, and says nothing, if it speaks of what the peer has confirmed since, or
-    of another guess than the one under way.  While a snapshot is on its way it only shows that
-    the peer lives.
+    A rejection is stale, and is ignored, if it concerns an index that the peer has since confirmed,
+    or a probe other than the current one.  While a snapshot is being sent, a rejection shows only
+    that the peer is alive.
     """
     prev_index = response.prev_log_id.index
     if prev_index <= progress.match_index or isinstance(progress.mode, Installing):
@@ -165,11 +169,12 @@ def refused(progress: Progress, response: AppendEntriesResponse, log: Log) -> Pr
 
 
 def last_possible_agreement(log: Log, hint: EntryId) -> LogIndex:
-    """The last index of *log* that may equal a log in which *hint* is the last candidate.
+    """Return the last index at which *log* could match another log, given that log's *hint*.
 
-    Where the logs agree, terms are equal, and terms never fall along a log: so an entry of a
-    later term than the hint's, at or before its index, cannot be held there.  It skips a whole
-    term of mismatch at a time, on both sides (§3.5, the conflict optimisation).
+    *hint* is the other log's last entry that could match.  Matching entries have equal terms, and
+    terms never decrease along a log.  So the other log cannot contain an entry at or before the
+    hint's index with a later term than the hint's.  This lets both sides skip a whole term of
+    mismatched entries at a time (§3.5, the conflict optimisation).
     """
     index = min(hint.index, log.last_index)
     while index > log.base.index and (log.term_at(index) or 0) > hint.term:

@@ -1,7 +1,8 @@
-"""What waits in the order in which it came, as a value.
+"""An immutable first-in, first-out queue.
 
-A leader owes an answer for each command, a disk for each write.  A tuple of them is copied whenever
-one more comes: with a hundred thousand waiting that is most of a step.
+A leader tracks every command that awaits a reply, and a server tracks every write that is not yet
+durable.  A tuple would be copied on every append, and with a hundred thousand items waiting, that
+copy would take most of the time of a step.
 """
 
 from __future__ import annotations
@@ -13,16 +14,18 @@ T = TypeVar("T")
 
 
 class Queue(Sequence[T]):
-    """A tuple to whoever looks at it, of which ``+ more`` and ``[n:]`` cost what comes and goes.
+    """Behaves like a tuple, but ``+ more`` and ``[n:]`` cost only the items added or removed.
 
-    It is a view of a shared list, as a `Log` is: what comes extends the list in place, and only new
-    views see it; any other view branches off.  What has gone is dropped with half of the list.
+    Like a `Log`, a queue is a view of a shared list.  Appending to a view that ends where the list
+    ends extends the list in place, and only the new view sees the new items.  Appending to any
+    other view copies the list.  Removed items are freed once they make up more than half of the
+    list.
     """
 
     __slots__ = ("_items", "_start", "_stop")
 
     def __init__(self, items: Iterable[T] = ()) -> None:
-        """Hold *items*."""
+        """Create a queue of *items*."""
         self._items = list(items)
         self._start, self._stop = 0, len(self._items)
 
@@ -34,8 +37,8 @@ class Queue(Sequence[T]):
         return view
 
     def __add__(self, more: Sequence[T]) -> Queue[T]:
-        """These, and *more* after them."""
-        if self._start == self._stop:  # `EMPTY` among them, which must not keep what others hold
+        """Return a queue of these items followed by *more*."""
+        if self._start == self._stop:  # the shared `EMPTY` must not keep others' items alive
             return Queue(more)
         at_the_tip = len(self._items) == self._stop
         items = self._items if at_the_tip else self._items[: self._stop]
@@ -47,7 +50,7 @@ class Queue(Sequence[T]):
     @overload
     def __getitem__(self, at: slice) -> Queue[T]: ...
     def __getitem__(self, at: int | slice) -> T | Queue[T]:
-        """One of them, or those of a slice."""
+        """Return the item at an index, or a queue of the items in a slice."""
         if isinstance(at, int):
             return self._items[range(self._start, self._stop)[at]]
         start, stop, stride = at.indices(self._stop - self._start)
@@ -62,7 +65,7 @@ class Queue(Sequence[T]):
     def __iter__(self) -> Iterator[T]:
         return map(self._items.__getitem__, range(self._start, self._stop))
 
-    # A value among values.
+    # Value semantics.
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, (Queue, tuple)):
@@ -83,7 +86,7 @@ class Queue(Sequence[T]):
 
 
 Waiting: TypeAlias = Queue[T] | tuple[T, ...]
-"""A tuple serves as well, where it is short."""
+"""A queue, or a tuple, which works just as well for a few items."""
 
 EMPTY: Queue[Any] = Queue()
-"""Nothing waits."""
+"""The empty queue."""

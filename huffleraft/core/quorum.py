@@ -1,6 +1,7 @@
-"""Majorities: the one fact on which every safety argument of Raft rests.
+"""Majorities, on which all of Raft's safety arguments depend.
 
-Any two majorities of one set share a member (§3.2).  Whatever counts servers counts here.
+Any two majorities of the same set have a member in common (§3.2).  All code that counts servers
+does so through this module.
 """
 
 from __future__ import annotations
@@ -12,20 +13,21 @@ from huffleraft.core.types import NodeId
 
 
 def majority(voters: int) -> int:
-    """The least number of *voters* of which any two choices overlap."""
+    """Return the smallest size at which any two subsets of *voters* servers must overlap."""
     return voters // 2 + 1
 
 
 def is_majority(voters: Sequence[NodeId], servers: AbstractSet[NodeId]) -> bool:
-    """Whether *servers* contain a majority of *voters*.  No voters have no majority."""
+    """Whether *servers* include a majority of *voters*.  False if there are no voters."""
     agreeing = sum(map(servers.__contains__, voters))
     return bool(voters) and agreeing >= majority(len(voters))
 
 
 def reached_by_majority(voters: Sequence[NodeId], reached: Callable[[NodeId], int]) -> int:
-    """The greatest number that a majority of *voters* has reached; there must be some.
+    """Return the highest value that a majority of *voters* has reached.
 
-    Sorted high to low, the mark at the majority's place is reached by all before it.
+    *voters* must not be empty.  With the values sorted from high to low, the result is the last one
+    needed to make up a majority, since all voters before it have reached it too.
     """
     marks = sorted((reached(voter) for voter in voters), reverse=True)
     return marks[majority(len(voters)) - 1]

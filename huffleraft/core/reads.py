@@ -1,12 +1,12 @@
-"""ReadIndex: reads that are linearizable without a log entry.  §6.4
+"""ReadIndex: linearizable reads without a log entry.  §6.4
 
-A leader may have been deposed without knowing.  So a read waits until a quorum has answered a
-round of heartbeats that began after it arrived: then nobody else had been elected when it did,
-and the commit index of that moment is as new as any.  All reads that wait share a round, peers'
-too, and the next begins when it ends.
+A leader may have been deposed without knowing it.  A read therefore waits until a quorum has
+acknowledged a round of heartbeats that began after the read arrived.  This proves that no other
+leader had been elected when the read arrived, so no server had a higher commit index at that time.
+All waiting reads share one round, including those from peers, and the next round starts when it
+ends.
 
-Whoever follows asks its leader what it must have applied, and serves the read itself
-(`forwarded_reads`).
+A follower asks its leader for the read index and then serves the read itself (`forwarded_reads`).
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from huffleraft.core.types import LogIndex, replace
 
 
 def read_request(server: Server, event: ReadRequested) -> Transition:
-    """Let the reads wait for a round that begins from now on (W15), here or at the leader.
+    """Queue the reads for a round that starts after this point (W15), here or on the leader.
 
-    Those that a lease is to confirm are the leader's, and need no round while it holds one (W16).
+    Only the leader serves lease reads, and it needs no round for them while it holds a lease (W16).
 
     Spec: ``ReadRequest``.
     """
@@ -41,9 +41,10 @@ def read_request(server: Server, event: ReadRequested) -> Transition:
 
 
 def advance_rounds(server: Server) -> Server:
-    """End the open round if a quorum has answered it, and begin the next if reads wait.
+    """End the open round if a quorum has acknowledged it, and start the next if reads are waiting.
 
-    A leader alone answers itself at once, so both may happen more than once.
+    A leader that is the only voter confirms its rounds immediately, so both can happen more than
+    once.
     """
     role = server.role
     assert isinstance(role, Leader), "rounds are a leader's"
@@ -86,10 +87,10 @@ def _without_served(role: Leader | Follower, last_applied: LogIndex) -> Leader |
 
 
 def _begin(server: Server, role: Leader, reads: Reads) -> Reads:
-    """Begin a round for all that wait.
+    """Start a round for all waiting reads.
 
-    Its index is at least this term's first entry: before that commits, the leader does not
-    know how far its predecessors committed.
+    The read index is at least the first entry of this term, because until that entry is committed,
+    the leader does not know how far earlier leaders committed.
     """
     number = reads.begun + 1
     read_index = max(server.commit_index, role.term_start)
@@ -98,7 +99,10 @@ def _begin(server: Server, role: Leader, reads: Reads) -> Reads:
 
 
 def _newest_confirmed(server: Server, role: Leader, reads: Reads) -> int:
-    """The newest round that a quorum has answered; this server answers itself at once."""
+    """Return the latest round that a quorum has acknowledged.
+
+    The leader counts as having acknowledged every round that it has started.
+    """
     answered = {peer: progress.read_round for peer, progress in role.progress}
     answered[server.id] = reads.begun
     return server.configuration.reached_by_quorum(lambda voter: answered.get(voter, 0))

@@ -1,8 +1,8 @@
-"""How a server comes to be: from what its disk holds, and in no other way.  §3.8
+"""Starting a server from the contents of its disk, which is the only way to create one.  §3.8
 
-A founder's disk holds term 1 and entry 1:1, the first configuration, the same on all founders.
-Everything volatile starts anew: a follower of nobody that knows as committed only what its
-state machine has applied (W9).
+The disk of each initial member holds term 1 and entry 1:1, the first configuration, which is
+identical on all of them.  All volatile state is reset.  The server starts as a follower with no
+leader, and knows an entry to be committed only if its state machine has applied it (W9).
 """
 
 from __future__ import annotations
@@ -25,17 +25,18 @@ def recover(
     entries: tuple[Entry, ...],
     last_applied: LogIndex,
 ) -> Transition:
-    """Make the server whose disk holds *vote*, *snapshot*, *base* and *entries*.
+    """Create the server whose disk holds *vote*, *snapshot*, *base* and *entries*.
 
-    *boot* counts this disk's starts and was made durable before this call (O6).  *last_applied*
-    is what the state machine durably holds; nothing up to there is applied again (W9).  If the
-    machine is behind *snapshot*, which a leader sent and a crash kept from it, it is to be
-    restored first (W11).
+    *boot* counts the starts from this disk, and must be durable before this call (O6).
+    *last_applied* is the index up to which the state machine is durable, and entries up to it are
+    not applied again (W9).  The state machine can be behind *snapshot* if the server crashed after
+    it received the snapshot from a leader but before it restored it.  In that case the first effect
+    is `Restore` (W11).
 
-    The server starts sticky: it cannot know to whom it promised loyalty before it stopped
-    (§4.2.3).
+    The server starts out sticky, because it cannot know whether it was sticky to a leader when it
+    stopped (§4.2.3).
 
-    Raises ValueError if the disk contradicts itself.  Spec: ``Restart``.
+    Raises ValueError if the contents of the disk are inconsistent.  Spec: ``Restart``.
     """
     log = Log(base, entries)
     included = snapshot.last_included_index if snapshot else 0
@@ -68,7 +69,7 @@ def recover(
 def _require_consistent(
     log: Log, vote: Vote, snapshot: Snapshot | None, last_applied: LogIndex
 ) -> None:
-    """Refuse, by name, what no disk of a correct server holds."""
+    """Raise a descriptive ValueError if no correct server could have written this state."""
     for contradiction in (
         _within_the_vote(log, vote),
         _within_the_log(log, snapshot, last_applied),
@@ -79,7 +80,7 @@ def _require_consistent(
 
 
 def _within_the_vote(log: Log, vote: Vote) -> str | None:
-    """What is wrong with *vote*, given the *log*: nobody holds an entry of a term to come."""
+    """Return an error message if *vote* is invalid or *log* has an entry from a later term."""
     if vote.current_term < 0 or (vote.current_term == 0 and vote.voted_for is not None):
         return (
             f"the stored vote is for {vote.voted_for} in term {vote.current_term}; terms begin at 1"
@@ -90,7 +91,7 @@ def _within_the_vote(log: Log, vote: Vote) -> str | None:
 
 
 def _within_the_log(log: Log, snapshot: Snapshot | None, last_applied: LogIndex) -> str | None:
-    """What is wrong with how far *snapshot* and machine go: the log goes as far, without a gap."""
+    """Return an error message unless *log* joins up with *snapshot* and reaches *last_applied*."""
     held = f"but the log holds {log.first_index}..{log.last_index}"
     if snapshot is None and log.base != ORIGIN:
         return f"no snapshot includes what is before the log, {held}"
@@ -103,7 +104,7 @@ def _within_the_log(log: Log, snapshot: Snapshot | None, last_applied: LogIndex)
 
 
 def _within_the_snapshot(log: Log, snapshot: Snapshot) -> str | None:
-    """What is wrong with *snapshot*, given what the *log* tells of the same entries."""
+    """Return an error message if *snapshot* and *log* disagree about entries that both cover."""
     index, term = snapshot.last_included_index, snapshot.last_included_term
     if log.term_at(index) != term:
         return (

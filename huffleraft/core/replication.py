@@ -1,8 +1,8 @@
-"""AppendEntries, as a leader sends it: how its log becomes everybody's.  §3.5, §3.6.2
+"""Log replication: the leader's side of AppendEntries.  §3.5, §3.6.2
 
-It appends what clients offer, sends each peer what it lacks, and notes who has what.  Where a peer
-lacks what the log no longer has, a snapshot goes in its place (`snapshot`).  What becomes of a
-request at its other end is told in `follower`, and when an entry is committed in `commit`.
+The leader appends clients' commands, sends each peer the entries it lacks, and records which peer
+has what.  If a peer needs entries that have been compacted, it is sent a snapshot instead
+(`snapshot`).  See `follower` for the receiving side, and `commit` for when an entry is committed.
 """
 
 from __future__ import annotations
@@ -42,19 +42,20 @@ from huffleraft.core.types import EntryId, LogIndex, NodeId, Ref, Timer, replace
 
 REPEATED_ENTRIES = 16
 REPEATED_BYTES = 1024
-"""Of commands in a probe that is asked again: hardly more than the heartbeat that it is."""
+"""Maximum bytes of commands in a retried probe, to keep it about as small as a heartbeat."""
 
 _REPEATED_PROBE = Probe(repeats=True)
 
-# What clients offer.
+# Client requests.
 
 
 def client_request(server: Server, event: ClientRequested) -> Transition:
     """Append clients' commands to the log, as many as the limits allow.
 
-    A command that can never fit is refused alone; from the first that does not fit *now* on,
-    all are, so that the accepted ones are a prefix.  During a leadership transfer none
-    is accepted: the log has to stand still for its new holder to have all of it (§3.10).
+    A command that is too large ever to fit is rejected without affecting the others.  Once a
+    command does not fit *now*, it and all later ones are rejected, so that the accepted commands
+    form a prefix.  No commands are accepted during a leadership transfer, because the log must stop
+    growing for the target to catch up (§3.10).
 
     L.2 (§3.5).  Spec: ``ClientRequest``.
     """
@@ -103,13 +104,14 @@ def extended(server: Server, payloads: Sequence[Payload]) -> Log:
     return server.log.append(tuple(entries))
 
 
-# What peers are sent.
+# Sending to peers.
 
 
 def heartbeat(server: Server) -> Transition:
-    """Let every peer hear us, and every unanswered probe be asked again.
+    """Handle the heartbeat timer: every peer is contacted, and unanswered probes are retried.
 
-    A heartbeat is an empty append at ``next_index - 1``, so a lost append shows as a refusal.
+    A heartbeat is an empty append after ``next_index - 1``.  If an earlier append was lost, the
+    peer therefore rejects the heartbeat, and the leader finds out.
 
     L.1 (§3.4).  Spec: ``AppendEntries``.
     """
@@ -124,9 +126,9 @@ def heartbeat(server: Server) -> Transition:
 
 
 def append_entries(server: Server, *, speak: bool) -> Transition:
-    """Send each peer what it lacks: entries as far as may be under way, and the commit index.
+    """Send each peer the entries it lacks, as far as flow control allows, and the commit index.
 
-    With *speak*, a peer that would get nothing gets a heartbeat.
+    With *speak*, a peer that would otherwise get nothing gets a heartbeat.
 
     L.1, L.3 (§3.5); batches and pipelining: §10.2.2; snapshots: §5.3.  Spec: ``AppendEntries``.
     """
@@ -167,7 +169,7 @@ def _feed(
 def _feed_snapshot(
     server: Server, role: Leader, peer: NodeId, progress: Progress, *, speak: bool
 ) -> tuple[Progress, list[Effect]]:
-    """Begin the stream of a snapshot if none is under way, and let the peer hear us meanwhile."""
+    """Start sending a snapshot unless one is in flight, and keep sending heartbeats meanwhile."""
     sends: list[Effect] = []
     snapshot = server.snapshot
     assert snapshot is not None, "only a snapshot moves the log's base"
@@ -185,7 +187,8 @@ def _feed_snapshot(
 def _request(
     server: Server, role: Leader, progress: Progress, entries: tuple[Entry, ...]
 ) -> AppendEntriesRequest:
-    # Who needs a snapshot hears us from the log's base on, and shows us once it holds that.
+    # A peer that needs a snapshot gets heartbeats at the log's base, and accepts one as soon as it
+    # has that entry.
     prev_index = max(progress.next_index - 1, server.log.base.index)
     prev_term = server.log.term_at(prev_index)
     assert prev_term is not None, "it is within the log"
@@ -200,11 +203,12 @@ def _request(
 
 
 def next_batch(server: Server, progress: Progress) -> tuple[Entry, ...]:
-    """The entries for the next request to a peer, within the limits; at least one if it lacks any.
+    """Return the entries for the next request to a peer, within the limits.
 
-    None while a request that would not be full had better wait.  A peer that lacks what is
-    committed keeps nobody waiting, and is caught up in far larger requests; a probe, which may be
-    refused, or never heard, is not.
+    The batch has at least one entry if the peer lacks any, unless it is not full and should wait,
+    or the request is a retried probe.  No client is waiting on a peer that lacks committed entries,
+    so such a peer is caught up with much larger requests.  Probes do not use the larger limits,
+    because they may be rejected or lost.
     """
     if progress.mode == _REPEATED_PROBE:
         return _worth_repeating(server, progress.next_index)
@@ -222,9 +226,9 @@ def next_batch(server: Server, progress: Progress) -> tuple[Entry, ...]:
 
 
 def _worth_repeating(server: Server, first: LogIndex) -> tuple[Entry, ...]:
-    """What a silent peer is sent at every heartbeat: a few small entries, or none.
+    """Return the entries to resend to a silent peer at each heartbeat: a few small ones, or none.
 
-    An answer shows as well without them where the logs agree.
+    The response shows where the logs match even if the request has no entries.
     """
     last = first + min(REPEATED_ENTRIES, server.limits.entries_per_append) - 1
     is_small = server.log.bytes_between(first, last) <= REPEATED_BYTES
@@ -232,7 +236,7 @@ def _worth_repeating(server: Server, first: LogIndex) -> tuple[Entry, ...]:
 
 
 def _fitting(entries: tuple[Entry, ...], most_bytes: int) -> int:
-    """How many of *entries* fit into a request; one does in any case."""
+    """Return how many of *entries* fit into a request.  The first is always included."""
     size = 0
     for count, entry in enumerate(entries):
         size += entry.size
@@ -241,14 +245,14 @@ def _fitting(entries: tuple[Entry, ...], most_bytes: int) -> int:
     return len(entries)
 
 
-# What peers answer.
+# Responses from peers.
 
 
 def handle_append_entries_response(server: Server, response: AppendEntriesResponse) -> Transition:
-    """Learn what a peer holds; whatever follows from it, the end of the step sees.
+    """Update the peer's progress.  The end of the step acts on the change.
 
-    An answer from a server that the configuration does not name is never counted, nor one to a
-    round that never began: it would confirm the rounds to come (W15).
+    A response from a server that is not one of our peers is ignored.  So is a response to a round
+    that has not started, because it would confirm future rounds (W15).
 
     L.3 (§3.5).  Spec: ``HandleAppendEntriesResponse``.
     """
@@ -265,6 +269,6 @@ def handle_append_entries_response(server: Server, response: AppendEntriesRespon
         table[response.source] = agreed(progress, match, server.log)
     else:
         table[response.source] = refused(progress, response, server.log)
-    if table[response.source] is known:  # it says nothing new
+    if table[response.source] is known:  # nothing new
         return server, ()
     return replace(server, role=replace(role, progress=tuple(table.items()))), ()

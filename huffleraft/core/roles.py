@@ -1,7 +1,7 @@
-"""How a server comes to follow, and what it owes when it steps down.  Figure 3.3
+"""Becoming a follower, and what a leader must do when it steps down.  Figure 3.3
 
-Every way down leads through here: a leader answers all that its clients still wait for, then
-its role value, with everything that only a leader knows, is gone.
+Every way of stepping down goes through this module.  The leader first replies to all pending client
+requests.  Its role value is then discarded, along with all leader-only state.
 """
 
 from __future__ import annotations
@@ -23,9 +23,10 @@ from huffleraft.core.types import NodeId, Term, Timer, Vote, replace
 
 
 def update_term(server: Server, term: Term, leader: NodeId | None) -> Transition:
-    """Enter the later *term* with no vote cast, as a follower of *leader*, or of nobody yet.
+    """Move to the later *term*, with no vote cast, as a follower of *leader* (None if unknown).
 
-    Stickiness outlives the change: it was promised to a leader for a time, not for a term.
+    Stickiness carries over, because it is a promise to a leader for a length of time, not for a
+    term.
 
     ALL.2 (§3.3).  Spec: ``UpdateTerm``.
     """
@@ -36,7 +37,7 @@ def update_term(server: Server, term: Term, leader: NodeId | None) -> Transition
 
 
 def become_follower(server: Server, *, leader: NodeId | None, sticky: bool) -> Transition:
-    """Follow *leader*, or wait for one.  A leader first steps down."""
+    """Follow *leader*, or wait for one if it is None.  A leader steps down first."""
     follower = replace(server, role=Follower(leader, sticky))
     return follower, _leave_office(server, leader, Reason.NOT_LEADER)
 
@@ -45,7 +46,7 @@ _PATIENCE = (ResetTimer(Timer.ELECTION), ResetTimer(Timer.STICKINESS))
 
 
 def hear_from(server: Server, leader: NodeId) -> Transition:
-    """Obey *leader*, whose term is ours, and be loyal to it for a while.
+    """Follow *leader*, which leads our term, and restart the election and stickiness timers.
 
     F.2, C.3 (§3.4); stickiness: §4.2.3.
     """
@@ -58,9 +59,9 @@ def hear_from(server: Server, leader: NodeId) -> Transition:
 
 
 def halt(server: Server, reason: str) -> Transition:
-    """Stop for good: answer every request, then say so.  W13
+    """Stop permanently: reply to every pending request, then emit `Halt`.  W13
 
-    A proposal may still commit through copies elsewhere, so its outcome is unknown.
+    A proposal may still be committed through replicas on other servers, so its outcome is unknown.
     """
     halted = replace(server, role=Follower())
     return halted, (*_leave_office(server, None, Reason.HALTED), Halt(reason))
@@ -69,7 +70,7 @@ def halt(server: Server, reason: str) -> Transition:
 def reject_asked(
     server: Server, leader: NodeId | None, reason: Reason = Reason.NOT_LEADER
 ) -> tuple[Effect, ...]:
-    """Refuse the reads for which a follower has asked a leader that it follows no more.  W15"""
+    """Reject a follower's pending reads, because it no longer follows the leader it asked.  W15"""
     if not isinstance(server.role, Follower):
         return ()
     return tuple(Reply(ref, Rejected(reason, leader)) for ref in server.role.reads.refs())
@@ -82,11 +83,11 @@ def _is_sticky_follower(server: Server) -> bool:
 def _leave_office(
     server: Server, leader: NodeId | None, reason: Reason, *, deposed: bool = False
 ) -> tuple[Effect, ...]:
-    """Answer what a leader still owes its clients, and what a follower awaited from its leader.
+    """Reply to a leader's pending requests, or reject a follower's pending reads.
 
-    Every unfinished proposal is `Unknown`, never `Rejected`: even if its entry is truncated
-    here it may commit from another log (W14; the paper's Figure 8).  A read had no effect.
-    Who is *deposed* leaves to a later term.
+    Every unfinished proposal gets `Unknown`, never `Rejected`: even if its entry is truncated here,
+    it may still be committed from another log (W14; Figure 8 of the Raft paper).  Reads have no
+    effect, so they can be rejected.  *deposed* means that the server has seen a later term.
     """
     role = server.role
     if not isinstance(role, Leader):
@@ -107,7 +108,7 @@ def _leave_office(
 def _transfer_ends(
     transfer: Transfer, leader: NodeId | None, reason: Reason, deposed: bool
 ) -> tuple[Effect, ...]:
-    """What became of a transfer: nothing, if nobody was told yet to campaign.  §3.10"""
+    """Report the outcome of a transfer, which is a rejection if TimeoutNow was not sent.  §3.10"""
     outcome: Outcome = HandedOver(transfer.to) if deposed else Unknown(leader)
     if not transfer.told:
         outcome = Rejected(reason, leader)

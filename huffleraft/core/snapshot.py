@@ -1,11 +1,11 @@
-"""Snapshots: the log's beginning, replaced by what it came to.  Chapter 5
+"""Snapshots: replacing a prefix of the log with the state that it produced.  Chapter 5
 
-Every server takes its own, of what it has applied, and drops the entries that led there.  A
-peer that needs them afterwards is sent the snapshot instead.  The data never comes here: the
-core knows up to where a snapshot goes, in which term, and under which configuration.
+Each server independently takes snapshots of the state it has applied, and drops the entries that
+they cover.  A peer that later needs those entries is sent the snapshot instead.  The core never
+sees a snapshot's data.  It knows only the last included index, its term, and the configuration.
 
-Which line of Figure 5.3 is where: IS.1, IS.5 to IS.8 in `handle_install_snapshot_request`;
-IS.2 to IS.4, the chunks, are the transport's.
+Of the lines of Figure 5.3, IS.1 and IS.5 to IS.8 are in `handle_install_snapshot_request`.
+IS.2 to IS.4 deal with chunks, and are implemented by the transport.
 """
 
 from __future__ import annotations
@@ -19,14 +19,15 @@ from huffleraft.core.roles import halt, hear_from
 from huffleraft.core.state import Leader, Server, Transition
 from huffleraft.core.types import EntryId, LogIndex, replace
 
-# Our own.
+# Taking a snapshot.
 
 
 def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
-    """Let a durable copy of the machine stand for the log up to *event.index* (W11).
+    """Compact the log, now that the state machine is durable up to *event.index* (W11).
 
-    A copy that was begun before a newer snapshot came, from here or from a leader, and ended
-    after it, is void.  Some entries stay behind it, so that a peer a little late needs none.
+    The event is ignored if a newer snapshot was taken or installed while this one was being
+    written.  Some trailing entries are kept, so that a peer that lags slightly does not need a
+    snapshot.
 
     §5.1.  Spec: ``TakeSnapshot``.
     """
@@ -45,7 +46,7 @@ def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
 
 
 def _base_behind(server: Server, index: LogIndex) -> EntryId:
-    """Where the log shall begin: so close behind *index* that what stays is within the limits."""
+    """Choose the log's new base, keeping as many entries up to *index* as the limits allow."""
     base_index = max(index - server.limits.trailing_entries, server.log.base.index)
     while server.log.bytes_between(base_index + 1, index) > server.limits.trailing_bytes:
         base_index += 1
@@ -58,18 +59,19 @@ def _last_included(server: Server) -> LogIndex:
     return server.snapshot.last_included_index if server.snapshot else 0
 
 
-# A leader's, at the peer.
+# Installing the leader's snapshot.
 
 
 def handle_install_snapshot_request(server: Server, request: InstallSnapshotRequest) -> Transition:
-    """Take a leader's snapshot in the place of the log's beginning, or of the whole log.
+    """Replace a prefix of the log, or the whole log, with the leader's snapshot.
 
-    One that includes no more than is known to be committed is already here, entry by entry.
+    A snapshot that does not go beyond our commit index is not installed, because we already have
+    everything in it.
 
     Figure 5.3, InstallSnapshot RPC (§5.3).  Spec: ``HandleInstallSnapshotRequest``.
     """
     assert request.term <= server.current_term, "update_term comes first"
-    # IS.1: a leader from the past learns our term.
+    # IS.1: reject a leader from an earlier term, which learns our term from the response.
     if request.term < server.current_term:
         return server, (_response(server, request, match=0),)
     if isinstance(server.role, Leader):
@@ -77,21 +79,21 @@ def handle_install_snapshot_request(server: Server, request: InstallSnapshotRequ
 
     server, heard = hear_from(server, request.source)
     snapshot = request.snapshot
-    # IS.5: an older one would take the machine back.
+    # IS.5: installing an older snapshot would roll the state machine back.
     if snapshot.last_included_index > server.commit_index:
         server = _installed(server, snapshot)
     return server, (*heard, _response(server, request, match=snapshot.last_included_index))
 
 
 def _installed(server: Server, snapshot: Snapshot) -> Server:
-    """*snapshot* instead of what it includes; the machine follows once it is durable (IS.8).
+    """Install *snapshot*.  The state machine is restored later, once it is durable (IS.8).
 
-    What is kept after it may yet be truncated, as it might have been before.
+    Entries that are kept after the snapshot may still be truncated later, just as before.
     """
-    # IS.6: where the log holds the last entry included, all that follows it stays.
+    # IS.6: if the log has the snapshot's last entry, keep the entries that follow it.
     if server.log.term_at(snapshot.last_included_index) == snapshot.last_included_term:
         log = server.log.compacted(snapshot.id)
-    else:  # IS.7: else it tells of another past, and goes.
+    else:  # IS.7: otherwise discard the whole log.
         log = Log(snapshot.id)
     return replace(server, snapshot=snapshot, log=log, commit_index=snapshot.last_included_index)
 
@@ -101,13 +103,13 @@ def _response(server: Server, request: InstallSnapshotRequest, match: LogIndex) 
     return Send(request.source, response)
 
 
-# On the leader: what becomes of it.
+# On the leader: the outcome of sending a snapshot.
 
 
 def handle_install_snapshot_response(
     server: Server, response: InstallSnapshotResponse
 ) -> Transition:
-    """Learn what the peer holds now.  Spec: ``HandleInstallSnapshotResponse``."""
+    """Update the peer's progress.  Spec: ``HandleInstallSnapshotResponse``."""
     role = server.role
     if not isinstance(role, Leader):
         return server, ()
@@ -122,10 +124,11 @@ def handle_install_snapshot_response(
 
 
 def snapshot_sent(server: Server, event: SnapshotSent) -> Transition:
-    """A stream has ended: ask the peer what it holds, or wait for the next heartbeat to try again.
+    """Handle the end of a stream: probe the peer, or after a failure wait for the next heartbeat.
 
-    Its word alone would be lost with one message, so no peer waits for it for ever.  Of several
-    streams to one peer, ordered by this leadership or an earlier one, the end of the last counts.
+    The peer's response is a single message that may be lost, so the leader does not rely on it
+    alone.  If several streams to one peer are open, from this term or earlier ones, only the last
+    one to end counts.
     """
     if event.to not in server.streams:
         return server, ()

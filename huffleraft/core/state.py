@@ -1,7 +1,7 @@
-"""What one server knows: the "State" box of Figure 3.1, as a value.
+"""The state of one server: the "State" box of Figure 3.1, as an immutable value.
 
-What only one role knows lives inside that role's value, so a tally or a match table cannot
-outlive the role it belongs to.  Nothing here is ever changed; handlers make new values.
+State that belongs to one role is stored in that role's value, so a vote tally or a table of match
+indexes cannot outlive the role.  Nothing here is ever mutated.  Handlers create new values.
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ from huffleraft.core.types import (
     WriteNumber,
 )
 
-# How a leader feeds one peer.
+# How a leader replicates to one peer.
 
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """The leader guesses where the logs agree: one request at a time, until an answer hits.
+    """The leader is searching for the point where the logs match, one request at a time.
 
-    ``waiting`` is set while a request is out; the next heartbeat asks again in any case, and
-    ``repeats`` what had no answer, so not all of it.
+    ``waiting`` is set while a request is in flight.  The next heartbeat retries regardless, and
+    sets ``repeats`` so that the retry carries few entries or none.
     """
 
     waiting: bool = False
@@ -40,9 +40,9 @@ class Probe:
 
 @dataclass(frozen=True, slots=True)
 class Replicate:
-    """The logs agree: requests follow one another without waiting (pipelining, §10.2.2).
+    """The logs match, so requests are sent without waiting for responses (pipelining, §10.2.2).
 
-    ``in_flight`` holds the (last index, bytes of commands) of each unanswered request that carried
+    ``in_flight`` holds (last index, bytes of commands) for each unacknowledged request that carried
     entries.
     """
 
@@ -50,16 +50,17 @@ class Replicate:
 
     @property
     def bytes_in_flight(self) -> int:
-        """The bytes of commands in all of them."""
+        """The total size of the commands in flight."""
         return sum(size for _, size in self.in_flight)
 
 
 @dataclass(frozen=True, slots=True)
 class Installing:
-    """The peer needs entries that the log no longer has: a snapshot is on its way.  §5.3
+    """The peer needs entries that have been compacted, so it is being sent a snapshot.  §5.3
 
-    Until its stream has arrived, or the peer shows that it holds the log's base, it gets nothing
-    but heartbeats.  After one that failed another begins at a heartbeat, if the peer is heard.
+    The peer gets only heartbeats until the snapshot has arrived, or until it shows that it has the
+    log's base.  If the stream fails, a later heartbeat starts another, provided that the peer is
+    responding.
     """
 
     last_included_index: LogIndex
@@ -67,15 +68,15 @@ class Installing:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """What a leader knows of one peer.  Figure 3.1, volatile state on leaders
+    """The leader's view of one peer.  Figure 3.1, volatile state on leaders
 
-    - ``match_index``: the peer's log equals ours up to here, durably; it never falls.
-    - ``next_index``: the next entry to send; always above ``match_index``.
-    - ``commit_sent``: the greatest commit index a request to it has carried.
-    - ``read_round``: the newest round it has answered (§6.4).
-    - ``recently_active``: it has answered since the last check of the quorum.
-    - ``active_before``: it had answered in the interval before, or has voted for this leader; None
-      if nobody knows yet, since it is a peer for less than that.
+    - ``match_index``: the peer's log durably matches ours up to this index.  It never decreases.
+    - ``next_index``: the next entry to send, which is always above ``match_index``.
+    - ``commit_sent``: the highest commit index sent to the peer.
+    - ``read_round``: the latest round that the peer has acknowledged (§6.4).
+    - ``recently_active``: whether the peer has responded since the last quorum check.
+    - ``active_before``: whether it responded in the interval before that, or voted for this leader.
+      None if it has not been a peer long enough to know.
     """
 
     next_index: LogIndex
@@ -88,16 +89,16 @@ class Progress:
 
     @property
     def is_heard(self) -> bool:
-        """Whether it has answered lately.  Of a new peer, as of all in a new term, nobody knows."""
+        """Whether the peer has responded recently.  False if that is not known yet."""
         return self.recently_active or bool(self.active_before)
 
 
-# What a leader owes its clients.
+# Pending reads, leases and leadership transfers.
 
 
 @dataclass(frozen=True, slots=True)
 class ReadAsk:
-    """A peer's question what it must have applied, by the name that no other question has (W15)."""
+    """The unique id of a peer's ReadIndex request (W15)."""
 
     node: NodeId
     boot: int
@@ -106,11 +107,11 @@ class ReadAsk:
 
 @dataclass(frozen=True, slots=True)
 class ReadRound:
-    """Reads that are served together once a quorum has answered this round.  §6.4
+    """Reads that are served together once a quorum has acknowledged this round.  §6.4
 
-    ``read_index`` is what must be applied before they are: the commit index when the round
-    began, and no less than the first entry of the leader's own term.  ``asks`` are peers', to whom
-    it is told.
+    ``read_index`` must be applied before they are served.  It is the commit index when the round
+    began, or the first entry of the leader's term if that is higher.  ``asks`` are the ReadIndex
+    requests from peers that will be answered with this index.
     """
 
     number: int
@@ -121,10 +122,11 @@ class ReadRound:
 
 @dataclass(frozen=True, slots=True)
 class Reads:
-    """All reads a leader holds: of the round under way, of the next, and confirmed ones.
+    """A leader's pending reads: those in the open round, the next round, and confirmed rounds.
 
-    ``begun`` counts the rounds of this leadership.  At most one is open; what arrives
-    meanwhile, ``waiting`` and peers' ``asks``, waits for the next, which begins when that one ends.
+    ``begun`` counts the rounds that this leader has started in its term.  At most one round is open
+    at a time.  Local reads (``waiting``) and peers' requests (``asks``) that arrive meanwhile wait
+    for the next round, which starts when the open one ends.
     """
 
     begun: int = 0
@@ -134,17 +136,19 @@ class Reads:
     confirmed: tuple[ReadRound, ...] = ()
 
     def refs(self) -> tuple[Ref, ...]:
-        """Every read that has no answer yet."""
+        """Return all reads that have not been answered yet."""
         rounds = (*self.confirmed, self.open) if self.open else self.confirmed
         return (*(ref for one in rounds for ref in one.refs), *self.waiting)
 
 
 @dataclass(frozen=True, slots=True)
 class AskedReads:
-    """All reads a follower holds: of the question under way, of the next, and answered ones.  W15
+    """A follower's pending reads, grouped by the state of their ReadIndex request.  W15
 
-    At most one question is open, of ``number``; what arrives meanwhile waits for the next.
-    ``repeats`` counts how often it was asked again; ``round`` is the newest that the leader began.
+    At most one request is outstanding.  Its id is ``number`` and it covers the reads in ``open``.
+    Reads that arrive meanwhile are ``waiting`` for the next request, and those that have their read
+    index are ``confirmed``.  ``repeats`` counts the retries of the outstanding request, and
+    ``round`` is the latest round that the leader is known to have started.
     """
 
     number: int | None = None
@@ -155,16 +159,17 @@ class AskedReads:
     round: int = field(default=0, repr=False)
 
     def refs(self) -> tuple[Ref, ...]:
-        """Every read that has no answer yet."""
+        """Return all reads that have not been answered yet."""
         return (*(ref for one in self.confirmed for ref in one.refs), *self.open, *self.waiting)
 
 
 @dataclass(frozen=True, slots=True)
 class Lease:
-    """A timer was started before ``round`` left: until it fires nobody else is elected.  §6.4.1
+    """A leader's lease, whose timer was started before ``round`` was sent.  §6.4.1
 
-    ``held``: a quorum has answered that round, or a later one, so each of them is loyal for longer
-    than the timer runs (O5).
+    ``held`` is set once a quorum has acknowledged that round or a later one.  Each server in that
+    quorum stays sticky for longer than the timer runs (O5), so no other leader can be elected
+    before the timer expires.
     """
 
     round: int
@@ -173,9 +178,9 @@ class Lease:
 
 @dataclass(frozen=True, slots=True)
 class Transfer:
-    """The leader transfers leadership to the voter *to*, as the request *ref* wants.  §3.10
+    """A leadership transfer to the voter *to*, started by the request *ref*.  §3.10
 
-    ``told``: TimeoutNow has been sent, so the voter may campaign at any time from now on.
+    ``told`` is set once TimeoutNow has been sent.  From then on the voter may campaign at any time.
     """
 
     ref: Ref
@@ -188,10 +193,11 @@ class Transfer:
 
 @dataclass(frozen=True, slots=True)
 class Follower:
-    """Obeys a leader, once it has heard from one.
+    """Follows a leader, once it has heard from one.
 
-    ``sticky``: it has heard a leader (or started) less than a minimum election timeout ago,
-    and so helps nobody depose one (§4.2.3).  ``reads``: what it has asked that leader for.
+    ``sticky`` is set if the server heard from a leader, or started, less than a minimum election
+    timeout ago.  It will then not help another server depose the leader (§4.2.3).  ``reads`` holds
+    the reads that this follower serves with a read index from that leader.
     """
 
     leader: NodeId | None = None
@@ -201,7 +207,7 @@ class Follower:
 
 @dataclass(frozen=True, slots=True)
 class PreCandidate:
-    """Asks whether it could win, before it disturbs anybody's term.  §9.6"""
+    """Checks whether it could win an election before it makes any server change term.  §9.6"""
 
     votes_granted: frozenset[NodeId]
 
@@ -215,17 +221,19 @@ class Candidate:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leader:
-    """Replicates its log; begins its term knowing nothing of the others.  §3.5
+    """Replicates its log.  At the start of its term it knows nothing of its peers' logs.  §3.5
 
-    - ``progress``: one for each peer, in the configuration's order.
-    - ``term_start``: the index of this term's no-op, the first entry it may count (§3.6.2).
-    - ``proposals``: (index, ref) of its clients' entries that have no answer yet, ascending.
-    - ``uncommitted_bytes``: bytes of commands above the commit index.
-    - ``disk_witness``: the oldest write that was not durable at the last check of the
-      quorum; if it still is not at the next, this server's own disk has failed it (W13).
-    - ``transfer``: to whom leadership is being transferred (§3.10); meanwhile the log stands still.
-    - ``lease``: one that is held, or sought; ``may_lease`` is over, for the rest of the term, once
-      anybody was told to campaign: that word may arrive at any time (W16).
+    - ``progress``: one record per peer, in the configuration's order.
+    - ``term_start``: the index of this term's no-op, the first entry that it may commit by counting
+      replicas (§3.6.2).
+    - ``proposals``: (index, ref) for each client request that awaits a reply, in ascending order.
+    - ``uncommitted_bytes``: the total size of the commands after the commit index.
+    - ``disk_witness``: the oldest write that was not durable at the last quorum check.  If it is
+      still not durable at the next check, the leader considers its disk stalled (W13).
+    - ``transfer``: the leadership transfer in progress (§3.10), during which nothing is appended.
+    - ``lease``: the lease that the leader holds or is acquiring.
+    - ``may_lease``: cleared for the rest of the term once TimeoutNow has been sent, because that
+      message may arrive at any later time (W16).
     """
 
     progress: tuple[tuple[NodeId, Progress], ...]
@@ -242,15 +250,15 @@ class Leader:
 Role: TypeAlias = Follower | PreCandidate | Candidate | Leader
 
 
-# What the disk knows, and what it has been told.
+# Durable state and outstanding writes.
 
 
 @dataclass(frozen=True, slots=True)
 class OutstandingWrite:
-    """What will be true of the disk once this write is durable, as far as it is still wanted.
+    """The state that the disk will hold once this write is durable.
 
-    ``last_index`` is lowered by every later truncation (W6): what is cut is never claimed.
-    ``snapshot_index`` is 0 before the first snapshot.
+    Every later truncation lowers ``last_index`` (W6), so that truncated entries are never reported
+    as durable.  ``snapshot_index`` is 0 until the first snapshot.
     """
 
     number: WriteNumber
@@ -261,12 +269,12 @@ class OutstandingWrite:
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """The write stream of this boot: what is durable, and what is on its way.
+    """Tracks the writes of this boot: the state that is durable, and the writes in flight.
 
-    - ``issued``: the number of the last write; 0 before the first.
-    - ``vote``, ``last_index`` and ``snapshot_index`` are durable now; truncations cut the second
-      (W6).
-    - ``outstanding``: the writes issued and not yet durable, oldest first.
+    - ``issued``: the number of the latest write, or 0 before the first.
+    - ``vote``, ``last_index`` and ``snapshot_index``: the state that is durable now.  A truncation
+      lowers ``last_index`` (W6).
+    - ``outstanding``: the writes that have been issued but are not yet durable, oldest first.
     """
 
     vote: Vote
@@ -276,20 +284,20 @@ class Disk:
     outstanding: Waiting[OutstandingWrite] = EMPTY
 
 
-# Who belongs to the cluster.
+# Cluster membership.
 
 
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """The configuration in force, and who is on the way out.  Kept because finding it is a walk.
+    """The current configuration and the departing servers, cached to avoid scanning the log.
 
-    - ``configuration`` is the last one in the log, in force from its append on (§4.1), or the
-      snapshot's.
-    - ``index`` is where it stands in the log, or the snapshot's end where that tells it.  At or
-      below the commit index it will stay in force until another is appended.
-    - ``leaving`` are the (node id, address) of those whom it does not name any more and who still
-      have to be spoken to: members of the configurations before it while it is not committed, and,
-      by a leader, until they have been told that it is.
+    - ``configuration`` is the last one in the log, which takes effect when it is appended (§4.1),
+      or else the snapshot's.
+    - ``index`` is its log index, or the snapshot's last index if it comes from the snapshot.  Once
+      ``index`` is committed, the configuration stays in effect until another is appended.
+    - ``leaving`` holds (node id, address) for removed servers that must still be contacted.  These
+      are the members of earlier configurations while the current one is uncommitted.  A leader
+      keeps them until they have been notified of the commit.
     """
 
     configuration: Configuration
@@ -299,19 +307,19 @@ class Membership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Server:
-    """One server, whole.  Equal values behave equally; there is nothing else to know.
+    """The complete state of one server.  Equal values behave identically.
 
     ``last_applied`` is below the log's base only while an installed snapshot is not yet durable,
-    and so not yet restored.  ``reads_asked`` counts the questions of this boot, whose numbers are
-    never used again (W15).  ``streams`` names a peer for each snapshot ordered for it whose end was
-    not told yet, under whichever leadership.
+    and therefore not yet restored.  ``reads_asked`` counts the ReadIndex requests of this boot, so
+    that their numbers are never reused (W15).  ``streams`` lists the recipient of each
+    `SendSnapshot` whose end has not been reported yet, including those from earlier terms.
     """
 
     id: NodeId
     boot: int
     limits: Limits
 
-    # Persistent: what Figure 3.1 puts on stable storage.  `disk` knows how much already is.
+    # Persistent: what Figure 3.1 puts on stable storage.  `disk` tracks how much is durable.
     vote: Vote
     snapshot: Snapshot | None
     log: Log
@@ -332,7 +340,7 @@ class Server:
 
     @property
     def leader(self) -> NodeId | None:
-        """Who leads the current term, as far as this server knows."""
+        """The leader of the current term, if this server knows it."""
         match self.role:
             case Leader():
                 return self.id
@@ -343,18 +351,18 @@ class Server:
 
     @property
     def configuration(self) -> Configuration:
-        """The configuration in force: the last one in the log, committed or not.  §4.1"""
+        """The configuration in effect: the last one in the log, committed or not.  §4.1"""
         return self.membership.configuration
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
-        """Everybody else who gets a leader's log: members, and those who are leaving."""
+        """The other servers that a leader replicates to: members and departing servers."""
         leaving = {node for node, _ in self.membership.leaving}
         return tuple(sorted(leaving.union(self.configuration.members) - {self.id}))
 
     @property
     def is_sticky(self) -> bool:
-        """Whether it leads, or heard a leader so lately that it helps nobody depose it.  §4.2.3"""
+        """Whether it is sticky: it is the leader, or has recently heard from one.  §4.2.3"""
         match self.role:
             case Leader():
                 return True
@@ -365,4 +373,4 @@ class Server:
 
 
 Transition: TypeAlias = tuple[Server, tuple[Effect, ...]]
-"""What every handler returns: the server after, and what it asks of the world."""
+"""The result of a handler: the server's new state, and the effects to carry out."""

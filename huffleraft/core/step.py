@@ -1,8 +1,9 @@
-"""The one way in: an event meets a server.
+"""The entry point of the core: `step` delivers an event to a server.
 
-`step` finds the handler, and then does what every step ends with, whoever handled it: number
-the write, commit what a quorum holds, begin and end read rounds, feed the peers, apply, answer,
-hand over.
+It calls the handler for the event, and then does the work that ends every step, whichever handler
+ran.  It commits the entries that a quorum has stored, issues the write, starts and ends read
+rounds, sends entries to peers, applies entries, replies to clients, and advances a leadership
+transfer.
 """
 
 from __future__ import annotations
@@ -93,15 +94,15 @@ from huffleraft.core.types import LogIndex, Timer, replace
 
 
 def step(server: Server, event: Event) -> Transition:
-    """The server after *event*, and what it asks of the world, in the order to be carried out.
+    """Return the server's state after *event*, and the effects to carry out, in order.
 
-    Pure: equal arguments give equal results, and nothing else happens.  It raises nothing at a
-    peer; an AssertionError means that this program is wrong, or that the embedder broke one of
-    its obligations.
+    This is a pure function: equal arguments give equal results, and there are no side effects.
+    Nothing that a peer sends makes it raise.  An AssertionError means that the core has a bug, or
+    that the embedder broke one of its obligations.
     """
     new, effects = _handle(server, event)
     if new is server and not effects and isinstance(event, Received):
-        return server, ()  # no news: what ends a step is done, or waits for a write under way
+        return server, ()  # nothing changed, so the end of the step has no new work to do
     if isinstance(new.role, Leader):
         new = leave_joint(advance_commit_index(new))
     new, persist = issue_write(server, new)
@@ -115,7 +116,7 @@ def step(server: Server, event: Event) -> Transition:
 
 
 def _lead_on(old: Server, new: Server, event: Event) -> Transition:
-    """What every step of a leader ends with."""
+    """Finish a step on a leader."""
     new, leased = keep_lease(old, advance_rounds(new))
     new, sends = append_entries(new, speak=_must_speak(old, new, event))
     new, told = answer_asks(new)
@@ -126,14 +127,14 @@ def _lead_on(old: Server, new: Server, event: Event) -> Transition:
 
 
 def _follow_on(old: Server, new: Server, event: Event) -> Transition:
-    """What every step of anybody else ends with."""
+    """Finish a step on a server that is not the leader."""
     new, answers = _apply(new)
     new, farewell = retire(new)
     new, asked = ask_leader(old, new, event)
     return new, (*answers, *farewell, *asked)
 
 
-# Finding the handler.
+# Dispatching to the handler.
 
 
 def _handle(server: Server, event: Event) -> Transition:
@@ -167,9 +168,9 @@ _LEADERS_SAY = (AppendEntriesRequest, TimeoutNow)
 
 
 def _receive(server: Server, message: Message) -> Transition:
-    """Answer a peer: stickiness first, then terms, then the message's own rules.  F.1
+    """Handle a message: check stickiness, then the term, then the message's own rules.  F.1
 
-    What nobody else can have said is not heard.
+    A message that no other server could have sent is ignored.
 
     Spec: ``Receive``, ``UpdateTerm``, ``DropStaleResponse``.
     """
@@ -177,12 +178,12 @@ def _receive(server: Server, message: Message) -> Transition:
         return server, ()
     if not is_possible(message, server.current_term, server.log.last_index):
         return server, ()
-    # §4.2.3: whoever has a leader neither votes nor even looks at the term, unless that leader
-    # wants to be succeeded.
+    # §4.2.3: a server with a current leader ignores vote requests, and does not even adopt their
+    # term, unless that leader is transferring leadership.
     if isinstance(message, _CANDIDATES_ASK) and server.is_sticky and not _by_transfer(message):
         return server, ()
     effects: tuple[Effect, ...] = ()
-    # ALL.2: a later term makes anybody a follower in it, of its leader if that is who speaks.
+    # ALL.2: on a later term, become a follower, of the sender if it is that term's leader.
     if message.term > server.current_term:
         leader = message.source if isinstance(message, _LEADERS_SAY) else None
         server, effects = update_term(server, message.term, leader)
@@ -212,7 +213,7 @@ def _dispatch(server: Server, message: Message) -> Transition:
             return handle_timeout_now(server, message)
         case ReadIndexRequest():
             return handle_read_index_request(server, message)
-        # An answer from an earlier term is to a question nobody asks any more.
+        # A response from an earlier term answers a request that no longer matters.
         case PreVoteResponse():
             return (server, ()) if stale else handle_pre_vote_response(server, message)
         case RequestVoteResponse():
@@ -243,13 +244,14 @@ def _expire(server: Server, timer: Timer) -> Transition:
             assert_never(timer)
 
 
-# What every step ends with.
+# The end of every step.
 
 
 def _must_speak(old: Server, new: Server, event: Event) -> bool:
-    """Whether every peer must hear from the leader now.
+    """Whether the leader must send something to every peer now.
 
-    A heartbeat is due, or a round began, or some have to hear that they left.
+    It must if a heartbeat is due, a read round has started, or servers have to learn that they were
+    removed.
     """
     assert isinstance(new.role, Leader), "nobody else speaks first"
     if isinstance(event, TimerExpired) and event.timer is Timer.HEARTBEAT:
@@ -261,10 +263,10 @@ def _must_speak(old: Server, new: Server, event: Event) -> bool:
 
 
 def _apply(server: Server) -> Transition:
-    """Hand over what is committed *and* durable here, then answer those who waited for it.
+    """Apply the entries that are committed *and* durable locally, then reply to their clients.
 
-    A machine must never be ahead of its own log (W10); an answer stands after the `Apply` it
-    rests on (W14).
+    The state machine must never be ahead of the durable log (W10).  A reply comes after the `Apply`
+    that it depends on (W14).
 
     ALL.1 (§3.5).  Spec: ``Apply``.
     """
@@ -280,7 +282,7 @@ def _apply(server: Server) -> Transition:
 
 
 def _restore(server: Server) -> Transition:
-    """Replace the machine by an installed snapshot once that is durable, and go on from there.
+    """Restore the state machine from an installed snapshot once it is durable, then apply more.
 
     IS.8 (§5.3), W11.
     """
@@ -293,7 +295,10 @@ def _restore(server: Server) -> Transition:
 
 
 def _answer_proposals(server: Server, upto: LogIndex) -> tuple[Role, list[Effect]]:
-    """The role without the proposals up to index *upto*, and their answers.  L.2 (§3.5)"""
+    """Remove the proposals up to *upto* from the role, and return it with their replies.
+
+    L.2 (§3.5).
+    """
     role, replies = server.role, list[Effect]()
     if not isinstance(role, Leader) or not role.proposals or role.proposals[0][0] > upto:
         return role, replies

@@ -1,12 +1,13 @@
-"""Leadership transfer: a leader makes way for a voter of its choice.  §3.10
+"""Leadership transfer: a leader hands over to a voter of its choice.  §3.10
 
-A leader that stops, or that somebody wants elsewhere, need not be missed for an election timeout
-first.  It takes no more proposals, lets its target catch up, and says TimeoutNow; the target then
-campaigns at once, and asks even those who still obey the old leader (§4.2.3).  An election is an
-election: nothing here can make two leaders of one term, or elect whoever lacks what is committed.
+When a leader is shutting down, or an operator wants a different leader, the cluster need not wait
+for an election timeout.  The leader stops accepting proposals, lets the target catch up, and sends
+it TimeoutNow.  The target campaigns immediately, and even servers that are still sticky consider
+its request (§4.2.3).  The election is otherwise a normal one, so a transfer cannot produce two
+leaders in one term, or elect a server that lacks committed entries.
 
-What was proposed before is answered before TimeoutNow is said, so that a transfer leaves nobody
-in doubt.  Reads go on: each is confirmed by a quorum in any case.
+All earlier proposals are answered before TimeoutNow is sent, so a transfer leaves no client with an
+unknown outcome.  Reads continue during a transfer, since each is confirmed by a quorum anyway.
 """
 
 from __future__ import annotations
@@ -31,10 +32,11 @@ from huffleraft.core.types import NodeId, Timer, replace
 
 
 def transfer_request(server: Server, event: TransferRequested) -> Transition:
-    """Begin to transfer leadership, or say why not.
+    """Start a leadership transfer, or reject it with a reason.
 
-    Not while the members change: whom the new configuration does not name could not lead long,
-    and leadership would move as its voters do.
+    A transfer is rejected during a membership change.  A target that is not in the new
+    configuration could not lead for long, and the leader would be changing at the same time as the
+    voters.
 
     §3.10.  Spec: ``TransferRequest``.
     """
@@ -62,9 +64,10 @@ def _refused(server: Server, event: TransferRequested, reason: Reason) -> Transi
 
 
 def _best(server: Server, role: Leader, voters: list[NodeId]) -> NodeId | None:
-    """Of *voters* the one that holds most of the log; None if none can be caught up in time.
+    """Return the one of *voters* with the most of our log, or None if none can catch up in time.
 
-    Those who are silent, or lack much, would only have clients wait until the transfer expires.
+    Choosing a voter that is unresponsive or far behind would only block clients until the transfer
+    times out.
     """
     table = dict(role.progress)
     able = [voter for voter in voters if _can_catch_up(server, table[voter])]
@@ -78,9 +81,9 @@ def _can_catch_up(server: Server, progress: Progress) -> bool:
 
 
 def say_timeout_now(server: Server) -> Transition:
-    """Tell the target to campaign, once it holds the whole log and no proposal is unanswered.
+    """Send TimeoutNow once the target has the whole log and all proposals have been answered.
 
-    Once: a second word could reach it when leadership is not to move any more.
+    It is sent only once, because a second copy could arrive after the transfer has been abandoned.
 
     §3.10.  Spec: ``TimeoutNow``.
     """
@@ -96,9 +99,9 @@ def say_timeout_now(server: Server) -> Transition:
 
 
 def transfer_expired(server: Server) -> Transition:
-    """The target has not taken over in time: lead on.
+    """Abandon the transfer and remain leader, because the target did not take over in time.
 
-    If it was told to campaign it may still do so, now or when that word arrives.
+    If TimeoutNow was sent, the target may still campaign, either now or whenever it arrives.
 
     §3.10.  Spec: ``TransferExpired``.
     """
@@ -114,9 +117,9 @@ def transfer_expired(server: Server) -> Transition:
 
 
 def handle_timeout_now(server: Server, message: TimeoutNow) -> Transition:
-    """Campaign at once, without a pre-vote: the leader itself wants it.
+    """Campaign immediately, without a pre-vote, because the leader has asked us to.
 
-    A late word, of a term that is over, moves nobody; nor does any word move who may not vote.
+    The message is ignored if it is from an earlier term, or if this server may not campaign.
 
     §3.10, §4.2.2.  Spec: ``HandleTimeoutNow``.
     """

@@ -1,7 +1,8 @@
-"""The words that everything else is said in: ids, terms, indexes, entries, limits.
+"""The basic types: ids, terms, indexes, timers and limits.
 
-These are plain values without behaviour worth a name, and `replace`, which makes one value
-from another.  They rest on nothing, and every other file of the core rests on them.
+These are plain values with almost no behaviour.  The module also has `replace`, which copies a
+value with some fields changed.  It imports nothing from the core, and the rest of the core builds
+on it.
 """
 
 from __future__ import annotations
@@ -13,27 +14,31 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 NodeId: TypeAlias = str
-"""Names one node for as long as its disk lives; never given again (obligation O6)."""
+"""Identifies one node for the lifetime of its disk, and is never reused (obligation O6)."""
 
 Term: TypeAlias = int
-"""Raft's logical clock: at most one leader in each.  Starts at 0; founders begin in 1.  §3.3"""
+"""Raft's logical clock, with at most one leader per term.  §3.3
+
+It starts at 0.  The initial members of a cluster start in term 1.
+"""
 
 LogIndex: TypeAlias = int
-"""A position in the log; the first entry is 1, and 0 stands before it.  §3.5"""
+"""A position in the log.  The first entry has index 1, and 0 means "before the first".  §3.5"""
 
 WriteNumber: TypeAlias = int
-"""Counts this boot's writes from 1; write k durable implies every earlier one durable."""
+"""Numbers this boot's writes from 1.  If a write is durable, so are all earlier ones."""
 
 Ref: TypeAlias = int
-"""The embedder's name for one outstanding request; it never leaves the node (O6)."""
+"""The embedder's id for one outstanding request.  It is never sent to other nodes (O6)."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class EntryId:
-    """Where an entry stands and which term made it; ordered as logs are compared.
+    """The term and index of an entry, ordered the way Raft compares logs.
 
-    The field order *is* the rule of §3.6.1: the later term wins, and of equal terms the
-    longer log.  Under Log Matching an id names one command and all that precedes it.
+    The order of the fields implements the rule of §3.6.1: the later term wins, and if the terms are
+    equal, the longer log wins.  By Log Matching, an id identifies one entry and all entries before
+    it.
     """
 
     term: Term
@@ -41,29 +46,29 @@ class EntryId:
 
 
 ORIGIN = EntryId(0, 0)
-"""The id before the first entry, which all logs share."""
+"""The id that precedes the first entry in every log."""
 
 
 class Timer(Enum):
-    """What may fall due.  Durations and dice belong to the embedder (obligations O4, O5)."""
+    """A server's timers.  The embedder chooses and randomises their durations (O4, O5)."""
 
     ELECTION = "election"
-    """No leader was heard for a randomised while: campaign.  §3.4"""
+    """Starts a campaign after a randomised time without contact from a leader.  §3.4"""
     HEARTBEAT = "heartbeat"
-    """The leader speaks, even with nothing to say.  §3.4"""
+    """Makes the leader contact its peers, even if it has no entries to send.  §3.4"""
     CHECK_QUORUM = "check-quorum"
-    """The leader asks itself whether a quorum, and its own disk, still answers.  §6.2"""
+    """Makes the leader check that a quorum, and its own disk, are still responding.  §6.2"""
     STICKINESS = "stickiness"
-    """For so long after hearing a leader a server helps nobody depose it.  §4.2.3"""
+    """Restarted on contact from a leader.  While it runs, vote requests are ignored.  §4.2.3"""
     TRANSFER = "transfer"
-    """For so long a leader waits for the node it transfers leadership to.  §3.10"""
+    """Limits how long a leader waits for the target of a leadership transfer.  §3.10"""
     LEASE = "lease"
-    """For so long after it began a round a leader is sure that no other is elected.  §6.4.1"""
+    """Limits how long after starting a round a leader may assume that it still leads.  §6.4.1"""
 
 
 @dataclass(frozen=True, slots=True)
 class Vote:
-    """What must never be forgotten about elections.  Figure 3.1, persistent state; §3.8"""
+    """The election state that must survive a crash.  Figure 3.1, persistent state; §3.8"""
 
     current_term: Term = 0
     voted_for: NodeId | None = None
@@ -78,32 +83,32 @@ _AT_LEAST = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """How much of anything may be under way.  Counts, and bytes of commands."""
+    """Limits on batching, buffering and lag.  Sizes in bytes count only the commands."""
 
     entries_per_append: int = 1024
-    """Entries in one AppendEntries request, at most."""
+    """Maximum number of entries in one AppendEntries request."""
     bytes_per_append: int = 1 << 20
-    """Bytes of commands in one AppendEntries request; a single larger entry goes alone."""
+    """Maximum bytes in one AppendEntries request.  An entry larger than this is sent alone."""
     appends_in_flight: int = 8
-    """Unanswered AppendEntries requests with entries, for each replicating peer."""
+    """Maximum unacknowledged AppendEntries requests with entries, per replicating peer."""
     bytes_in_flight: int = 16 << 20
-    """Bytes of commands in them; as soon as there are as many, the next request waits."""
+    """Once the requests in flight to a peer hold this many bytes, the next request waits."""
     catch_up_entries: int = 8192
-    """Entries in one AppendEntries request to a peer that lacks what is committed, at most."""
+    """Maximum entries in one AppendEntries request to a peer that lacks committed entries."""
     catch_up_bytes: int = 4 << 20
-    """Bytes of commands in such a request; a single larger entry goes alone."""
+    """Maximum bytes in such a request.  An entry larger than this is sent alone."""
     uncommitted_bytes: int = 16 << 20
-    """Bytes of commands appended here and not yet committed; beyond it requests are refused."""
+    """Maximum bytes appended but not yet committed.  Requests beyond this are rejected."""
     command_bytes: int = (2 << 20) + (16 << 10)
-    """Bytes of one command; a larger one is refused.  Two values of 1 MiB fit, with their key."""
+    """Maximum size of one command.  The default fits two values of 1 MiB and their key."""
     trailing_entries: int = 1000
-    """Entries kept behind a snapshot, for peers that are a little late; may be 0."""
+    """Entries kept in the log before a snapshot's end, for peers that lag slightly.  May be 0."""
     trailing_bytes: int = 64 << 20
-    """Bytes of commands in them; of larger ones fewer are kept.  May be 0."""
+    """Maximum bytes in the trailing entries, so fewer are kept if they are large.  May be 0."""
     promotion_lag: int = 1000
-    """Entries that a learner may be behind the commit index and still become a voter; may be 0."""
+    """How many entries a learner may lag the commit index and still be promoted.  May be 0."""
     lease: bool = False
-    """Whether leaders keep leases.  Only where clocks hold what O5 asks of them (W16)."""
+    """Whether leaders use leases.  This is safe only if the clocks satisfy O5 (W16)."""
 
     def __post_init__(self) -> None:
         for name in self.__slots__:
@@ -126,17 +131,18 @@ class Limits:
             raise ValueError(msg)
 
 
-# Making one value from another.
+# Copying a value with changes.
 
 if TYPE_CHECKING:
     from dataclasses import replace as replace  # noqa: PLC0414 - to be imported from here
 else:
 
     def replace(value: object, /, **changes: object) -> object:
-        """A value like *value*, of a frozen class with slots, but for *changes*, by field.
+        """Copy *value*, a frozen dataclass with slots, with the fields in *changes* replaced.
 
-        `dataclasses.replace` asks at every call what the fields are and sets each by a call; it
-        would be a third of a step.  Here the copy is frozen only once it is complete.
+        `dataclasses.replace` looks up the fields on every call and sets each one through a function
+        call, which would take a third of the time of a step.  This version fills in a mutable copy
+        and freezes it afterwards.
         """
         frozen = type(value)
         new = _thawing(frozen)(value)
@@ -148,7 +154,7 @@ else:
 
 @cache
 def _thawing(frozen: Any) -> Callable[[object], Any]:
-    """What copies a value of the class *frozen* into one whose fields can be set."""
+    """Return a function that makes a mutable copy of an instance of the class *frozen*."""
     plain = {name: getattr(object, name) for name in ("__init__", "__setattr__", "__delattr__")}
     scope = {"Thawed": type(frozen.__name__, (frozen,), {"__slots__": (), **plain})}
     copied = "".join(f"new.{field.name} = old.{field.name}; " for field in fields(frozen))
