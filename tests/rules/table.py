@@ -1,7 +1,7 @@
 """All rules, each with its sentence in our own words.
 
-The ids of the figures count their lines; W and O numbers are those of the durability contract and
-of what an embedder owes; what has a section mark is a section of the dissertation.
+Ids such as AE.3 number the lines of the dissertation's figures.  W numbers refer to the durability
+contract, O numbers to the embedder's obligations, and section marks to the dissertation.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class Rule:
 
     @property
     def test_prefix(self) -> str:
-        """What the name of a test of this rule begins with."""
+        """The prefix of the names of this rule's tests."""
         return f"test_{self.id.lower().removeprefix('§').replace('.', '_')}_"
 
 
@@ -32,90 +32,90 @@ class Group:
 
 
 FIGURE_3_1 = Group("Figure 3.1: elections and replication", (
-    Rule("RV.1", "A request for a vote from an earlier term is refused."),
-    Rule("RV.2", "A server votes once a term, for a log at least as up-to-date as its own."),
-    Rule("AE.1", "Entries from a leader of an earlier term are refused."),
-    Rule("AE.2", "Entries are refused by a server that does not hold the one before them."),
-    Rule("AE.3", "An entry that contradicts the leader's goes, with all after it; nothing else does."),
-    Rule("AE.4", "What is not held yet is appended."),
-    Rule("AE.5", "The commit index follows the leader's, as far as the request shows the log to agree."),
-    Rule("ALL.1", "What is committed is applied, in order."),
-    Rule("ALL.2", "Whoever sees a later term enters it, as a follower."),
-    Rule("F.1", "A follower answers leaders and candidates."),
-    Rule("F.2", "A follower that hears no leader and grants no vote for an election timeout campaigns."),
-    Rule("C.1", "A candidate enters a new term, votes for itself, and asks all others."),
-    Rule("C.2", "Votes of a majority make a leader."),
-    Rule("C.3", "A candidate that hears the leader of its term follows it."),
-    Rule("C.4", "A candidate whose election decides nothing campaigns again."),
-    Rule("L.1", "A leader speaks at once, and again at every heartbeat."),
-    Rule("L.2", "A client's command is appended, and answered after it is applied."),
-    Rule("L.3", "A peer is sent what it lacks, from an earlier entry whenever it refuses."),
-    Rule("L.4", "An entry of the leader's own term that a majority holds is committed, with all before it."),
+    Rule("RV.1", "A vote request from an earlier term is rejected."),
+    Rule("RV.2", "A server votes once per term, and only for a candidate whose log is at least as up-to-date as its own."),
+    Rule("AE.1", "An AppendEntries request from an earlier term is rejected."),
+    Rule("AE.2", "A server rejects entries unless it has the entry that precedes them."),
+    Rule("AE.3", "An entry that conflicts with the leader's is deleted, along with all that follow it. No other entry is."),
+    Rule("AE.4", "Entries that are not yet in the log are appended."),
+    Rule("AE.5", "A follower adopts the leader's commit index, but only as far as the request shows that their logs match."),
+    Rule("ALL.1", "Committed entries are applied in order."),
+    Rule("ALL.2", "A server that sees a later term adopts it and becomes a follower."),
+    Rule("F.1", "A follower responds to leaders and candidates."),
+    Rule("F.2", "A follower campaigns if an election timeout passes in which it neither hears from a leader nor grants a vote."),
+    Rule("C.1", "A candidate starts a new term, votes for itself, and requests votes from all other voters."),
+    Rule("C.2", "A candidate that receives votes from a majority becomes leader."),
+    Rule("C.3", "A candidate that hears from the leader of its term becomes a follower."),
+    Rule("C.4", "A candidate whose election times out without a winner campaigns again."),
+    Rule("L.1", "A leader contacts its peers as soon as it is elected, and again at every heartbeat."),
+    Rule("L.2", "A leader appends a client's command, and replies after the command is applied."),
+    Rule("L.3", "A leader sends each peer the entries it lacks, and retries from an earlier entry after a rejection."),
+    Rule("L.4", "An entry from the leader's current term is committed once a majority has stored it, along with all earlier entries."),
 ))  # fmt: skip
 
 FIGURE_5_3 = Group("Figure 5.3: snapshots", (
-    Rule("IS.1", "A snapshot from a leader of an earlier term is refused."),
-    Rule("IS.2", "Another copy than the one under way is received from its beginning."),
-    Rule("IS.3", "Bytes are taken at the offset where they belong, and only of the stream in place."),
-    Rule("IS.4", "Each piece is answered, and the core hears of the copy once it is whole and durable."),
-    Rule("IS.5", "A snapshot is taken over only if it is ahead of what is committed here."),
-    Rule("IS.6", "A log that holds the snapshot's last entry keeps what follows it."),
-    Rule("IS.7", "A log that does not hold it goes whole."),
-    Rule("IS.8", "The state machine becomes the snapshot's, and the configuration with it."),
+    Rule("IS.1", "A snapshot from a leader of an earlier term is rejected."),
+    Rule("IS.2", "A snapshot other than the one being received is received from its first byte."),
+    Rule("IS.3", "A chunk is accepted only at the offset where it belongs, and only from the current stream."),
+    Rule("IS.4", "Each chunk is acknowledged, and the core is notified once the snapshot is complete and durable."),
+    Rule("IS.5", "A snapshot is installed only if it goes beyond the receiver's commit index."),
+    Rule("IS.6", "If the log contains the snapshot's last entry, the entries that follow it are kept."),
+    Rule("IS.7", "If the log does not contain the snapshot's last entry, the whole log is discarded."),
+    Rule("IS.8", "The state machine is restored from the snapshot, and the snapshot's configuration is loaded with it."),
 ))  # fmt: skip
 
 DURABILITY = Group("The durability contract", (
-    Rule("W1", "A granted vote waits for the write that holds it."),
-    Rule("W2", "A request for votes waits for the write of the sender's own vote."),
-    Rule("W3", "An acknowledgement waits for the oldest write that holds what it claims, and claims no more than its request showed."),
-    Rule("W4", "Entries leave once their leader's term is durable; they do not wait for themselves."),
-    Rule("W5", "A leader counts itself only up to its own durable index."),
-    Rule("W6", "A truncation lowers what is, and what will be, durable in the same step."),
-    Rule("W7", "A write that became durable speaks for what it wrote as far as it was not cut, and for nothing else."),
-    Rule("W8", "A refusal waits for the write of the term that it reveals."),
-    Rule("W9", "The commit index is not stored: a start knows as committed what the machine and the snapshot hold."),
-    Rule("W10", "Only what is committed and durable here is applied."),
-    Rule("W11", "A snapshot is durable before anything relies on it, and a crash before its restore is made good."),
-    Rule("W12", "An install is one write."),
-    Rule("W13", "A failed write stops the server; a leader whose disk stands still steps down."),
-    Rule("W14", "What a leader accepted is told to be committed, or unknown; never refused."),
-    Rule("W15", "A read waits for a round begun after it, for a commit of this term, and to be applied up to there."),
-    Rule("W16", "A lease begins before the round that confirms it leaves, and ends with any change of members or leadership transfer."),
+    Rule("W1", "A granted vote is not sent until the vote is durable."),
+    Rule("W2", "A vote request is not sent until the candidate's own vote is durable."),
+    Rule("W3", "An acknowledgement waits for the earliest write that covers the entries it acknowledges, and acknowledges no more than its request covered."),
+    Rule("W4", "A leader sends entries once its term is durable, without waiting for the entries themselves to be durable."),
+    Rule("W5", "A leader counts itself towards a quorum only up to its own durable index."),
+    Rule("W6", "A truncation lowers the durable index, and that of each write in flight, in the same step."),
+    Rule("W7", "A completed write counts only for what it wrote, excluding any entries that have been truncated since."),
+    Rule("W8", "A rejection is not sent until the term that it carries is durable."),
+    Rule("W9", "The commit index is not stored. After a restart, only entries in the state machine or the snapshot are known to be committed."),
+    Rule("W10", "An entry is applied only when it is both committed and durable locally."),
+    Rule("W11", "A snapshot is durable before anything relies on it, and a restore that a crash prevented is carried out on restart."),
+    Rule("W12", "Installing a snapshot is a single write."),
+    Rule("W13", "A failed write halts the server, and a leader whose disk stalls steps down."),
+    Rule("W14", "A proposal that a leader has accepted is reported as committed or as unknown, never as rejected."),
+    Rule("W15", "A read waits for a round that began after it arrived, for an entry of the current term to be committed, and for its read index to be applied."),
+    Rule("W16", "A lease starts before the round that confirms it is sent, and ends with any membership change or leadership transfer."),
 ))  # fmt: skip
 
-EMBEDDER = Group("What the embedder owes", (
-    Rule("O1", "One step at a time; its effects are carried out in order, and what is applied and answered is one queue."),
-    Rule("O2", "Writes become durable in order, each whole."),
-    Rule("O3", "No message leaves before the write that it waits for."),
-    Rule("O4", "What is due is delivered before any other event; what was reset or cancelled since is not."),
-    Rule("O5", "Stickiness lasts equally long everywhere, an election timeout at least as long, and a lease less long by what clocks drift."),
-    Rule("O6", "References and boots are never used twice, and a node id dies with its disk."),
-    Rule("O7", "Nothing happens after a halt."),
+EMBEDDER = Group("The embedder's obligations", (
+    Rule("O1", "Steps run one at a time and their effects are carried out in order, with applied entries and replies in a single queue."),
+    Rule("O2", "Writes become durable in order, and each one atomically."),
+    Rule("O3", "No message is sent until the write that it waits for is durable."),
+    Rule("O4", "An expired timer is delivered before any other event, unless it has since been reset or cancelled."),
+    Rule("O5", "Stickiness lasts equally long on all nodes, an election timeout lasts at least that long, and a lease is shorter by more than the clocks can drift."),
+    Rule("O6", "Refs and boot numbers are never reused, and a node id is retired when its disk is lost."),
+    Rule("O7", "No event is delivered after a halt."),
 ))  # fmt: skip
 
 SECTIONS = Group("Beyond the figures: sections of the dissertation", (
-    Rule("§3.2", "Any two majorities of one set share a member."),
-    Rule("§3.3", "Terms are a clock: what speaks of an earlier one changes nothing."),
-    Rule("§3.4", "A leader of the term stands in no election; one timer makes way for others."),
-    Rule("§3.5", "Logs that agree in an entry agree in all before it, and a refusal says where they may still agree."),
-    Rule("§3.6.1", "Nobody is elected who lacks what is committed."),
-    Rule("§3.6.2", "An entry of an earlier term commits with one of the leader's own term, and not by its copies."),
-    Rule("§3.8", "Term, vote and log outlive a crash; parts of them that contradict each other start nothing."),
-    Rule("§3.10", "A leader transfers its leadership to a server that holds its whole log."),
-    Rule("§4.1", "A configuration is in force from its append, one change at a time, and votes are counted by it."),
-    Rule("§4.2.1", "A newcomer learns before it votes, and votes once it is near the end of the log."),
-    Rule("§4.2.2", "A leader that is no member retires once that is committed, and does not count itself."),
-    Rule("§4.2.3", "A server that hears a leader helps no other to depose it."),
-    Rule("§4.3", "From one set of voters to another the cluster needs both majorities."),
-    Rule("§5.1", "What the state machine holds durably goes from the log, but for some entries."),
-    Rule("§5.3", "A peer that needs what is gone is sent a snapshot, and heartbeats until it has it."),
-    Rule("§6.2", "A leader that no quorum answers steps down."),
-    Rule("§6.3", "A write that is sent twice is run once."),
-    Rule("§6.4", "A read is linearizable without an entry, by a round of heartbeats, on whatever server it is asked."),
-    Rule("§6.4.1", "A leader may answer reads by a lease instead."),
-    Rule("§9.6", "A server asks first whether it could win an election, and disturbs no other by that."),
-    Rule("§10.2.1", "A leader sends entries while it writes them."),
-    Rule("§10.2.2", "Requests follow each other without waiting, and gather what is not urgent."),
+    Rule("§3.2", "Any two majorities of the same set have a member in common."),
+    Rule("§3.3", "Terms act as a logical clock: a message from an earlier term changes nothing."),
+    Rule("§3.4", "A leader does not campaign during its term, and swaps its election timer for the leader's timers."),
+    Rule("§3.5", "Logs that match at one entry match at all earlier ones, and a rejection says where they may still match."),
+    Rule("§3.6.1", "A server that lacks a committed entry cannot be elected."),
+    Rule("§3.6.2", "An entry from an earlier term is committed along with one from the leader's term, never by counting its replicas."),
+    Rule("§3.8", "The term, the vote and the log survive a crash, and a server refuses to start if they are inconsistent."),
+    Rule("§3.10", "A leader transfers leadership only to a server that has its whole log."),
+    Rule("§4.1", "A configuration takes effect when it is appended and is then used to count votes. Changes happen one at a time."),
+    Rule("§4.2.1", "A new server joins as a learner, and becomes a voter only when it has nearly caught up."),
+    Rule("§4.2.2", "A leader that is removed does not count itself in majorities, and steps down once its removal is committed."),
+    Rule("§4.2.3", "A server that has recently heard from a leader does not help another server depose it."),
+    Rule("§4.3", "While it moves from one set of voters to another, the cluster needs a majority of both."),
+    Rule("§5.1", "Entries that are durable in the state machine are removed from the log, except for some trailing entries."),
+    Rule("§5.3", "A peer that needs compacted entries is sent a snapshot, and gets heartbeats until it has it."),
+    Rule("§6.2", "A leader steps down if a quorum stops responding to it."),
+    Rule("§6.3", "A write that is sent twice is executed once."),
+    Rule("§6.4", "A round of heartbeats makes a read linearizable without a log entry, on whichever server receives the read."),
+    Rule("§6.4.1", "A leader may serve reads under a lease instead of using a round of heartbeats."),
+    Rule("§9.6", "A server first asks whether it could win an election, and asking does not disrupt other servers."),
+    Rule("§10.2.1", "A leader sends entries to its peers in parallel with writing them to its own disk."),
+    Rule("§10.2.2", "Requests are pipelined, and anything that is not urgent is batched."),
 ))  # fmt: skip
 
 GROUPS = (FIGURE_3_1, FIGURE_5_3, DURABILITY, EMBEDDER, SECTIONS)
