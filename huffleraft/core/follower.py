@@ -21,7 +21,7 @@ def handle_append_entries_request(server: Server, request: AppendEntriesRequest)
     Figure 3.1, AppendEntries RPC (§3.5).  Spec: ``HandleAppendEntriesRequest``.
     """
     assert request.term <= server.current_term, "update_term comes first"
-    # AE.1: a leader from the past learns our term.
+    # AE.1: reject a leader from an earlier term, which learns our term from the response.
     if request.term < server.current_term:
         return server, (_refusal(server, request, conflict=None),)
     if isinstance(server.role, Leader):

@@ -56,7 +56,8 @@ REPLICATION = (
                 "        refusal = Rejected(Reason.NOT_LEADER, server.leader)\n")),
     safety("R13", "the log is cut before the request is judged", "CCF #5991, #6016",
            core("follower",
-                "    # AE.1: a leader from the past learns our term.\n",
+                "    # AE.1: reject a leader from an earlier term,"
+                " which learns our term from the response.\n",
                 "    if server.log.agrees_with(request.prev_log_id):\n"
                 "        server = replace(server, log=spliced(server.log, request.entries))\n")),
     safety("R15", "what was compacted counts as a conflict", "openraft 71a290c",
