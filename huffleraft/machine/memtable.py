@@ -105,12 +105,7 @@ class Memtable:
 
     def changed(self, wanted: Callable[[str], bool]) -> dict[str, Row | None]:
         """The newest rows that the disk may lack, of the *wanted* keys; None was deleted."""
-        return {
-            key: row
-            for layer in (self._flushing, self._dirty)
-            for key, row in layer.rows.items()
-            if wanted(key)
-        }
+        return {key: row for key, row in self.unflushed().items() if wanted(key)}
 
     def unflushed(self) -> dict[str, Row | None]:
         """Return a copy of all rows that the disk may lack; None was deleted."""

@@ -6,8 +6,10 @@ from msgspec.structs import replace
 
 from huffleraft.core.invariants import require
 from huffleraft.kv.changes import KeyValue, previous_of
+from huffleraft.kv.commands import decode_command
 from huffleraft.kv.queries import Page, decode_answer
 from huffleraft.kv.results import decode_result
+from huffleraft.kv.transactions import Grant, parts_of
 from huffleraft.levels import NEWEST
 from huffleraft.machine.results import Refused
 from tests.kv import reference_adapter as adapter
@@ -66,7 +68,10 @@ class Referee:
             self._fail("ResultIsTheModels", command, found, self.results[index], index - 1)
         if self.states[index]["level"] == NEWEST:
             new = self.states[index]["leases"].keys() - self.states[index - 1]["leases"].keys()
-            require(max(new, default=0) < LEASE_ID_LIMIT, "LeaseIdsFitADouble", "{}", found)
+            if too_large := {lease for lease in new if lease >= LEASE_ID_LIMIT}:
+                parts = parts_of(decode_command(self.entries[index].payload).transaction)
+                chosen = {part.lease for part in parts if isinstance(part, Grant)}
+                require(too_large <= chosen, "LeaseIdsFitADouble", "{}", found)
 
     def check_rejected(self, request, error):
         """The store has refused to encode a plain command or query."""

@@ -20,7 +20,9 @@ from typing import TypeVar
 from huffleraft.core import Configuration, Entry, EntryId, Log, Persist, Snapshot, Vote
 from huffleraft.core.invariants import Image, InvariantViolation, replay, require
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
+from huffleraft.kv.commands import Set, Transact, encode_command
 from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.kv.transactions import Get, Transaction
 from huffleraft.levels import NEWEST
 from huffleraft.ports import Recovered, SnapshotCopy
 from huffleraft.store import metadata
@@ -185,9 +187,9 @@ class Alone:
         snapshot = Snapshot(index, term_at(index) or 0, self.members())
         return Persist(1, snapshot=snapshot, base=EntryId(term_at(base) or 0, base))
 
-    async def apply(self) -> None:
-        """Apply some more of the log, while somebody reads."""
-        last = min(self.image.log.last_index, self.applied + self.chance.randint(1, 6))
+    async def apply(self, count: int = 0) -> None:
+        """Apply *count* more entries of the log, or some, while somebody reads."""
+        last = min(self.image.log.last_index, self.applied + (count or self.chance.randint(1, 6)))
         entries = self.image.log.between(self.applied + 1, last)
         if not entries:
             return
@@ -221,9 +223,24 @@ class Alone:
     async def flush(self) -> None:
         """Make the rows durable, while more is applied and read."""
         await self.append()
+        await self.flush_beside(self.apply())
+
+    async def overtake_flush(self) -> None:
+        """Change a key while a flush holds its previous value, and read it as part of a range."""
+        key, term = "n", self.image.vote.current_term + 1
+        read = Transact(Transaction(then=(Get(prefix=key),)))
+        commands = map(encode_command, (Set(key, b"1"), Set(key, b"2"), read))
+        first = self.image.log.last_index + 1
+        entries = tuple(Entry(term, at, one) for at, one in enumerate(commands, first))
+        await self.write(Persist(1, vote=Vote(term), entries=entries))
+        await self.apply(first - self.applied)
+        await self.flush_beside(self.apply(2))
+
+    async def flush_beside(self, applying: Coroutine[object, object, None]) -> None:
+        """Flush, perhaps to a full disk, while *applying* runs."""
         stands, self.disk.is_full = self.applied, self.chance.random() < 0.3
         flushing = self.while_reading(self.do(self.machine.flush()))
-        outcomes = await asyncio.gather(flushing, self.apply(), return_exceptions=True)
+        outcomes = await asyncio.gather(flushing, applying, return_exceptions=True)
         for outcome in outcomes:
             if isinstance(outcome, Exception) and not isinstance(outcome, StorageFull):
                 raise outcome
@@ -361,7 +378,7 @@ class Alone:
         if self.chance.random() < self.risk:
             self.disk.fuse = self.chance.randint(1, 4)
         self.disk.is_full = self.chance.random() < 0.15
-        actions = [self.append] * 4 + [self.apply] * 6 + [self.flush] * 4
+        actions = [self.append] * 4 + [self.apply] * 6 + [self.flush] * 4 + [self.overtake_flush]
         actions += [self.install, self.rot] * 2
         actions += [self.close, self.look, self.copy, self.abandon, self.fail, self.rot_below]
         try:

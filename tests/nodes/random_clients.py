@@ -27,6 +27,9 @@ from tests.nodes.cluster import Gone, NodeCluster
 T = TypeVar("T")
 
 TIMEOUT = 1.0
+OWN_LOCK = "c/lock"
+"""A lock that the random commands do not queue for, so that it changes hands often."""
+
 OWN_LEASE = 7
 """The id that the lease owner grants again and again."""
 
@@ -45,7 +48,7 @@ class RandomClients:
         self._goes_on = goes_on
         pauses = [
             *[(self.write, 0.05)] * 3, (self.read, 0.05), (self.ask_about_lease, 0.6),
-            (self.burst, 4.0), (self.own_lease, 0.1), (self.lock, 0.3), (self.lock, 0.3),
+            (self.burst, 4.0), (self.own_lease, 0.1), *[(self.lock, 0.1)] * 4,
             (self.watch, 0.1), (self.race_expiry, 0.01),
         ]  # fmt: skip
         await asyncio.gather(*(self._repeat(action, pause) for action, pause in pauses))
@@ -147,15 +150,18 @@ class RandomClients:
             await self._transact(steps.End(lease), steps.Grant(1, lease))
 
     async def lock(self) -> None:
-        """Queue for a lock, hold it for a moment, and release it or let it expire."""
+        """Queue for a lock; give up at its turn, or hold it and release it or let it expire."""
         lease = (await self._transact(steps.Grant(1))).steps[0].lease
         if self._referee.state["level"] < 5:
             return
-        acquire = steps.Acquire(LOCKS[1], b"", lease)
+        acquire = steps.Acquire(self._chance.choice([LOCKS[1], *[OWN_LOCK] * 3]), b"", lease)
         while not (tried := await self._transact(acquire)).steps[0].succeeded and self._goes_on():
             await self._ask(lambda store: self._wait_for_lock(store, acquire, tried.index))
-        await asyncio.sleep(self._chance.uniform(0, 0.3))
-        if self._chance.random() < 0.8:
+            if self._chance.random() < 0.3:
+                await self._transact(steps.End(lease))
+                return
+        await asyncio.sleep(self._chance.uniform(0, 0.1))
+        if self._chance.random() < 0.93:
             await self._transact(steps.End(lease))
 
     async def _wait_for_lock(self, store: RaftStore, asked: steps.Acquire, after: int) -> None:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from jepsen_lite.planted_bugs.patching import Patch
 
-_SEEDS = 20
+_SEEDS = 40
 
 
 @dataclass(frozen=True)
@@ -161,6 +161,7 @@ BUGS = {
         "watches",
         "one_node",
         ("kv.change_iterators", "self._fetch(await self._position())", "self._fetch(self._after)"),
+        ("client.watch_requests", "max(self._highest, after)", "max(self._highest, after or 0)"),
         (
             "client.coordination_requests",
             'f"{query}&after_index={after}")',

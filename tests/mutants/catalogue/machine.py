@@ -167,8 +167,8 @@ MACHINE = (
         "newer under older",
         around(
             "machine.memtable",
-            "for layer in (self._flushing, self._dirty)",
-            "for layer in (self._dirty, self._flushing)",
+            "self._flushing.rows | self._dirty.rows",
+            "self._dirty.rows | self._flushing.rows",
         ),
     ),
     above(
