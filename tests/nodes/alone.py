@@ -311,6 +311,9 @@ class Alone:
         where = flip_a_bit(rotten / DATABASE, self.chance)
         with suppress(HuffleraftError):
             after = await self.do(store.fetch(KEYS)), await self.do(store.sessions())
+            if after[0].items() < before[0].items():
+                # A lookup cannot find a row whose key is damaged.  The state check's scan must.
+                await self.do(store.scan("", "", rows_max=10_000, bytes_max=1 << 30))
             require(after == before, "RotIsNoticed", "{}", where)
         await self.do(store.close())
         await self.open()
