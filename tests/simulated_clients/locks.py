@@ -94,6 +94,8 @@ class Locks:
             world.counts["lock: no node answered"] += 1
             is_excused = not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
             is_excused |= not error.definite and not client._state.has_sessions
+            # So few sessions are kept here that one may be evicted before its request is repeated.
+            is_excused |= not error.definite and error.code == "session-unknown"
             world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
         except TimeoutError:
             world.counts["lock: timed out"] += 1
