@@ -76,6 +76,7 @@ def test_an_unknown_canary_is_refused_by_name() -> None:
     assert "Traceback" not in refused.stderr
 
 
+@pytest.mark.deep
 def test_a_simulated_canary_is_caught_by_its_check_and_its_logs_tell_that_it_acted(
     tmp_path: Path,
 ) -> None:

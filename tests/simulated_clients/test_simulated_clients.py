@@ -23,6 +23,7 @@ def simulate(*options, hash_seed=0):
     )
 
 
+@pytest.mark.deep
 def test_locks_watches_and_requests_pass_all_checks_under_faults():
     ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
 

@@ -22,6 +22,7 @@ from tests.simulation.timeline import Timeline
 FIXED_SEED = 20_000
 
 
+@pytest.mark.deep
 @pytest.mark.timeout(180)
 def test_a_sound_core_breaks_nothing_and_gets_on_once_it_is_healed() -> None:
     tally = Tally()

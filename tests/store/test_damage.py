@@ -144,6 +144,7 @@ def test_a_log_of_zeros_is_missed(crash_image: Path, tmp_path: Path) -> None:
 # The file itself.
 
 
+@pytest.mark.deep
 def test_a_flipped_bit_of_the_file_is_refused_or_changes_nothing(
     closed_image: Path, tmp_path: Path
 ) -> None:

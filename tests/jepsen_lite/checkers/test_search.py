@@ -45,6 +45,7 @@ def test_the_search_agrees_with_brute_force_on_a_sample_of_the_histories_of_four
     assert tally.histories > tally.impossible > 0
 
 
+@pytest.mark.deep
 def test_the_search_agrees_with_brute_force_on_random_histories() -> None:
     dice = Random(SEED)
 
