@@ -18,7 +18,13 @@ STEPS_OF_A_BUG = (30_000, 300_000)
 """First a short look in every layer, for most bugs are noticed at once; then a long one."""
 STEPS_OF_A_CONTROL = 3_000
 STEPS_AROUND = 5_000
-"""Of what is around the core: two clusters, or four machines alone."""
+"""The limit for a control outside the core: one or two clusters, or four machines alone."""
+STEPS_OF_A_BUG_AROUND = 80_000
+"""The limit for a bug outside the core: about 18 clusters. The search stops at the first catch.
+
+Each seed draws only some kinds of fault, so as few as two seeds in five may catch a bug. Any change
+to a node changes which seeds do.
+"""
 
 
 def misses(jobs: int) -> list[str]:
@@ -59,7 +65,7 @@ def _try_around(row: str, results: Results) -> None:
     """Ask layer by layer, until one has noticed."""
     for layer in MATRIX[row].layers:
         if not any(results.killed(row, one) for one in ABOVE_CORE):
-            _try_out(row, layer, 2 * STEPS_AROUND, results)
+            _try_out(row, layer, STEPS_OF_A_BUG_AROUND, results)
 
 
 def _try_out(row: str, layer: str, steps: int, results: Results) -> None:
