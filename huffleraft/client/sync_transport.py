@@ -17,6 +17,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from contextlib import closing, suppress
+from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from huffleraft.client import messages
@@ -78,7 +79,7 @@ class Http(Transport):
 
     def _reset(self) -> None:
         self._idle: IdleConnections[_Connection] = IdleConnections()
-        self._slots: dict[tuple[str, bool], threading.Semaphore] = {}
+        self._slots: dict[tuple[str, bool], SimpleQueue[None]] = {}
         self._batches = Batches(threading.Event)
 
     def after_fork_in_child(self) -> None:
@@ -109,16 +110,16 @@ class Http(Transport):
         if batch.done is not None:
             time.sleep(_GATHER_SECONDS)
             self._batches.close(batch)
-        slots = self._slots.get(batch.lane) or self._slots.setdefault(
-            batch.lane, threading.Semaphore(CONNECTIONS)
-        )
-        if not slots.acquire(timeout=max(0.0, deadline - time.monotonic())):
+        slots = self._slots.get(batch.lane) or self._slots.setdefault(batch.lane, _make_slots())
+        try:
+            slots.get(timeout=max(0.0, deadline - time.monotonic()))
+        except Empty:
             batch.failure = messages.no_free_connection(batch.endpoint)
             return
         try:
             self._ask(batch, deadline)
         finally:
-            slots.release()
+            slots.put(None)
 
     def _ask(self, batch: Batch[threading.Event], deadline: float) -> None:
         try:
@@ -158,6 +159,17 @@ class Http(Transport):
         self._closed = True
         for connection in self._idle.take_all():
             connection.close()
+
+
+def _make_slots() -> SimpleQueue[None]:
+    """Return a queue with one item for each connection that may be in use at once.
+
+    A `threading.Semaphore` would not do: Ctrl-C can leave its internal lock held forever.
+    """
+    slots: SimpleQueue[None] = SimpleQueue()
+    for _ in range(CONNECTIONS):
+        slots.put(None)
+    return slots
 
 
 class _Connection:

@@ -165,6 +165,30 @@ def test_a_signal_ends_the_wait_and_leaves_the_queue(job, client):
         pass
 
 
+DISCARD_THE_EXIT = """
+import contextlib, signal
+from huffleraft.cli import main
+from huffleraft.client import lock_waiting
+
+def discard_the_exit(*_):
+    with contextlib.suppress(SystemExit):
+        signal.raise_signal(signal.SIGTERM)
+
+lock_waiting.check_argument = discard_the_exit
+main()
+"""
+
+
+@pytest.mark.parametrize("must_wait", [True, False])
+def test_a_signal_is_not_lost_if_a_library_discards_its_exception(job, client, must_wait):
+    command = [sys.executable, "-c", DISCARD_THE_EXIT, *job.command, "--ttl", "60", "sleep", "100"]
+    with client.lock(job.key if must_wait else "another", ttl=60):
+        done = subprocess.run(command, capture_output=True, timeout=PATIENCE, check=False)
+    assert (done.returncode, done.stderr) == (143, b"")
+    with client.lock(job.key, timeout=0):
+        pass
+
+
 def test_an_ignored_signal_stays_ignored(job):
     command = [sys.executable, "-m", "huffleraft", *job.command, "--"]
     script = "kill -HUP $PPID $$; exit 7"

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from queue import Empty, SimpleQueue
@@ -60,9 +61,15 @@ def run_with_lock(
             fail(3, str(error))
         except LockLost:
             code = None
+        finally:
+            signals.defer()
     if code is None:
         fail(4, f"the lock {key!r} was lost while the command ran; check what the command has done")
     raise typer.Exit(code)
+
+
+class _Interrupted(SystemExit):
+    """Ends the wait for the lock. Unlike SystemExit, it supports weak references."""
 
 
 class _Signals:
@@ -75,18 +82,30 @@ class _Signals:
     def __init__(self) -> None:
         self._queue: SimpleQueue[int] = SimpleQueue()
         self._is_deferring = False
+        self._exit: weakref.ref[_Interrupted] | None = None
 
     def interrupt(self, signum: int) -> None:
-        if self._is_deferring:
-            self.put(signum)
-        else:
-            # Do not let a second signal interrupt the cleanup, which withdraws our request for the
-            # lock.
-            self.defer()
-            sys.exit(128 + signum)
+        self.put(signum)
+        # A second signal must not interrupt the cleanup, which withdraws our request for the lock.
+        is_exiting = self._exit is not None and self._exit() is not None
+        if not (self._is_deferring or is_exiting):
+            raise self._start_exit(signum)
+
+    def _start_exit(self, signum: int) -> _Interrupted:
+        """Return the exception to raise, and set an alarm that raises another if it gets lost.
+
+        A signal handler can run inside a finalizer or a C extension that discards exceptions.
+        """
+        error = _Interrupted(128 + signum)
+        self._exit = weakref.ref(error)
+        signal.signal(signal.SIGALRM, lambda *_: self.interrupt(signum))
+        signal.setitimer(signal.ITIMER_REAL, _POLL_SECONDS, _POLL_SECONDS)
+        return error
 
     def defer(self) -> None:
         self._is_deferring = True
+        if self._exit is not None:
+            signal.setitimer(signal.ITIMER_REAL, 0)
 
     def put(self, signum: int) -> None:
         self._queue.put(signum)
