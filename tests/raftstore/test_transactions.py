@@ -2,6 +2,7 @@
 
 import anyio
 import pytest
+from anyio.lowlevel import checkpoint
 
 from huffleraft import MemoryDisk, RaftStore, SessionStamp
 from huffleraft.client import Add, Compare, End, Get, Grant, Put, Transaction
@@ -61,6 +62,12 @@ async def test_a_revoke_is_answered_when_all_keys_are_gone(store):
     assert await store.transact(Grant(600, 7))
 
 
+async def let_tasks_run():
+    """Unlike `wait_all_tasks_blocked`, this cannot be kept waiting by a node's periodic timers."""
+    for _ in range(100):
+        await checkpoint()
+
+
 async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
     api, woken = store.local_api, []
     for lease in (1, 2, 3, 4):
@@ -73,17 +80,17 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
     async with anyio.create_task_group() as tasks:
         for lease in (4, 3, 2):
             tasks.start_soon(wait, lease)
-        await anyio.wait_all_tasks_blocked()
+        await let_tasks_run()
         await store.delete("lock")
-        await anyio.wait_all_tasks_blocked()
+        await let_tasks_run()
         assert woken == [2]
         assert not (await store.transact(Acquire("lock", b"", 3))).steps[0].succeeded
         await store.transact(End(2))  # it gives up, so the turn passes on
-        await anyio.wait_all_tasks_blocked()
+        await let_tasks_run()
         assert woken == [2, 3]
         assert (await store.transact(Acquire("lock", b"", 3))).steps[0].succeeded
         await store.set("lock", b"detached from its lease")
-        await anyio.wait_all_tasks_blocked()
+        await let_tasks_run()
         assert woken == [2, 3]
         await store.transact(End(3))
 

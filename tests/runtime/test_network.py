@@ -75,12 +75,21 @@ async def test_messages_travel_both_ways_each_on_its_own_connection() -> None:
         await deliver(a, b, Forward(1, Kind.WRITE, bytes(2_000_000)))
 
 
+async def open_empty_link(a: Peer, b: Peer) -> None:
+    """Connect *a* to *b*, and return when nothing is in flight and *b*'s inbox is empty."""
+    a.network.connect({"n2": b.address})
+    await deliver(a, b, a_message("n1"))  # which may send several copies
+    last = a_message("n1", term=2)
+    assert a.network.send("n2", last)
+    while ("n1", last) not in b.inbox.received:
+        await b.inbox.change()
+    b.inbox.received.clear()
+
+
 async def test_a_crowd_of_forwarded_writes_stands_before_no_message_of_the_protocol() -> None:
     a, b = Peer("n1", settings=STEADY), Peer("n2", settings=STEADY)
     async with living(a, b):
-        a.network.connect({"n2": b.address})
-        await deliver(a, b, a_message("n1"))
-        b.inbox.received.clear()
+        await open_empty_link(a, b)
         forwards = [Forward(number, Kind.WRITE, bytes(700_000)) for number in range(1, 4)]
         for message in (*forwards, a_message("n1")):
             assert a.network.send("n2", message)
@@ -100,9 +109,7 @@ async def test_answers_to_forwarded_operations_leave_however_many_appends_wait()
     answer = Forwarded(1, "ok", b"", 1, 1)
     a, b = Peer("n1", settings=NARROW), Peer("n2", settings=NARROW)
     async with living(a, b):
-        a.network.connect({"n2": b.address})
-        await deliver(a, b, a_message("n1"))
-        b.inbox.received.clear()
+        await open_empty_link(a, b)
         sent = 0
         while a.network.send("n2", APPEND):  # until there is no room for more
             sent += 1
