@@ -179,7 +179,9 @@ lowest: venv ## run the library-sensitive tests with the lowest dependency versi
 bench: venv ## measure CPU and latency of sets and gets (three nodes, 64 clients); compare with etcd if it is installed
 	$(BIN)/python -m benchmarks.sets $(ARGS)
 	@if command -v etcd >/dev/null; then \
-		$(BIN)/python -m benchmarks.compare && $(BIN)/python -m benchmarks.recovery --keys 10000; \
+		$(BIN)/python -m benchmarks.compare && \
+		$(BIN)/python -m benchmarks.latency --picture build/latency.svg && \
+		$(BIN)/python -m benchmarks.recovery --keys 10000; \
 		else echo "etcd is not installed, so the comparison is skipped (Debian: apt install etcd-server)"; fi
 
 clean: ## remove .venv, saved runs, build output and caches

@@ -4,8 +4,8 @@
     .venv/bin/python -m benchmarks.compare --pairs 15 --json
 
 Both clusters have three nodes, sync every write and serve linearizable reads. etcd is called over
-gRPC, its fastest interface. The benchmark compares latencies and the CPU time of all nodes per
-operation.
+gRPC, its fastest interface. The benchmark compares the median latency and the CPU time of all nodes
+per operation. Its runs are too short for higher percentiles, which `benchmarks.latency` measures.
 
 Each ratio comes from two consecutive runs, so other work on the machine affects both sides alike. A
 run lasts several seconds. With shorter runs, one system would still be flushing to disk while the
@@ -34,8 +34,8 @@ from benchmarks.sets import reference_ms
 
 KEYS: Final = 10_000
 VALUE_BYTES: Final = 100
-_PREPARED: Final = 4 * KEYS
-"""The total number of requests that the clients cycle through, enough to cover nearly every key."""
+_PREPARED_MAX: Final = 400_000
+"""The clients cycle through four requests for each key, but at most through this many."""
 _WARM_UP: Final = 0.3
 
 
@@ -70,7 +70,6 @@ class Slice:
     cpu_us: float
     per_second: float
     p50_ms: float
-    p99_ms: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,16 +93,16 @@ class Store:
         put, get = partial(load.put, at.address), partial(load.get, at.address)
         return cls(nodes, at.address, Client, put, get)
 
-    def load(self, shape: Shape, rng: random.Random) -> Load:
+    def load(self, shape: Shape, rng: random.Random, keys: int = KEYS) -> Load:
         """Open the connections and prepare the requests for a load of the given *shape*."""
         return Load(
             self.address,
             [
                 [
-                    self.put(rng.randrange(KEYS), rng.randbytes(VALUE_BYTES))
+                    self.put(rng.randrange(keys), rng.randbytes(VALUE_BYTES))
                     if shape.operation == "set"
-                    else self.get(rng.randrange(KEYS))
-                    for _ in range(_PREPARED // shape.clients)
+                    else self.get(rng.randrange(keys))
+                    for _ in range(1 + min(4 * keys, _PREPARED_MAX) // shape.clients)
                 ]
                 for _ in range(shape.clients)
             ],
@@ -128,7 +127,6 @@ class Store:
             cpu_us=1e6 * cpu / taken.operations,
             per_second=taken.operations / taken.seconds,
             p50_ms=1000 * taken.percentile(0.5),
-            p99_ms=1000 * taken.percentile(0.99),
         )
 
 
@@ -167,7 +165,7 @@ def _pairs(
 def _ratios(slices: list[tuple[Slice, Slice]]) -> dict[str, list[float]]:
     """Return the median and quartiles of the ratio of huffleraft to etcd, for each figure."""
     ratios = {}
-    for name in ("cpu_us", "p50_ms", "p99_ms"):
+    for name in ("cpu_us", "p50_ms"):
         parts = [getattr(ours, name) / getattr(theirs, name) for ours, theirs in slices]
         least, middle, most = quantiles(parts, n=4)
         ratios[name] = [round(one, 3) for one in (middle, least, most)]
@@ -177,21 +175,14 @@ def _ratios(slices: list[tuple[Slice, Slice]]) -> dict[str, list[float]]:
 def _print_results(seen: dict[Shape, list[tuple[Slice, Slice]]], reference: float) -> None:
     table = Table(title="huffleraft divided by etcd: median ratios, with quartiles for CPU")
     table.add_column("")
-    for title in (
-        "CPU of all nodes",
-        "median\nlatency",
-        "p99\nlatency",
-        "huffleraft\nCPU us",
-        "etcd\nCPU us",
-    ):
+    for title in ("CPU of all nodes", "median\nlatency", "huffleraft\nCPU us", "etcd\nCPU us"):
         table.add_column(title, justify="right", no_wrap=True)
     for shape, slices in seen.items():
-        cpu, latency, slowest = _ratios(slices).values()
+        cpu, latency = _ratios(slices).values()
         table.add_row(
             str(shape),
             f"{cpu[0]:.2f} ({cpu[1]:.2f}-{cpu[2]:.2f})",
             f"{latency[0]:.2f}",
-            f"{slowest[0]:.2f}",
             *(f"{median(pair[which].cpu_us for pair in slices):,.0f}" for which in (0, 1)),
         )
     console = Console()

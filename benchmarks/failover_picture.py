@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from xml.etree import ElementTree as ET
 
+from benchmarks.chart import BLUE, GREY, INK, RAIL, RED, SOFT, document, key, line, text
 from benchmarks.commits import Interruption
-from jepsen_lite.report.markup import Element, el, svg
+from jepsen_lite.report.markup import Element, el
 
 _FIRST, _LAST, _COLUMN = -5, 25, 0.5
 """The start and end of the time axis, and the width of a column, in seconds from the kill."""
@@ -16,8 +16,6 @@ _LEFT, _TOP, _SECOND = 56, 64, 24
 _HEIGHT, _APART = 80, 128
 """The height of the tallest column, and the distance between panels, in pixels."""
 _WIDTH = _LEFT + _SECOND * (_LAST - _FIRST) + 24
-_INK, _SOFT, _RAIL, _KILL = "#1f2933", "#52616f", "#d5dde5", "#c8372d"
-_BEFORE, _AFTER = "#8fa3b8", "#2f6fdb"
 
 
 def as_svg(seen: Mapping[str, Interruption]) -> str:
@@ -30,20 +28,15 @@ def as_svg(seen: Mapping[str, Interruption]) -> str:
         for place, (store, one) in enumerate(seen.items())
         for shape in _panel(store, one, columns[store], most, _TOP + _APART * place)
     ]
-    root = svg(
+    return document(
         _WIDTH,
         height,
-        el("style", "text{font:13px system-ui,'DejaVu Sans',sans-serif}"),
-        el("rect", width=_WIDTH, height=height, fill="#fff"),
-        *_key(_LEFT, _BEFORE, "commits per second on the old primary"),
-        *_key(_LEFT + 350, _AFTER, "on the new primary"),
+        *key(_LEFT, GREY, "commits per second on the old primary"),
+        *key(_LEFT + 350, BLUE, "on the new primary"),
         *shapes,
-        _text(_WIDTH - 24, height - 8, "seconds after the kill", _SOFT, "end"),
+        text(_WIDTH - 24, height - 8, "seconds after the kill", SOFT, "end"),
         label="Commits per second before and after the primary PostgreSQL is killed",
     )
-    root.set("xmlns", "http://www.w3.org/2000/svg")
-    ET.indent(root)
-    return ET.tostring(root, encoding="unicode") + "\n"
 
 
 def _columns(one: Interruption) -> Mapping[tuple[int, bool], float]:
@@ -65,8 +58,8 @@ def _panel(
 ) -> Iterator[Element]:
     bottom = top + _HEIGHT
     for second in range(_FIRST, _LAST + 1, 5):
-        yield _line(_x(second), top, _x(second), bottom, _RAIL)
-        yield _text(_x(second), bottom + 17, str(second), _SOFT, "middle")
+        yield line(_x(second), top, _x(second), bottom, RAIL)
+        yield text(_x(second), bottom + 17, str(second), SOFT, "middle")
     for (number, before), rate in columns.items():
         high = _HEIGHT * rate / most
         yield el(
@@ -75,31 +68,19 @@ def _panel(
             y=round(bottom - high, 1),
             width=_SECOND * _COLUMN - 1,
             height=round(high, 1),
-            fill=_BEFORE if before else _AFTER,
+            fill=GREY if before else BLUE,
         )
-    yield _line(_x(_FIRST), bottom, _x(_LAST), bottom, _SOFT)
-    yield _line(_x(0), top - 6, _x(0), bottom, _KILL)
-    yield _text(_x(0) + 6, top + 4, "killed", _KILL)
-    yield _text(_LEFT - 8, top + 10, f"{most:.0f}", _SOFT, "end")
-    yield _text(_LEFT - 8, bottom, "0", _SOFT, "end")
-    yield _text(_LEFT, top - 12, f"Patroni over {store}", _INK)
+    yield line(_x(_FIRST), bottom, _x(_LAST), bottom, SOFT)
+    yield line(_x(0), top - 6, _x(0), bottom, RED)
+    yield text(_x(0) + 6, top + 4, "killed", RED)
+    yield text(_LEFT - 8, top + 10, f"{most:.0f}", SOFT, "end")
+    yield text(_LEFT - 8, bottom, "0", SOFT, "end")
+    yield text(_LEFT, top - 12, f"Patroni over {store}", INK)
     last, then = _x(one.last - one.begun), _x(one.next - one.begun)
-    yield _line(last, bottom - _HEIGHT / 2, then, bottom - _HEIGHT / 2, _SOFT)
-    text = f"no primary: {one.seconds:.1f} s without a commit"
-    yield _text((last + then) / 2, bottom - _HEIGHT / 2 - 8, text, _INK, "middle")
+    yield line(last, bottom - _HEIGHT / 2, then, bottom - _HEIGHT / 2, SOFT)
+    label = f"no primary: {one.seconds:.1f} s without a commit"
+    yield text((last + then) / 2, bottom - _HEIGHT / 2 - 8, label, INK, "middle")
 
 
 def _x(seconds: float) -> float:
     return round(_LEFT + _SECOND * (seconds - _FIRST), 1)
-
-
-def _key(x: float, colour: str, text: str) -> tuple[Element, Element]:
-    return el("rect", x=x, y=12, width=12, height=12, fill=colour), _text(x + 18, 23, text, _INK)
-
-
-def _line(x1: float, y1: float, x2: float, y2: float, colour: str) -> Element:
-    return el("line", x1=x1, y1=y1, x2=x2, y2=y2, stroke=colour)
-
-
-def _text(x: float, y: float, text: str, colour: str, anchor: str = "start") -> Element:
-    return el("text", text, x=x, y=y, fill=colour, text_anchor=anchor)

@@ -1,8 +1,12 @@
-"""A closed-loop load generator that drives many raw sockets from one selector.
+"""A load generator that drives many raw sockets from one selector.
 
-Each client keeps a fixed number of requests in flight. The requests are built in advance, because
-the generator shares its cores with the nodes and should use little CPU. Every response is checked,
-so that a node cannot look fast by returning wrong results.
+In a closed loop, each client keeps a fixed number of requests in flight. A pause of the server then
+delays only those few requests, and hardly shows in the percentiles. In an open loop, requests are
+due at a fixed rate, and a pause counts against every request that was due during it.
+
+The requests are built in advance, because the generator shares its cores with the nodes and should
+use little CPU. Every response is checked, so that a node cannot look fast by returning wrong
+results.
 """
 
 from __future__ import annotations
@@ -74,6 +78,8 @@ class Measured:
     """The results of one run of a load. Times are in seconds."""
 
     latencies: list[float] = field(default_factory=list)
+    starts: list[float] = field(default_factory=list)
+    """For each of the latencies, when it began, counted from the start of the run."""
     seconds: float = 0.0
     generator_cpu: float = 0.0
 
@@ -167,11 +173,41 @@ class Load:
                 for sent_at in done:
                     if now < end:
                         latencies.append(now - sent_at)
+                        measured.starts.append(sent_at - begin)
                         client.send_next()
                     else:
                         outstanding -= 1
             if time.perf_counter() > end + 10:
                 raise BadResponse(f"{outstanding} requests were never answered")
+        measured.seconds = time.perf_counter() - begin
+        measured.generator_cpu = time.process_time() - cpu
+        return measured
+
+    def run_at_rate(self, per_second: float, seconds: float) -> Measured:
+        """Send *per_second* requests a second for *seconds*, each on an idle connection.
+
+        A latency counts from when the request was due, even if all connections were busy then.
+        """
+        measured = Measured()
+        waiting = deque(number / per_second for number in range(round(per_second * seconds)))
+        idle, busy = deque(self._clients), dict[Client, float]()
+        cpu, begin = time.process_time(), time.perf_counter()
+        while waiting or busy:
+            while waiting and idle and waiting[0] <= time.perf_counter() - begin:
+                client = idle.popleft()
+                busy[client] = waiting.popleft()
+                client.send_next()
+            can_send = bool(waiting and idle)
+            timeout = begin + waiting[0] - time.perf_counter() if can_send else 10
+            ready = self._selector.select(timeout)
+            if not ready and not can_send:
+                raise BadResponse(f"{len(busy)} requests were never answered")
+            for key, _ in ready:
+                if key.data.answered(None):
+                    due = busy.pop(key.data)
+                    measured.latencies.append(time.perf_counter() - begin - due)
+                    measured.starts.append(due)
+                    idle.append(key.data)
         measured.seconds = time.perf_counter() - begin
         measured.generator_cpu = time.process_time() - cpu
         return measured
