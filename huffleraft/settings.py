@@ -95,8 +95,8 @@ class NodeSettings:
     snapshot_entries: int = 30_000
     """Take a snapshot after this many entries have been applied since the last one.
 
-    Each snapshot needs a flush, which delays writes. If this value were lower, snapshots would
-    cause most of the flushes on a busy node.
+    Each snapshot delays writes while the log is compacted. A lower value shortens that delay, but a
+    follower that lags behind then needs to be sent a snapshot sooner.
     """
     snapshot_bytes: int = 64 << 20
     """Take a snapshot after this many bytes of commands have been applied since the last one."""

@@ -43,6 +43,7 @@ SMALL: Final[Mapping[str, int]] = {
     "kv.watching._SCANNED_KEYS": 12,
     "machine.frozen_state.SLICE_ROWS": 8,
     "machine.frozen_state.SLICE_BYTES": 1_000,
+    "machine.frozen_state._SKIPPED_SLICES_MAX": 1,
     "machine.frozen_state.PAGE_ROWS": 3,
     "machine.frozen_state.PAGE_BYTES": 400,
     "machine.limits.SESSIONS_MAX": 8,

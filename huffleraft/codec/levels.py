@@ -13,6 +13,7 @@ raises it (see decision 17 in docs/decisions).
 | 3 | User-defined state machines, named in the configuration, with timestamped commands |
 | 4 | Transactions, leases, a history of changes, and the index at which a key was created |
 | 5 | Lock queues, numeric conditions, results without message text, exact restore of classes |
+| 6 | Deferred rows in the data directory (`store.flushed_rows`) |
 """
 
 from __future__ import annotations
@@ -22,5 +23,5 @@ from typing import Final
 OLDEST: Final = 1
 """The oldest cluster version that this release supports."""
 
-NEWEST: Final = 5
+NEWEST: Final = 6
 """The newest cluster version that this release supports."""

@@ -186,6 +186,9 @@ class KvStateMachine(Engine[transitions.Operation]):
     def _get_last_applied(self) -> LogIndex:
         return self._last_applied
 
+    def _get_creation_index(self, row: Row, /) -> LogIndex:
+        return decode_row(row).created
+
     def _save(self) -> None:
         if self.watches is not None:
             self._memtable.save(self.watches.history.unsaved_rows())
@@ -322,8 +325,9 @@ class KvStateMachine(Engine[transitions.Operation]):
             disk = await read_range(self._reader, keys, (limit or None) if values else 0)
             if disk is None:
                 return None
-            if await self._is_read_current(changes):
-                found = merge_changes(disk, self._memtable.changed(keys.holds), values=values)
+            if (flushed := await self._flushed_since(changes)) is not None:
+                changed = self._memtable.changed(keys.holds, flushed)
+                found = merge_changes(disk, changed, values=values)
                 if not values or all(one.value is not None for one in found[: limit or None]):
                     return found
 
@@ -337,17 +341,18 @@ class KvStateMachine(Engine[transitions.Operation]):
         is_wanted, first = partial(is_in_range, scan), first_key(scan)
         changes = self._memtable.changes
         while True:
-            deleted = sum(row is None for row in self._memtable.changed(is_wanted).values())
+            deleted = sum(row is None for row in self._memtable.changed(is_wanted, {}).values())
             disk = await self._rows.scan(
                 scan.prefix,
                 first,
                 rows_max=scan.limit + min(deleted, SCANNED_ROWS),
                 bytes_max=PAGE_BYTES_MAX if scan.values else PAGE_READ_BYTES_MAX,
             )
-            if not await self._is_read_current(changes):
+            if (flushed := await self._flushed_since(changes)) is None:
                 first, changes = first_key(scan), self._memtable.changes
                 continue
-            page = merged_page(scan, disk, self._memtable.changed(is_wanted), self._last_applied)
+            changed = self._memtable.changed(is_wanted, flushed)
+            page = merged_page(scan, disk, changed, self._last_applied)
             if page.keys or page.next is None:
                 return page
             first = page.next + "\0"
@@ -360,25 +365,24 @@ class KvStateMachine(Engine[transitions.Operation]):
             row = self._memtable.get(key)
             if row is not UNKNOWN:
                 return row
-            if await self._is_read_current(changes):
+            if (flushed := await self._flushed_since(changes)) is not None and key not in flushed:
                 self._memtable.admit({key: fetched.get(key)})
                 return fetched.get(key)
 
-    async def _is_read_current(self, changes: int) -> bool:
-        """Return whether the rows that were just read from disk can be merged with the memtable.
+    async def _flushed_since(self, changes: int) -> Mapping[str, Row | None] | None:
+        """Return the rows that were flushed during a read from disk, or None to read again.
 
-        *changes* is the value that the memtable's `changes` counter had before the read. The
-        counter shows whether a flush finished during the read. After such a flush, a row may be
-        missing from both sources: the read ran before the row reached the disk, and the memtable
-        has since dropped the row.
+        *changes* is the value that the memtable's `changes` counter had before the read. The read
+        may have run before these rows reached the disk, and they are no longer among the
+        memtable's unflushed rows.
 
         While a snapshot is being restored, the disk may be ahead of memory. In that case, wait for
-        the restore to finish and return False.
+        the restore to finish and return None.
 
-        This method never yields to the event loop before it returns True, so True is still correct
-        when the caller gets it.
+        This method never yields to the event loop before it returns rows, so they are still
+        complete when the caller gets them.
         """
         if self._restoring:
             async with self._flushing:
-                return False
-        return changes == self._memtable.changes
+                return None
+        return self._memtable.flushed_since(changes)

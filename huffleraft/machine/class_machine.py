@@ -47,6 +47,7 @@ from huffleraft.machine.commands import Register, RegisterOwned
 from huffleraft.machine.engine import Engine
 from huffleraft.machine.format import encode as framed
 from huffleraft.machine.former_members import MEMBERS_KEY, level_in
+from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.methods import At, methods_of, name_of
 from huffleraft.machine.results import Refused
 from huffleraft.machine.transitions import Applied, configure, register, run_once
@@ -73,6 +74,8 @@ class ClassMachine(Engine[Operation]):
     # Do not compare the results saved in sessions between nodes. Two versions of a class may encode
     # the same result differently.
     _compares_answers = False
+    # Each flush encodes the whole object, so flushes should be rare.
+    _default_bounds = Bounds(dirty_rows=8192)
 
     def __init__(self, *arguments: Any, kind: type, **options: Any) -> None:
         """Raise ConfigurationInvalid if the class cannot be replicated."""

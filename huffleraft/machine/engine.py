@@ -38,7 +38,7 @@ from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.errors import IndexMissed, MachineMismatch, StateNotSaved
 from huffleraft.machine.flush_index import FlushIndex
 from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
-from huffleraft.machine.frozen_state import FrozenState, find_slice_end
+from huffleraft.machine.frozen_state import FrozenState, Slice, find_slice
 from huffleraft.machine.memtable import Bounds, Memtable
 from huffleraft.machine.row_reader import RowReader
 from huffleraft.machine.sessions import Sessions
@@ -97,10 +97,12 @@ class Engine(ABC, Generic[Operation]):
         self._rows = rows
         self._sessions = Sessions(sessions)
         self._last_applied = self._flushed_index = last_applied
-        self._bounds = Bounds() if bounds is None else bounds
+        self._bounds = self._default_bounds if bounds is None else bounds
         self._memtable = Memtable(self._bounds)
         self._reader = RowReader(self._memtable, rows)
-        self._flushing = anyio.Lock()
+        # A flush begins without yielding. Otherwise it could invalidate a state that was frozen
+        # after the node decided to flush.
+        self._flushing = anyio.Lock(fast_acquire=True)
         self._applying = False
         self._restoring = False
         self._flush_index = FlushIndex()
@@ -127,6 +129,8 @@ class Engine(ABC, Generic[Operation]):
 
     name = ""
     """The name under which the cluster's configuration records this state machine."""
+
+    _default_bounds = Bounds()
 
     @abstractmethod
     def _decode(self, entry: Entry) -> Operation | None:
@@ -356,26 +360,35 @@ class Engine(ABC, Generic[Operation]):
         """
         return {}
 
-    async def find_slice_end(self, first: bytes) -> bytes | None:
-        """Return the exclusive end of the slice that starts at *first*, or None for the last slice.
+    async def find_slice(self, first: bytes, skip_after: LogIndex | None) -> Slice:
+        """Return the slice (range of keys) that starts at *first*, for nodes to compare.
 
-        A slice is a range of keys. Nodes compare their rows one slice at a time.
+        The slice is skipped if it is full of rows that were created after the index *skip_after*.
         """
-        return await find_slice_end(self._rows, first)
+        return await find_slice(
+            self._rows,
+            first,
+            lambda row: skip_after is not None and self._get_creation_index(row) > skip_after,
+        )
+
+    def _get_creation_index(self, _row: Row, /) -> LogIndex:
+        """Return the log index at which a row was created, or 0 if that is not recorded."""
+        return 0
 
     def freeze(self, *, memory: bool) -> FrozenState:
         """Return a view of the rows as they are now, for hashing. Raises StateNotSaved.
 
         If *memory* is true, the view also has the sessions and the `state_parts`.
         """
-        if self._last_applied != self._flushed_index:
+        row_parts = self.row_parts()
+        if row_parts and self._last_applied != self._flushed_index:
             self._save()
         generation = self._memtable.generation
         return FrozenState(
             stored=self._rows,
             unflushed=self._memtable.unflushed_and_saved(),
             is_valid=lambda: generation == self._memtable.generation and not self._restoring,
-            row_parts=self.row_parts(),
+            row_parts=row_parts,
             sessions=self._sessions.items() if memory else (),
             compares_answers=self._compares_answers,
             memory_parts=self.state_parts() if memory else {},

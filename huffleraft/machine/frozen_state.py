@@ -14,7 +14,7 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Final
+from typing import Final, NamedTuple
 
 from anyio.lowlevel import checkpoint
 from msgspec.msgpack import encode
@@ -24,9 +24,15 @@ from huffleraft.core.types import LogIndex
 from huffleraft.machine.former_members import MEMBERS_KEY
 from huffleraft.ports import Row, Rows, SessionRow
 
-SLICE_ROWS: Final = 4_096
-SLICE_BYTES: Final = 4 << 20
-"""A slice of keys ends at SLICE_ROWS stored rows or at SLICE_BYTES bytes of values."""
+SLICE_ROWS: Final = 512
+SLICE_BYTES: Final = 512 << 10
+"""A slice of keys ends at SLICE_ROWS stored rows or at SLICE_BYTES bytes of values.
+
+All nodes hash a slice at the same time and at full speed, so a large slice would delay clients.
+"""
+
+_SKIPPED_SLICES_MAX: Final = 64
+"""A slice that holds only new rows is not hashed, and can be this many times as large."""
 
 PAGE_ROWS: Final = 128
 PAGE_BYTES: Final = 256 << 10
@@ -36,17 +42,34 @@ _MEMBERS: Final = "members"
 _SESSIONS: Final = "sessions"
 
 
-async def find_slice_end(rows: Rows, first: bytes) -> bytes | None:
-    """Return the exclusive end of the slice that starts at *first*, or None for the last slice."""
-    count = size = 0
+class Slice(NamedTuple):
+    """The next range of keys in a comparison of the whole state."""
+
+    end: bytes | None
+    """The first key after the slice, or None if this is the last slice."""
+    is_skipped: bool
+    """Whether the slice is left to the next comparison, because it is full of new rows."""
+
+
+async def find_slice(rows: Rows, first: bytes, is_new: Callable[[Row], bool]) -> Slice:
+    """Return the slice that starts at *first*.
+
+    *is_new* returns whether a row was created after the comparison began. Long runs of such rows
+    are skipped. Otherwise, a comparison would never get past keys that are appended faster than it
+    reads them, such as those of the history.
+    """
+    full_slices = count = size = 0
+    all_new = True
     async with aclosing(_read_pages(rows, first, None)) as pages:
         async for page in pages:
             for key, row in page:
                 if count >= SLICE_ROWS or size >= SLICE_BYTES:
-                    return key
-                count += 1
-                size += len(row.value)
-    return None
+                    full_slices, count, size = full_slices + 1, 0, 0
+                still_new = all_new and is_new(row)
+                if full_slices >= (_SKIPPED_SLICES_MAX if still_new else 1):
+                    return Slice(key, all_new)
+                count, size, all_new = count + 1, size + len(row.value), still_new
+    return Slice(None, all_new and full_slices > 0)
 
 
 async def _read_pages(

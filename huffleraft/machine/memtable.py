@@ -9,10 +9,14 @@ A lookup searches three layers, in this order:
 A flush takes over the dirty layer and replaces it with an empty one, so commands can be applied
 while the flush runs. If the flush fails, its rows become dirty again, except where newer changes
 have replaced them.
+
+A long read from disk may miss rows that are flushed while it runs. The memtable keeps the layers of
+the latest flushes for such reads, which would otherwise never finish on a busy node.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -28,8 +32,8 @@ class Bounds:
     Each node may choose its own limits. They never affect the result of a command.
     """
 
-    dirty_rows: int = 8192
-    """Flush once this many rows and sessions have changed. Such a flush takes about 40 ms."""
+    dirty_rows: int = 512
+    """Flush once this many rows and sessions have changed. Log writes wait for a flush."""
     dirty_bytes: int = 2 << 20
     """Flush once this many bytes have changed. A row that changes twice counts twice.
 
@@ -38,6 +42,9 @@ class Bounds:
     """
     unflushed_entries: int = 50_000
     """Flush after this many applied entries, because a restart has to apply them all again."""
+    remembered_flushes: int = 32
+    remembered_bytes: int = 4 << 20
+    """A read from disk starts again if more flushes or bytes than this are written meanwhile."""
     cached_rows: int = 65_536
     """The maximum number of rows to cache, including entries for missing keys.
 
@@ -83,11 +90,12 @@ class Memtable:
     - ``generation`` increases when a flush starts and when `clear` is called.
     """
 
-    __slots__ = ("_bounds", "_clean", "_dirty", "_flushing", "changes", "generation")
+    __slots__ = ("_bounds", "_clean", "_dirty", "_flushed", "_flushing", "changes", "generation")
 
     def __init__(self, bounds: Bounds) -> None:
         self._bounds = bounds
         self._dirty, self._flushing = _Layer(), _Layer()
+        self._flushed = deque[_Layer]()
         self._clean = Cache(bounds.cached_rows, bounds.cached_bytes)
         self.changes = self.generation = 0
 
@@ -115,9 +123,27 @@ class Memtable:
                 rows[key] = row
         return rows, unknown
 
-    def changed(self, wanted: Callable[[str], bool]) -> dict[str, Row | None]:
-        """Return the unflushed rows whose keys satisfy *wanted*. None marks a deleted row."""
-        return {key: row for key, row in self.unflushed().items() if wanted(key)}
+    def changed(
+        self, wanted: Callable[[str], bool], flushed: Mapping[str, Row | None]
+    ) -> dict[str, Row | None]:
+        """Return the rows whose keys satisfy *wanted*, of *flushed* and of the unflushed rows.
+
+        *flushed* is a result of `flushed_since`. None marks a deleted row.
+        """
+        rows = {**flushed, **self.unflushed()}
+        return {key: row for key, row in rows.items() if wanted(key)}
+
+    def flushed_since(self, changes: int) -> dict[str, Row | None] | None:
+        """Return the rows that were flushed since the counter ``changes`` had this value.
+
+        Return None if some of them have been forgotten, or if `clear` was called since.
+        """
+        if (count := self.changes - changes) > len(self._flushed):
+            return None
+        rows: dict[str, Row | None] = {}
+        for age in range(count, 0, -1):
+            rows |= self._flushed[-age].rows
+        return rows
 
     def unflushed(self) -> dict[str, Row | None]:
         """Return a copy of all rows that may not be on disk yet. None marks a deleted row."""
@@ -177,6 +203,13 @@ class Memtable:
         flushed, self._flushing = self._flushing, _Layer()
         self.changes += 1
         self._clean.admit(flushed.rows)
+        layers, bounds = self._flushed, self._bounds
+        layers.append(_Layer(flushed.rows, size=flushed.size))
+        while (
+            len(layers) > bounds.remembered_flushes
+            or sum(layer.size for layer in layers) > bounds.remembered_bytes
+        ):
+            layers.popleft()
 
     def abandon_flush(self) -> None:
         """Mark the changes of a failed flush as dirty again, since they may not be durable."""
@@ -187,6 +220,7 @@ class Memtable:
     def clear(self) -> None:
         """Discard all changes and cached rows, because a snapshot has replaced the stored rows."""
         self._dirty, self._flushing = _Layer(), _Layer()
+        self._flushed.clear()
         self._clean = Cache(self._bounds.cached_rows, self._bounds.cached_bytes)
         self.changes += 1
         self.generation += 1

@@ -15,6 +15,7 @@ from huffleraft.machine.class_changes import Changes
 from huffleraft.machine.class_encoding import STRICT_SINCE
 from huffleraft.machine.class_machine import ClassMachine, Operation
 from huffleraft.machine.class_messages import Outcome, Returned
+from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.table_rows import Fetched, RowsMissing, TableRows
 from huffleraft.machine.tables import ROWS_PREFIX, RowFormat, Table, find_tables
 from huffleraft.machine.transitions import Applied
@@ -42,6 +43,7 @@ class TableMachine(ClassMachine):
     """The state machine for a class that has tables. Implements `ports.DurableStateMachine`."""
 
     _keeps_attributes = False
+    _default_bounds = Bounds()
 
     def __init__(self, *arguments: Any, kind: type, **named: Any) -> None:
         hints, changes = find_tables(kind), Changes(kind)
@@ -174,16 +176,19 @@ class TableMachine(ClassMachine):
         Commands may be applied during a fetch. The query is run again after each fetch, so its
         result reflects those commands.
 
-        Fetched rows are reused until the next flush completes. They cannot cause a stale read: if a
-        command changes a row, the new version stays in memory until that flush, and the query reads
-        it instead of the fetched version.
+        Fetched rows are reused for as long as the memtable remembers all flushes since the first
+        fetch. They cannot cause a stale read: if a command changes a row, the query reads the new
+        version from memory instead.
         """
         changes, fetched = -1, Fetched()
         while True:
-            if changes != self._memtable.changes or self._restoring:
+            flushed = self._memtable.flushed_since(changes)
+            if flushed is None or self._restoring:
                 async with self._flushing:
                     changes = self._memtable.changes
                 fetched = Fetched()
+            else:
+                fetched.flushed = flushed
             answer = self._read(query, fetched)
             if answer is not None:
                 return answer

@@ -37,6 +37,8 @@ class Fetched:
     def __init__(self) -> None:
         self.rows: dict[str, Row | None] = {}
         self.listings: dict[str, _Listing] = {}
+        self.flushed: Mapping[str, Row | None] = {}
+        """The rows that were flushed after a query began to read. They override the rows read."""
         self.missing: str | _Listing | None = None
         """The key, or listing of keys, that must be read from disk before the method runs again."""
 
@@ -99,6 +101,8 @@ class TableRows:
         known = self._memtable.get(key)
         if known is not UNKNOWN:
             return known
+        if key in self._fetched.flushed:
+            return self._fetched.flushed[key]
         if key not in self._fetched.rows:
             self._interrupt(key)
         return self._fetched.rows[key]
@@ -115,7 +119,7 @@ class TableRows:
         # During a query, commands keep running. They may have added or removed keys since the
         # listing was read.
         if self.index is None:
-            keys = _updated(keys, self._memtable.changed(wanted.holds))
+            keys = _updated(keys, self._memtable.changed(wanted.holds, self._fetched.flushed))
         if len(keys) > ROWS_MAX:
             raise ValueError(f"cannot list more than {ROWS_MAX} keys of a table at once")
         if listing.rest is not None:

@@ -5,9 +5,10 @@ The other modules fall into four groups:
 
 - The data directory: `directory` (file names and locking), `identity` (which node owns the
   directory) and `os_errors`.
-- The database: `database` (the connection), `schema`, `metadata`, `raft_log` and `keyspace` (the
-  tables), `group_commit`, `checkpoint`, `vacuum`, `disk_use`, and `writer` (the thread that runs
-  all database calls).
+- The database: `database` (the connection), `schema`, `metadata`, `raft_log`, `keyspace` and
+  `deferred` (the tables), `flushed_rows` (which combines the last two), `group_commit`,
+  `disk_use`, `writer` (the thread that runs all database calls), and `maintenance` (which runs
+  `checkpoint`, `vacuum` and other work between those calls).
 - Verification at startup: `recovery`, `wal` and `integrity`. `inspection` runs the same checks
   without modifying the directory.
 - Snapshots: the `snapshots` package creates, receives and installs them. `backup` and

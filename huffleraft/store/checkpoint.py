@@ -27,7 +27,6 @@ link.
 
 from __future__ import annotations
 
-import logging
 import os
 
 from huffleraft.errors import StorageFull
@@ -35,8 +34,6 @@ from huffleraft.store import metadata, schema
 from huffleraft.store.database import Database
 from huffleraft.store.directory import SPARE, DataDirectory
 from huffleraft.store.os_errors import file_errors
-
-logger = logging.getLogger("huffleraft.store")
 
 _SPARE_BYTES = 16 << 10
 """The disk space to reserve during a checkpoint.
@@ -66,7 +63,7 @@ def checkpoint(directory: DataDirectory, database: Database, boot: int) -> bool:
                 spare.unlink(missing_ok=True)
             _write_complete_flag(database, boot, complete=True)
     except StorageFull as full:
-        logger.warning("checkpoint postponed: %s", full)
+        database.postpone_checkpoint(full)
         return False
     return done
 

@@ -41,8 +41,11 @@ logger = logging.getLogger("huffleraft.store")
 
 PAGE_BYTES = 4096
 
-CHECKPOINT_FRAMES = 1000
-"""A checkpoint is due once this many pages (4 MB) have been written to the write-ahead log."""
+CHECKPOINT_FRAMES = 500
+"""A checkpoint is due once this many pages (2 MB) have been written to the write-ahead log.
+
+Log writes wait for a checkpoint, so it must be short.
+"""
 
 _CACHE_KIB = 4 << 10
 """The size of SQLite's page cache.
@@ -159,7 +162,7 @@ class Database:
         except sqlite3.Error as error:
             raise DBAPIError(statement, None, error) from error
 
-    def execute(self, statement: str, parameters: tuple[object, ...]) -> None:
+    def execute(self, statement: str, parameters: tuple[object, ...] = ()) -> None:
         """Run a compiled *statement* directly with `sqlite3`.
 
         Running it through SQLAlchemy would take twice as long.
@@ -195,10 +198,10 @@ class Database:
         full, and StorageFailed for any other SQLite error.
         """
         with self.errors():
-            self.connection.exec_driver_sql("BEGIN IMMEDIATE")
+            self.execute("BEGIN IMMEDIATE")
             try:
                 yield self.connection
-                self.connection.exec_driver_sql("COMMIT")
+                self.execute("COMMIT")
             except BaseException:
                 self._roll_back()
                 raise
@@ -233,6 +236,11 @@ class Database:
         """Whether enough pages have been written since the last checkpoint to need another."""
         return self._frames >= CHECKPOINT_FRAMES
 
+    def postpone_checkpoint(self, full: StorageFull) -> None:
+        """Log that the disk is too *full* for a checkpoint, and wait for more writes to retry."""
+        logger.warning("checkpoint postponed: %s", full)
+        self._frames = 0
+
     @property
     def must_grow(self) -> bool:
         """Whether the next checkpoint will make the database file larger."""
@@ -250,7 +258,7 @@ class Database:
             with self.errors():
                 result = self.connection.exec_driver_sql(f"PRAGMA wal_checkpoint({mode})").one()
         except StorageFull as full:
-            logger.warning("checkpoint postponed: %s", full)
+            self.postpone_checkpoint(full)
             return False
         busy, frames, copied = result
         if busy or copied < frames:

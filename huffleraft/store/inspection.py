@@ -31,6 +31,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from huffleraft.codec.keys import CLIENTS_END
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.ports import Recovered
 from huffleraft.store import keyspace, wal
@@ -41,6 +42,7 @@ from huffleraft.store.directory import (
     DataDirectory,
     require_lock,
 )
+from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.identity import read_identity
 from huffleraft.store.os_errors import directory_errors
 from huffleraft.store.recovery import examine, require_database
@@ -105,16 +107,14 @@ def inspect(path: Path) -> Inspected:
         try:
             with database.errors():
                 holds = examine(directory, database, scan)
-                count = database.connection.exec_driver_sql
+                rows = FlushedRows(database)
                 return Inspected(
                     holds=holds,
-                    keys=count(
-                        "SELECT count(*) FROM kv WHERE key > x'' AND key < x'ff'"
-                    ).scalar_one(),
-                    sessions=count("SELECT count(*) FROM session").scalar_one(),
+                    keys=sum(1 for _ in rows.between(b"\0", CLIENTS_END)),
+                    sessions=len(keyspace.sessions(database.connection)),
                     write_ahead_log=scan,
                     files={one.name: one.stat().st_size for one in sorted(path.iterdir())},
-                    state_hash=keyspace.state_digest(database.connection),
+                    state_hash=rows.digest(),
                 )
         finally:
             database.close()

@@ -1,4 +1,6 @@
-"""Reads and writes the key-value rows and client sessions that the state machine flushes.
+"""Reads and writes the tables of key-value rows and client sessions.
+
+The table of rows can be out of date, so read rows through `flushed_rows`.
 
 Every read verifies each row against its checksum. A caller therefore gets either the data that was
 written or an error.
@@ -7,22 +9,23 @@ written or an error.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
 from itertools import chain
-from typing import Any, cast
+from typing import cast
 
-from sqlalchemy import BLOB, Connection, bindparam, delete, insert, select
+from sqlalchemy import BLOB, Connection, Table, bindparam, delete, insert, select
+from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError
 
 from huffleraft.codec.checksums import checksum
-from huffleraft.codec.digest import KeyRow, SessionRecord, digest
-from huffleraft.codec.keys import CLIENTS_END, key_bytes, key_text
+from huffleraft.codec.digest import KeyRow, SessionRecord
+from huffleraft.codec.keys import key_text
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import StorageCorrupt
-from huffleraft.ports import Flush, Row, Scanned, SessionRow
-from huffleraft.store import metadata, schema
+from huffleraft.ports import Row, SessionRow
+from huffleraft.store import schema
 from huffleraft.store.database import PAGE_BYTES
 from huffleraft.store.directory import DATABASE
 from huffleraft.store.schema import compiled
@@ -30,7 +33,7 @@ from huffleraft.store.schema import compiled
 _FETCH_KEYS = 512
 """The maximum number of keys in one query. It must be a power of two."""
 
-_INSERTED_AT_ONCE = (192, 16, 1)
+_INSERTED_AT_ONCE = (192, 64, 16, 4, 1)
 """The batch sizes for multi-row INSERT statements.
 
 With only a few sizes, there are few distinct statements, and all of them stay in the cache of
@@ -47,14 +50,28 @@ The number is limited because the conversion copies the rows' data.
 _BELOW_ALL = -(1 << 63)
 """A value that sorts before every session id and key, since SQLite sorts numbers before BLOBs."""
 
-_put_row = compiled(insert(schema.rows).prefix_with("OR REPLACE"))
+
+def _upsert(table: Table) -> str:
+    """Return a statement that inserts a row into *table*, or updates the existing row in place.
+
+    Old versions of SQLite have only `INSERT OR REPLACE`. That is slower, because it moves the row,
+    and so also writes to the index and to a second page.
+    """
+    if sqlite3.sqlite_version_info < (3, 24):
+        return compiled(insert(table).prefix_with("OR REPLACE"))
+    statement = sqlite.insert(table)
+    new = {one.name: one for one in statement.excluded if not table.c[one.name].primary_key}
+    return compiled(statement.on_conflict_do_update(list(table.primary_key), set_=new))
+
+
+_put_row = _upsert(schema.rows)
 _insert_next_row = compiled(insert(schema.next_rows))
 _insert_next_session = compiled(insert(schema.next_sessions))
 _drop_row = compiled(delete(schema.rows).where(schema.rows.c.key == bindparam("k")))
 _put_session = compiled(insert(schema.sessions).prefix_with("OR REPLACE"))
 _drop_session = compiled(delete(schema.sessions).where(schema.sessions.c.id == bindparam("k")))
-_rows_after = compiled(
-    select(schema.rows).where(schema.rows.c.key > bindparam("k")).order_by(schema.rows.c.key)
+_rows_from = compiled(
+    select(schema.rows).where(schema.rows.c.key >= bindparam("k")).order_by(schema.rows.c.key)
 )
 _sessions_after = compiled(
     select(schema.sessions)
@@ -68,30 +85,29 @@ _rows_between = compiled(
 )
 
 
-def estimated_pages(changes: Flush) -> int:
-    """Estimate how many database pages a flush of *changes* will write.
+def write_rows(connection: Connection, changes: Mapping[bytes, Row | None]) -> int:
+    """Write or delete rows, sorted by key so that pages are visited in order.
 
-    The estimate assumes one page per changed row, because random keys rarely share a page.
+    Return the estimated pages written. The estimate assumes one page per row, because random keys
+    rarely share a page.
     """
-    large = sum(len(row.value) for row in changes.rows.values() if row is not None)
-    return 2 + len(changes.rows) + len(changes.sessions) + large // PAGE_BYTES
-
-
-def flush(connection: Connection, changes: Flush) -> None:
-    """Write *changes* to the database, sorted by key so that pages are visited in order."""
-    keys = sorted(changes.rows)
+    keys, size = sorted(changes), 0
     for start in range(0, len(keys), _FLUSHED_AT_ONCE):
-        rows = [
-            (key_bytes(key), changes.rows[key]) for key in keys[start : start + _FLUSHED_AT_ONCE]
-        ]
+        rows = [(key, changes[key]) for key in keys[start : start + _FLUSHED_AT_ONCE]]
         put = [(key, *row) for key, row in rows if row is not None]
         _execute_many(connection, _put_row, _rows_with_checksums(put))
         _execute_many(connection, _drop_row, [(key,) for key, row in rows if row is None])
-    sessions = changes.sessions.items()
+        size += sum([len(one[1]) for one in put])
+    return len(keys) + size // PAGE_BYTES
+
+
+def write_sessions(connection: Connection, changes: Mapping[LogIndex, SessionRow | None]) -> int:
+    """Write or delete sessions. Return the estimated pages written."""
+    sessions = changes.items()
     kept = [(i, one.sequence, one.used_index, one.result) for i, one in sessions if one is not None]
     _execute_many(connection, _put_session, _sessions_with_checksums(kept))
     _execute_many(connection, _drop_session, [(id_,) for id_, one in sessions if one is None])
-    metadata.update_row(connection, schema.machine, changes.last_applied)
+    return _estimate_inserted_pages([len(result) for _, _, _, result in kept]) if sessions else 0
 
 
 def insert_next_rows(connection: Connection, rows: Sequence[KeyRow]) -> int:
@@ -110,16 +126,15 @@ def _estimate_inserted_pages(sizes: list[int]) -> int:
     return 4 + (sum(sizes) + 48 * len(sizes)) // PAGE_BYTES
 
 
-def fetch(connection: Connection, keys: Collection[str]) -> dict[str, Row]:
+def fetch(connection: Connection, keys: list[bytes]) -> dict[str, Row]:
     """Return the rows for *keys*, omitting keys that do not exist."""
     found: dict[str, Row] = {}
-    wanted = [key_bytes(key) for key in keys]
-    for start in range(0, len(wanted), _FETCH_KEYS):
-        part = wanted[start : start + _FETCH_KEYS]
+    for start in range(0, len(keys), _FETCH_KEYS):
+        part = keys[start : start + _FETCH_KEYS]
         count = 1 << (len(part) - 1).bit_length()
         part += part[:1] * (count - len(part))
-        result = connection.exec_driver_sql(_select_keys(count), tuple(part))
-        found.update(_checked(result))
+        for key, value, version, changed_index in _checked(connection, _select_keys(count), *part):
+            found[key_text(key)] = Row(value, version, changed_index)
     return found
 
 
@@ -134,26 +149,20 @@ def _select_keys(count: int) -> str:
     return compiled(select(schema.rows).where(schema.rows.c.key.in_(keys)))
 
 
-def scan(
-    connection: Connection, prefix: str, first: str, *, rows_max: int, bytes_max: int
-) -> Scanned:
-    """Return the rows whose keys start with *prefix*, in key order, beginning at key *first*.
-
-    The result is limited by *rows_max* and *bytes_max* (see `Scanned.of`). Rows are read lazily,
-    and one extra row is read to find out whether more rows follow.
-
-    UTF-8 never contains the byte 0xFF, so *prefix* followed by 0xFF is the end of the key range.
-    """
-    end = key_bytes(prefix) + CLIENTS_END
-    begin = max(key_bytes(prefix), key_bytes(first))
-    with connection.exec_driver_sql(_rows_between, (begin, end)) as result:
-        return Scanned.of(_checked(result), rows_max=rows_max, bytes_max=bytes_max)
+def rows_between(
+    connection: Connection, first: bytes = b"", end: bytes | None = None
+) -> Generator[KeyRow]:
+    """Lazily yield the rows from key *first* up to key *end*, in key order."""
+    if end is None:
+        return _checked(connection, _rows_from, first or _BELOW_ALL)
+    return _checked(connection, _rows_between, first, end)
 
 
-def _checked(result: Iterable[Any]) -> Iterator[tuple[str, Row]]:
-    for key, value, version, changed_index, stored in result:
-        _check_row(key, value, version, changed_index, stored)
-        yield key_text(key), Row(value, version, changed_index)
+def _checked(connection: Connection, sql: str, *parameters: object) -> Generator[KeyRow]:
+    with _cursor(connection, sql, *parameters) as result:
+        for key, value, version, changed_index, stored in result:
+            _check_row(key, value, version, changed_index, stored)
+            yield key, value, version, changed_index
 
 
 def sessions(connection: Connection) -> Mapping[LogIndex, SessionRow]:
@@ -164,26 +173,12 @@ def sessions(connection: Connection) -> Mapping[LogIndex, SessionRow]:
     }
 
 
-def state_digest(connection: Connection) -> bytes:
-    """Return the hash of all rows and sessions, as defined in `huffleraft.codec.digest`."""
-    return digest(rows_after(connection), sessions_after(connection))
-
-
 def verify(connection: Connection) -> None:
     """Read every row and session, and raise StorageCorrupt for the first one that is damaged."""
-    for _ in rows_after(connection):
+    for _ in rows_between(connection):
         pass
     for _ in sessions_after(connection):
         pass
-
-
-def rows_after(connection: Connection, key: bytes | None = None) -> Generator[KeyRow]:
-    """Lazily yield the rows after *key* in key order, or all rows if *key* is None."""
-    above = _BELOW_ALL if key is None else key
-    with _cursor(connection, _rows_after, above) as result:
-        for found, value, version, changed_index, stored in result:
-            _check_row(found, value, version, changed_index, stored)
-            yield found, value, version, changed_index
 
 
 def sessions_after(connection: Connection, id_: LogIndex | None = None) -> Generator[SessionRecord]:
@@ -239,10 +234,12 @@ def _execute_many(connection: Connection, sql: str, rows: list[tuple[object, ...
     Running fewer statements is faster, because `sqlite3` releases the GIL for each statement and
     must then wait for a busy event loop to give the GIL back.
     """
-    into, values, one = sql.partition(" VALUES ")
+    into, values, rest = sql.partition(" VALUES ")
+    one, on, conflict = rest.partition(" ON ")
     done = 0
     for count in _INSERTED_AT_ONCE if values else (1,):
         starts = range(done, len(rows) - count + 1, count)
         if parts := [tuple(chain.from_iterable(rows[at : at + count])) for at in starts]:
-            connection.exec_driver_sql(into + values + ", ".join([one] * count), parts)
+            many = ", ".join([one] * count)
+            connection.exec_driver_sql(into + values + many + on + conflict, parts)
             done += count * len(parts)

@@ -15,6 +15,9 @@ Two operations can remove just a part of a batch:
 - Compaction removes a prefix of the log. If the prefix ends inside a batch, that batch is left
   unchanged, because the checksums of all later batches depend on it. The compacted entries in that
   batch are skipped when the log is read.
+
+Deleting many batches at once would delay log writes. So compaction deletes only the oldest ones,
+and `delete_compacted` deletes the rest later. Until then, they too are skipped.
 """
 
 from __future__ import annotations
@@ -38,6 +41,9 @@ from huffleraft.store.schema import compiled, log
 BATCH_BYTES_MAX = 4 << 20
 """The maximum total size of the commands in one row. A larger command gets a row of its own."""
 
+DELETED_AT_ONCE = 2_048
+"""One transaction deletes the first batch and about this many more compacted entries."""
+
 
 @dataclass(frozen=True, slots=True)
 class Tail:
@@ -49,7 +55,10 @@ class Tail:
 
 _append = compiled(insert(log))
 _delete_from = delete(log).where(log.c.first_index >= bindparam("i"))
-_delete_up_to = delete(log).where(log.c.last_index <= bindparam("i"))
+# The first condition follows from the second, but it lets SQLite use the primary key.
+_is_up_to = (log.c.first_index <= bindparam("i")) & (log.c.last_index <= bindparam("i"))
+_delete_up_to = delete(log).where(_is_up_to)
+_end_of_first_row = select(log.c.last_index).order_by(log.c.first_index).limit(1)
 _rows = compiled(select(log).order_by(log.c.first_index))
 _last_row = select(log).order_by(log.c.first_index.desc()).limit(1)
 _checksum_before = (
@@ -59,10 +68,7 @@ _checksum_before = (
     .limit(1)
 )
 _last_checksum_up_to = (
-    select(log.c.seal)
-    .where(log.c.last_index <= bindparam("i"))
-    .order_by(log.c.first_index.desc())
-    .limit(1)
+    select(log.c.seal).where(_is_up_to).order_by(log.c.first_index.desc()).limit(1)
 )
 _rewrite = (
     update(log)
@@ -138,12 +144,38 @@ def compact(connection: Connection, tail: Tail, base: EntryId) -> Tail:
 
     If *base* is at or beyond the last entry, the log becomes empty.
     """
-    seed = connection.execute(_last_checksum_up_to, {"i": base.index}).scalar()
+    if tail.index <= base.index:
+        return Tail(base.index, _delete_prefix(connection, base, base.index))
+    _delete_some(connection, base)
+    return tail
+
+
+def delete_compacted(database: Database) -> bool:
+    """Delete some of the batches that `compact` left behind. Return False if there were none."""
+    with database.errors():
+        base, _ = metadata.read_base(database.connection)
+        first_end = database.connection.execute(_end_of_first_row).scalar()
+    if first_end is None or first_end > base.index:
+        return False
+    with database.transaction(frames=4) as connection:
+        _delete_some(connection, base)
+    return True
+
+
+def _delete_some(connection: Connection, base: EntryId) -> None:
+    """Store *base*, and delete the oldest of the batches that end by it."""
+    first_end = connection.execute(_end_of_first_row).scalar_one()
+    _delete_prefix(connection, base, first_end + min(base.index - first_end, DELETED_AT_ONCE))
+
+
+def _delete_prefix(connection: Connection, base: EntryId, up_to: LogIndex) -> bytes:
+    """Store *base*, and delete the batches that end by *up_to*. Return the chain's new seed."""
+    seed: bytes | None = connection.execute(_last_checksum_up_to, {"i": up_to}).scalar()
     if seed is None:
         _, seed = metadata.read_base(connection)
-    connection.execute(_delete_up_to, {"i": base.index})
+    connection.execute(_delete_up_to, {"i": up_to})
     metadata.update_row(connection, base_table, base.term, base.index, seed)
-    return tail if tail.index > base.index else Tail(base.index, seed)
+    return seed
 
 
 def read(connection: Connection) -> tuple[EntryId, tuple[Entry, ...], Tail]:

@@ -30,6 +30,7 @@ from huffleraft.store import keyspace, metadata, raft_log, schema, wal
 from huffleraft.store.checkpoint import checkpoint
 from huffleraft.store.database import PAGE_BYTES, Database
 from huffleraft.store.directory import DATABASE, IDENTITY, WAL, DataDirectory
+from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.identity import Founding, Identity, read_identity, write_identity
 from huffleraft.store.integrity import check_integrity
 from huffleraft.store.os_errors import directory_errors
@@ -59,6 +60,7 @@ class Opened:
     """An open, verified database and the state that was recovered from it."""
 
     database: Database
+    rows: FlushedRows
     recovered: Recovered
     tail: Tail
     level: int
@@ -75,6 +77,7 @@ class _Contents:
     identity: Identity
     complete: bool
     tail: Tail
+    rows: FlushedRows
 
 
 def open_directory(
@@ -179,7 +182,7 @@ def _open(
         write_identity(directory, contents.identity)
     incoming.clean_up(recovered.last_applied)
     level = database.pragma("user_version")
-    return Opened(database, recovered, contents.tail, level, files, incoming)
+    return Opened(database, contents.rows, recovered, contents.tail, level, files, incoming)
 
 
 def examine(directory: DataDirectory, database: Database, scan: wal.Scan) -> Recovered:
@@ -256,7 +259,7 @@ def _read(database: Database) -> _Contents:
         last_applied=metadata.read_last_applied(connection),
     )
     keyspace.verify(connection)
-    return _Contents(recovered, identity, complete, tail)
+    return _Contents(recovered, identity, complete, tail, FlushedRows(database))
 
 
 def _require_consistent(contents: _Contents, known: Identity | None, scan: wal.Scan) -> None:

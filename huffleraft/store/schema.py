@@ -6,7 +6,7 @@ that damage to one item does not affect another.
 
 SQLite's `user_version` holds the cluster version that a release must support to open the database
 (see `huffleraft.codec.levels`). A transaction that writes an entry or a snapshot for a higher
-cluster version also increases `user_version`. The tables are the same in all versions.
+cluster version also increases `user_version`.
 """
 
 from __future__ import annotations
@@ -100,6 +100,16 @@ sessions = Table(
     Column("sequence", INTEGER, nullable=False),
     Column("used_index", INTEGER, nullable=False),
     Column("result", BLOB, nullable=False),
+    Column("seal", BLOB, nullable=False),
+)
+
+# Batches of rows that are newer than those in `kv`. See `huffleraft.store.flushed_rows`. The table
+# is created with its first batch, which needs cluster version 6.
+deferred_rows = Table(
+    "kv_deferred",
+    MetaData(),
+    Column("number", INTEGER, primary_key=True),
+    Column("rows", BLOB, nullable=False),
     Column("seal", BLOB, nullable=False),
 )
 

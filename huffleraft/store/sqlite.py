@@ -10,7 +10,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
-from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
@@ -20,7 +19,7 @@ from sqlalchemy import Connection
 
 from huffleraft.codec.digest import digest
 from huffleraft.core.effects import Persist
-from huffleraft.core.log import Snapshot
+from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import (
     HuffleraftError,
@@ -31,17 +30,15 @@ from huffleraft.errors import (
 )
 from huffleraft.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.store import keyspace, metadata, raft_log, schema
-from huffleraft.store.checkpoint import checkpoint
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.disk_use import DiskUse, disk_use
 from huffleraft.store.group_commit import GroupCommit, merged
 from huffleraft.store.identity import Founding
+from huffleraft.store.maintenance import Maintenance
 from huffleraft.store.raft_log import Tail
 from huffleraft.store.recovery import Opened, close_as_after_crash, open_directory
-from huffleraft.store.snapshots import restore
 from huffleraft.store.snapshots.outgoing import pages_of_rows, pages_of_sessions
 from huffleraft.store.snapshots.store import FileSnapshotStore
-from huffleraft.store.vacuum import KEPT_PAGES, KEPT_PAGES_UNDER_LOAD, vacuum
 from huffleraft.store.writer import Writer
 
 logger = logging.getLogger("huffleraft.store")
@@ -109,12 +106,11 @@ class SqliteStore(FileSnapshotStore):
     """
 
     def __init__(self, writer: Writer, directory: DataDirectory, opened: Opened) -> None:
-        super().__init__(opened.database, opened.files, opened.incoming)
+        super().__init__(opened.database, opened.rows, opened.files, opened.incoming)
         self._writer = writer
         self._directory = directory
         self._tail: Tail = opened.tail
         self._level = opened.level
-        self._boot = opened.recovered.boot
         self._files = opened.files
         self._failed: StorageFailed | None = None
         self.on_failure: Callable[[HuffleraftError], None] = lambda _: None
@@ -122,8 +118,8 @@ class SqliteStore(FileSnapshotStore):
         # Created by the first call of `close`. Only the event loop uses it.
         self._closing: anyio.Event | None = None
         self._closed = False  # Set by the writer thread when it closes the database.
-        self._vacuumed = False  # Whether free pages have been released since the last checkpoint.
-        writer.on_idle = self._when_idle
+        self._maintenance = Maintenance(writer, directory, opened, self._attempt)
+        writer.on_idle = self._maintenance.when_idle
 
     # The Raft log and the vote.
 
@@ -131,17 +127,14 @@ class SqliteStore(FileSnapshotStore):
         """Make *writes* durable, in order, in one transaction. See `ports.Storage.write`."""
         group = merged(writes)
         await self._run(lambda: self._commit(group))
+        self._maintenance.appended(len(group.entries))
 
     def _commit(self, group: GroupCommit) -> None:
         parts = tuple(raft_log.split(group.entries)) if group.entries else ()
         level = group.level
         if group.only_appends and len(parts) <= 1 and level <= self._level:
-            # The common case is a single statement, which needs no explicit transaction.
             if parts:
-                with self._database.errors():
-                    tail, frames = raft_log.append(self._database, self._tail, parts[0])
-                self._tail = tail
-                self._database.wrote(frames)
+                self._append(parts[0])
             return
         tail, frames = self._tail, 4
         with self._database.transaction(frames) as connection:
@@ -152,6 +145,7 @@ class SqliteStore(FileSnapshotStore):
                 metadata.update_snapshot(connection, group.snapshot)
             if group.base is not None:
                 tail = raft_log.compact(connection, tail, group.base)
+                self._maintenance.has_compacted = True
             if group.truncate_from is not None and group.truncate_from <= tail.index:
                 tail = raft_log.truncate(connection, group.truncate_from)
             for part in parts:
@@ -161,6 +155,13 @@ class SqliteStore(FileSnapshotStore):
                 self._database.pragma(f"user_version={level}")
         self._tail, self._level = tail, max(level, self._level)
 
+    def _append(self, entries: tuple[Entry, ...]) -> None:
+        # This is a single statement, which needs an explicit transaction only if rows are merged.
+        with self._rows.merging_transaction() if self._rows.overdue else self._database.errors():
+            tail, frames = raft_log.append(self._database, self._tail, entries)
+        self._tail = tail
+        self._database.wrote(frames)
+
     # The state machine's rows.
 
     async def fetch(self, keys: Collection[str]) -> Mapping[str, Row]:
@@ -168,7 +169,7 @@ class SqliteStore(FileSnapshotStore):
 
         Raise StorageCorrupt if a row does not match its checksum.
         """
-        return await self._run(lambda: self._read(lambda c: keyspace.fetch(c, keys)))
+        return await self._run(lambda: self._rows.fetch(keys))
 
     async def scan(self, prefix: str, first: str, *, rows_max: int, bytes_max: int) -> Scanned:
         """Return flushed rows whose keys start with *prefix*. See `ports.Rows.scan`.
@@ -176,9 +177,7 @@ class SqliteStore(FileSnapshotStore):
         Raise StorageCorrupt if a row does not match its checksum.
         """
         return await self._run(
-            lambda: self._read(
-                lambda c: keyspace.scan(c, prefix, first, rows_max=rows_max, bytes_max=bytes_max)
-            )
+            lambda: self._rows.scan(prefix, first, rows_max=rows_max, bytes_max=bytes_max)
         )
 
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:
@@ -187,11 +186,7 @@ class SqliteStore(FileSnapshotStore):
 
     async def flush(self, changes: Flush) -> None:
         """Write the state machine's *changes* in one transaction. See `ports.Rows.flush`."""
-        await self._run(lambda: self._flush(changes))
-
-    def _flush(self, changes: Flush) -> None:
-        with self._database.transaction(keyspace.estimated_pages(changes)) as connection:
-            keyspace.flush(connection, changes)
+        await self._run(lambda: self._rows.flush(changes, self._level))
 
     async def digest(self) -> bytes:
         """Return the SHA-256 hash of all flushed rows and sessions.
@@ -199,7 +194,7 @@ class SqliteStore(FileSnapshotStore):
         The caller must not call `flush` until this returns. The hash is computed in a separate
         thread, so a log write only has to wait while one page of rows is read.
         """
-        rows = self._records(page.records for page in pages_of_rows(self._database))
+        rows = self._records(page.records for page in pages_of_rows(self._rows))
         sessions = self._records(page.records for page in pages_of_sessions(self._database))
         try:
             return await to_thread.run_sync(digest, rows, sessions)
@@ -227,17 +222,7 @@ class SqliteStore(FileSnapshotStore):
     async def restore(self, snapshot: Snapshot) -> None:
         """Replace all rows and sessions with the received data of *snapshot*."""
         await super().restore(snapshot)
-        self._writer.submit(self._remove_replaced)
-
-    def _remove_replaced(self) -> None:
-        """Delete some of the rows that a snapshot replaced, and queue a job for the rest.
-
-        If the store is closed first, the next startup deletes the remaining rows.
-        """
-        if self._try(
-            lambda: restore.remove_replaced(self._database), "could not delete the replaced rows"
-        ):
-            self._writer.submit(self._remove_replaced)
+        self._writer.submit(self._maintenance.remove_replaced)
 
     # Disk space and closing.
 
@@ -251,7 +236,11 @@ class SqliteStore(FileSnapshotStore):
 
     async def shrink(self) -> None:
         """Return free pages to the file system in small steps, even if the store is busy."""
-        while await self._run(self._vacuum):
+        for _ in range(await self._run(self._rows.steps_to_merge)):
+            await self._run(self._rows.merge_some)
+        while await self._writer.run(self._maintenance.delete_compacted):
+            pass
+        while await self._run(self._maintenance.vacuum):
             pass
 
     async def limit_pages(self, page_limit: int | None) -> None:
@@ -287,14 +276,8 @@ class SqliteStore(FileSnapshotStore):
         self._directory.release()
 
     def _checkpoint_all(self) -> bool:
-        """Copy the entire write-ahead log into the database file. Return whether that succeeded.
-
-        This takes two checkpoints. The first copies the data, and the second copies the "file is
-        complete" flag, so the flag never reaches the file before the data does.
-        """
         try:
-            done = checkpoint(self._directory, self._database, self._boot)
-            return done and self._database.checkpoint("TRUNCATE")
+            return self._maintenance.checkpoint_all()
         except StorageFailed as error:
             logger.warning("could not close the database cleanly: %s", error)
             return False
@@ -321,6 +304,9 @@ class SqliteStore(FileSnapshotStore):
 
     def _guarded(self, work: Callable[[], T]) -> T:
         self._require_open()
+        # Let one more call run before a checkpoint. A flush often makes a checkpoint due, and the
+        # next log write should not have to wait for both.
+        was_due = self._database.checkpoint_due
         try:
             result = work()
         except (StorageFull, SnapshotDamaged):
@@ -334,45 +320,11 @@ class SqliteStore(FileSnapshotStore):
         except Exception as error:
             self._failed = StorageFailed(f"{type(error).__name__}: {error}")
             raise self._failed from error
-        if self._database.checkpoint_due:
-            self._writer.submit(self._checkpoint)
+        if was_due and self._database.checkpoint_due:
+            self._writer.submit(self._maintenance.checkpoint_if_due)
         return result
 
-    # Background maintenance, which runs between calls.
-
-    def _checkpoint(self) -> None:
-        """Run a checkpoint if one is still due.
-
-        A full disk only postpones the checkpoint. Any other error marks the store as failed.
-        """
-        if self._database.checkpoint_due:
-            self._try(self._checkpoint_and_vacuum, "checkpoint failed")
-
-    def _checkpoint_and_vacuum(self) -> bool:
-        checkpoint(self._directory, self._database, self._boot)
-        self._vacuumed = vacuum(self._database, KEPT_PAGES_UNDER_LOAD)
-        return self._vacuumed
-
-    def _when_idle(self) -> bool:
-        """Do one step of idle-time maintenance, and return whether more remains."""
-        return self._try(self._vacuum, "could not release free pages") or self._try(
-            self._write_padding, "could not commit a no-op after the last write"
-        )
-
-    def _write_padding(self) -> bool:
-        # Ignore a full disk here. The next real write will report it and wait for space.
-        with suppress(StorageFull):
-            self._database.write_padding()
-        return False
-
-    def _vacuum(self) -> bool:
-        if vacuum(self._database, KEPT_PAGES):
-            self._vacuumed = True
-        elif self._vacuumed:
-            self._checkpoint_and_vacuum()
-        return self._vacuumed
-
-    def _try(self, work: Callable[[], bool], warning: str) -> bool:
+    def _attempt(self, work: Callable[[], bool], warning: str) -> bool:
         """Run the background task *work* and return its result.
 
         Return False if the store is closed or has failed. If *work* raises StorageFull or

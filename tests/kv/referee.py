@@ -4,7 +4,6 @@ import math
 
 from msgspec.structs import replace
 
-from huffleraft.codec.levels import NEWEST
 from huffleraft.core.invariants import require
 from huffleraft.kv.changes import KeyValue, get_previous
 from huffleraft.kv.commands import decode_command
@@ -66,7 +65,7 @@ class Referee:
         if found != self.results[index]:
             command = adapter.plain_command(self.entries[index].payload)
             self._fail("ResultIsTheModels", command, found, self.results[index], index - 1)
-        if self.states[index]["level"] == NEWEST:
+        if self.states[index]["level"] >= 5:
             new = self.states[index]["leases"].keys() - self.states[index - 1]["leases"].keys()
             if too_large := {lease for lease in new if lease >= LEASE_ID_LIMIT}:
                 parts = iter_parts(decode_command(self.entries[index].payload).transaction)

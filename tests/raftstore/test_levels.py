@@ -1,7 +1,8 @@
 """Clusters at each level: what older releases have left behind opens, and goes on to the next.
 
 `data-N.zip` is the directory of a node that was founded at level N.  It holds `apple`, changed
-twice, and `once`, written as the first of session 7.
+twice, and `once`, written as the first of session 7.  `data-6.zip` is `data-5.zip` after an
+upgrade, with 99 more keys in deferred rows.
 """
 
 from __future__ import annotations

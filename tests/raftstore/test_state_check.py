@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from itertools import count, islice
 from typing import Any, ClassVar
 
 import anyio
@@ -13,6 +14,7 @@ import pytest
 from huffleraft import MemoryCluster, MemoryDisk, NodeSettings, Table, command
 from huffleraft.codec.peer_messages import HashesCompared, HashRequest, HashResponse, PeerMessage
 from huffleraft.core import Limits
+from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine import frozen_state
 from huffleraft.runtime.memory_network import MemoryNetwork
 from huffleraft.store.memory import MemoryStore
@@ -72,6 +74,31 @@ async def test_a_difference_is_reported_everywhere_and_outlasts_leaders(
         index = (await (await cluster.leader()).set("later", b"")).index
         await until_compared(cluster.nodes, [node.node_id for node in cluster.nodes], index)
         await until_reported(cluster.nodes, odd.node_id)
+
+
+async def test_keys_that_are_appended_faster_than_they_are_compared_hide_nothing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
+        node, numbers, find_slice = await cluster.leader(), count(), KvStateMachine.find_slice
+
+        async def append_first(machine: KvStateMachine, first: bytes, skip_after: Any) -> Any:
+            """Put two more slices of keys ahead of the comparison, whenever it gets near them."""
+            if first >= b"queue":
+                for number in islice(numbers, 32):
+                    await node.set(f"queue/{number:06}", b"")
+                await node.status(hash=True)  # which flushes
+            return await find_slice(machine, first, skip_after)
+
+        await write_keys(node, 20)
+        for number in islice(numbers, 32):
+            index = (await node.set(f"queue/{number:06}", b"")).index
+        await node.status(hash=True)
+        monkeypatch.setattr(KvStateMachine, "find_slice", append_first)
+        await until_compared(cluster.nodes, ALL, index + 32)
+
+        damage(cluster.disks[node.node_id], "queue/000050")  # which that pass skipped
+        await until_reported(cluster.nodes, node.node_id)
 
 
 async def test_the_report_ends_when_the_member_is_replaced() -> None:
@@ -244,7 +271,7 @@ async def test_rounds_do_not_wait_for_a_member_that_is_silent(
         await until([leader], lambda _: asked[-3:] == [other] * 3)
 
 
-async def test_an_idle_cluster_reads_one_slice_per_interval_and_writes_nothing(
+async def test_an_idle_cluster_reads_few_slices_per_interval_and_writes_nothing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async with MemoryCluster.of_stores(settings=OFTEN) as cluster:
@@ -273,4 +300,4 @@ async def test_an_idle_cluster_reads_one_slice_per_interval_and_writes_nothing(
 
         rounds = requests[::2]
         assert len(rounds) > 4
-        assert rounds[-1] - rounds[0] > 0.045 * (len(rounds) - 1)
+        assert rounds[-1] - rounds[0] > 0.045 / 8 * (len(rounds) - 1)

@@ -54,7 +54,7 @@ def test_the_highest_common_version_is_used_and_none_is_refused_by_name() -> Non
     assert isinstance(both, Welcome)
     assert both.version == 1
     assert isinstance(none, Refusal)
-    assert "n1 speaks versions 1, 2, 3, 4, 5 of the peer protocol and n2 speaks 8, 9" in none.why
+    assert "n1 speaks versions 1, 2, 3, 4, 5, 6 of the peer protocol and n2 speaks 8, 9" in none.why
 
 
 def test_who_does_not_understand_the_clusters_level_is_refused_by_name() -> None:

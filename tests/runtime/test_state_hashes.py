@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import nullcontext
+from itertools import takewhile
 from random import Random
 
 import anyio
@@ -58,7 +59,7 @@ async def agree(leader: KvStateMachine, follower: KvStateMachine) -> bool:
     findings = Findings("n1", lambda _: False)
     while findings.index is None:
         first = findings.next_key
-        end = await leader.find_slice_end(first)
+        end, _ = await leader.find_slice(first, None)
         hashes = {}
         for node, machine in {"n1": leader, "n2": follower}.items():
             state = machine.freeze(memory=first == b"")
@@ -99,6 +100,28 @@ async def test_hashes_differ_exactly_when_states_do(seed: int) -> None:
     for copy in damaged_copies(disk, rng):
         damaged = await KvStateMachine.open(MemoryStore(copy), len(log))
         assert not await agree(*rng.sample([damaged, other], 2))
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("seed", range(20))
+async def test_only_whole_slices_of_keys_created_during_the_pass_are_skipped(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(frozen_state, "SLICE_BYTES", 10**6)
+    monkeypatch.setattr(frozen_state, "_SKIPPED_SLICES_MAX", 2)
+    rng, created = Random(seed), {}
+    log = [next(make_log(rng))]
+    for index in range(2, 120):
+        key = f"k{rng.randrange(60):02}"
+        created.setdefault(key.encode(), index)
+        log.append(Entry(1, index, encode_command(Set(key, b""))))
+    machine = await replay(log, rng, MemoryDisk())
+    await machine.flush()
+
+    keys, began = sorted(created), rng.randrange(2, 20)
+    for place, first in enumerate(keys[:-10]):
+        new = len(list(takewhile(lambda key: created[key] > began, keys[place : place + 10])))
+        assert await machine.find_slice(first, began) == (keys[place + max(new, 5)], new >= 5)
 
 
 @pytest.mark.anyio

@@ -11,7 +11,6 @@ from huffleraft.core.effects import Persist
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import EntryId, Vote
 from huffleraft.ports import Flush, Recovered, Row, SessionRow
-from huffleraft.store import keyspace
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.recovery import close_as_after_crash, open_directory
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
@@ -53,7 +52,7 @@ def crashed(path: Path, *, restarted_log: bool = False) -> None:
             await store.write((Persist(16, vote=Vote(4, CANDIDATE)),))
             await store.write((Persist(17, vote=Vote(5, CANDIDATE)),))
             await store.write((Persist(18, entries=commands(960, 2, term=5)),))
-        await store._writer.run(store._when_idle)
+        await store._writer.run(store._maintenance.when_idle)
         shutil.copytree(path / "live", path / "image")
         await store.close()
 
@@ -79,7 +78,7 @@ def contents(path: Path) -> tuple[Recovered, bytes]:
     directory = DataDirectory.claim(path)
     try:
         opened = open_directory(directory, FOUNDING, None)
-        digest = keyspace.state_digest(opened.database.connection)
+        digest = opened.rows.digest()
         close_as_after_crash(directory, opened.database)
     finally:
         directory.release()

@@ -22,6 +22,17 @@ Draw = Callable[[st.SearchStrategy[T]], T]
 CONFIGURATION = Configuration.of({"n1": "h:1", "n2": "h:2", "n3": "h:3"})
 FOUNDING = Founding("n1", "cluster", CONFIGURATION)
 
+SMALL_STORE = {
+    "store.flushed_rows.DEFERRED_FROM_ROWS": 2,
+    "store.flushed_rows.DEFERRED_VALUE_BYTES": 60,
+    "store.flushed_rows.GENERATION_ROWS": 8,
+    "store.flushed_rows.GENERATION_BYTES": 300,
+    "store.flushed_rows.MERGED_AT_ONCE": 1,
+    "store.flushed_rows._SORTED_AT_ONCE": 3,
+    "store.raft_log.DELETED_AT_ONCE": 1,
+}
+"""Values for `small_limits` with which a few flushes defer rows and merge them, and so on."""
+
 KEYS = st.sampled_from(["a", "b", "apple", "ä", "a\0b", "z" * 100])
 ROWS = st.builds(Row, st.binary(max_size=9), st.integers(1, 9), st.integers(1, 99))
 SESSIONS = st.builds(SessionRow, st.integers(0, 9), st.integers(1, 99), st.binary(max_size=9))

@@ -80,6 +80,22 @@ async def test_a_checkpoint_that_fails_stops_the_store_and_loses_nothing(
     assert (len(recovered.entries), recovered.entries[-1]) == (12, last)
 
 
+async def test_a_checkpoint_without_room_for_its_spare_file_is_not_retried_at_once(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def no_room(*_: object) -> None:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "write_bytes", no_room)
+        store._database._frames = CHECKPOINT_FRAMES
+        for index in range(2, 12):
+            await store.write((Persist(index, entries=(Entry(1, index, bytes(9_000)),)),))
+    await store.close()
+    assert caplog.text.count("checkpoint postponed") == 1
+
+
 async def test_an_opening_whose_boot_does_not_reach_the_file_is_refused(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     for index in range(2, 12):

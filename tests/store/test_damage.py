@@ -278,7 +278,7 @@ def test_a_newer_schema_is_refused_by_name(closed_image: Path, tmp_path: Path) -
         connection.execute("PRAGMA user_version = 7")
     connection.close()
     with pytest.raises(
-        SchemaNewer, match="schema version 7 and this huffleraft knows versions up to 5"
+        SchemaNewer, match="schema version 7 and this huffleraft knows versions up to 6"
     ):
         contents(path)
     with sqlite3.connect(path / DATABASE) as connection:

@@ -15,9 +15,11 @@ from huffleraft.store.group_commit import merged
 from huffleraft.store.memory import MemoryDisk, open_memory
 from huffleraft.store.snapshots.memory import MemoryStaged, write_copy
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
+from jepsen_lite.small_limits import small_limits
 from tests.store.strategies import (
     FOUNDING,
     KEYS,
+    SMALL_STORE,
     flush,
     founded_disk,
     held_by,
@@ -55,7 +57,7 @@ def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, 
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(st.data(), st.sampled_from(["asyncio", "trio"]))
 def test_what_is_reopened_is_exactly_what_was_written(data: st.DataObject, backend: str) -> None:
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory() as directory, small_limits(SMALL_STORE):
         anyio.run(_replay, Path(directory), data, backend=backend)
 
 

@@ -42,7 +42,7 @@ async def test_a_store_at_rest_gives_back_what_was_deleted(tmp_path: Path) -> No
     await store.write((CUT,))
     assert (tmp_path / DATABASE).stat().st_size > 15 * MEBIBYTE
     portions = 0
-    while await store._writer.run(store._when_idle):
+    while await store._writer.run(store._maintenance.when_idle):
         portions += 1
     assert portions > 8
     held = (KEPT_PAGES + 300) * PAGE_BYTES
@@ -63,7 +63,7 @@ async def test_a_database_that_was_not_made_to_shrink_is_written_anew_when_it_is
     connection.close()
     store, _ = await open_sqlite(tmp_path)
     await store.write((CUT,))  # a database like this cannot give anything back in portions
-    assert not await store._writer.run(store._when_idle)
+    assert not await store._writer.run(store._maintenance.when_idle)
     await store.close()
     assert (tmp_path / DATABASE).stat().st_size > 15 * MEBIBYTE
     store, recovered = await open_sqlite(tmp_path)

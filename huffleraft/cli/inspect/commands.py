@@ -44,7 +44,8 @@ def log(
 def state(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
     """Summarize a node's stored state.
 
-    This shows its id, its vote, its last log index and last applied index, and its file sizes.
+    This shows its id, its vote, its last log index and last applied index, the number of its keys,
+    its state hash, and its file sizes.
     """
     from huffleraft.cli.inspect.directory import show_state
 

@@ -86,9 +86,10 @@ def serve(options: ServeOptions) -> None:
     # default switch interval, one of them would wait 5 ms each time.
     sys.setswitchinterval(0.0005)
     # The Raft log consists of many small immutable objects without cycles. When the garbage
-    # collector scans them, it frees nothing and delays heartbeats. So run the collector rarely.
+    # collector scans them, it frees nothing and delays heartbeats. So run the collector rarely:
+    # the threshold is above the number of objects that the log and the cached rows can grow by.
     # Also use `gc.freeze`, so that the collector skips the objects that were created at startup.
-    gc.set_threshold(100_000, 20, 100)
+    gc.set_threshold(150_000, 20, 100)
     gc.disable()  # enabled again once the imports are done
     with ExitStack() as stack:
         observe = stack.enter_context(tracing(options.trace)).observe if options.trace else None

@@ -59,6 +59,8 @@ class Findings:
         self._pass_pairs: set[tuple[NodeId, NodeId]] = set()
         self.next_key = b""
         """The first key of the next slice (range of keys) to compare."""
+        self.began: LogIndex | None = None
+        """The log index at which the latest pass began, or None if that is not known."""
         self.compared: tuple[NodeId, ...] = ()
         """The members that took part in all slices of the last complete state comparison."""
         self.index: LogIndex | None = None
@@ -85,6 +87,7 @@ class Findings:
         request = result.request
         if request.first == b"":
             self._pass_members, self._pass_pairs = set(result.members), set()
+            self.began = request.index
         elif request.first == self.next_key:
             self._pass_members.intersection_update(result.members)
         else:  # a result was lost, so this pass does not cover everything

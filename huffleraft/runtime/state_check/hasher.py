@@ -14,7 +14,7 @@ from anyio.abc import TaskGroup
 from huffleraft.codec.peer_messages import HashRequest
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import HuffleraftError, StateNotSaved
-from huffleraft.machine.frozen_state import FrozenState
+from huffleraft.machine.frozen_state import FrozenState, Slice
 from huffleraft.runtime.applier import Applier
 
 _log = logging.getLogger("huffleraft.node")
@@ -34,10 +34,10 @@ class ComparableStateMachine(Protocol):
         """The index of the last entry applied."""
         ...
 
-    async def find_slice_end(self, first: bytes) -> bytes | None:
-        """Return the first key after the slice (range of keys) that begins at the key *first*.
+    async def find_slice(self, first: bytes, skip_after: LogIndex | None) -> Slice:
+        """Return the slice (range of keys) that begins at the key *first*.
 
-        Return None if this is the last slice.
+        The slice may be skipped if all its rows were created after the index *skip_after*.
         """
         ...
 

@@ -1,6 +1,7 @@
 """Runs the state check, which compares the members' states to detect divergence.
 
-A *round* compares one slice (range of keys), and a *pass* compares all the slices.
+A *round* compares one slice (range of keys), and a *pass* compares all the slices. If a slice holds
+only rows that were created during the pass, it is left to the next pass.
 
 In each round, the leader sends every member a key range and the last index of the leader's log. No
 member has applied beyond that index when the request arrives, so each can hash its state at exactly
@@ -39,11 +40,11 @@ from huffleraft.runtime.state_check.hasher import ComparableStateMachine, Hasher
 
 _log = logging.getLogger("huffleraft.node")
 
-_SLICES_PER_INTERVAL: Final = 20
-"""The maximum number of slices (ranges of keys) to compare per `verify_interval`.
+_SLICES_PER_INTERVAL: Final = 160
+"""The maximum number of slices (ranges of keys) to compare per `verify_interval`."""
 
-If the state has not changed, only one slice is compared per interval.
-"""
+_SLICES_PER_INTERVAL_MIN: Final = 8
+"""The number of slices per `verify_interval` if the state is unchanged or the node is very busy."""
 
 _PAUSE_PER_READ: Final = 60
 """The pause after comparing a range of keys, as a multiple of the time spent reading those keys.
@@ -150,11 +151,12 @@ class StateCheck:
             await anyio.sleep(pause)
             self.findings.log_if_resolved()
             seconds = await self._run_round(machine)
-            if seconds is None or not (self._passes_due and self.findings.next_key):
+            if seconds is None or not self.findings.next_key:
                 pause = interval
             else:
-                least = interval / _SLICES_PER_INTERVAL
-                pause = min(max(least, _PAUSE_PER_READ * seconds), interval)
+                least, most = interval / _SLICES_PER_INTERVAL, interval / _SLICES_PER_INTERVAL_MIN
+                wanted = _PAUSE_PER_READ * seconds if self._passes_due else most
+                pause = min(max(least, wanted), most)
 
     async def _run_round(self, machine: ComparableStateMachine) -> float | None:
         """Compare the next slice of keys, and return how many seconds it took to read the slice.
@@ -164,8 +166,10 @@ class StateCheck:
         if not self._members_to_compare():
             return None
         first, began = self.findings.next_key, anyio.current_time()
+        # A pass that skipped a known difference would wrongly report that it is resolved.
+        skip_after = self.findings.began if first and not self.findings.diverged else None
         try:
-            end = await machine.find_slice_end(first)
+            end, is_skipped = await machine.find_slice(first, skip_after)
         except HuffleraftError as error:  # a storage failure halts the node anyway
             _log.warning("the state cannot be compared: %s", error)
             return None
@@ -174,6 +178,16 @@ class StateCheck:
         members = self._members_to_compare()
         if not members:
             return None
+        if is_skipped:
+            result = HashesCompared(request, tuple(members), ())
+        else:
+            result = await self._compare(request, members)
+        for member in members:
+            self._send(member, result)
+        return seconds
+
+    async def _compare(self, request: HashRequest, members: list[NodeId]) -> HashesCompared:
+        """Send *request* to the *members*, and compare the hashes that arrive in time."""
         current = self._round = _Round(request, members)
         for member in members:
             self._send(member, request)
@@ -182,16 +196,13 @@ class StateCheck:
         responses = current.responses.items()
         hashes = {member: one.hashes for member, one in responses if one.hashes is not None}
         self._note_changes(request, {member: current.responses[member].boot for member in hashes})
-        result = compare(request, hashes)
-        for member in members:
-            self._send(member, result)
-        return seconds
+        return compare(request, hashes)
 
     def _note_changes(self, request: HashRequest, boots: dict[NodeId, int]) -> None:
         """Schedule another pass if the log has grown, or if a member has joined or restarted.
 
         A pass compares the whole state, one slice of keys at a time. During a scheduled pass, up to
-        `_SLICES_PER_INTERVAL` slices are compared per interval. At other times, only one is.
+        `_SLICES_PER_INTERVAL` slices are compared per interval. At other times, far fewer are.
         """
         seen = request.index, boots
         if seen != self._last_seen:

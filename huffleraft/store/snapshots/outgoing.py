@@ -11,12 +11,12 @@ from contextlib import closing
 from itertools import chain
 from typing import Any, TypeVar
 
-from sqlalchemy import Connection
-
+from huffleraft.codec.digest import SessionRecord
 from huffleraft.core.types import LogIndex
 from huffleraft.ports import SnapshotCopy
 from huffleraft.store import keyspace, metadata
 from huffleraft.store.database import Database
+from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.snapshots.files import OUTGOING, SnapshotFiles
 from huffleraft.store.snapshots.format import (
     CopyWriter,
@@ -33,8 +33,11 @@ P = TypeVar("P", RowsPage, SessionsPage)
 class OutgoingSnapshot:
     """Manages one snapshot file for sending. All methods run in the writer thread."""
 
-    def __init__(self, database: Database, files: SnapshotFiles, name: str = OUTGOING) -> None:
+    def __init__(
+        self, database: Database, rows: FlushedRows, files: SnapshotFiles, name: str = OUTGOING
+    ) -> None:
         self._database = database
+        self._rows = rows
         self._files = files
         self._name = name
         self._copy: SnapshotCopy | None = None
@@ -89,9 +92,7 @@ class OutgoingSnapshot:
     def _write(self, index: LogIndex) -> Generator[None, None, SnapshotCopy]:
         writer = CopyWriter(index)
         self._files.append(self._name, writer.begin())
-        pages: Iterator[Page] = chain(
-            pages_of_rows(self._database), pages_of_sessions(self._database)
-        )
+        pages: Iterator[Page] = chain(pages_of_rows(self._rows), pages_of_sessions(self._database))
         for page in pages:
             if self._last_applied() != index:
                 raise RuntimeError("rows were flushed while the snapshot was being written")
@@ -106,24 +107,27 @@ class OutgoingSnapshot:
             return metadata.read_last_applied(self._database.connection)
 
 
-def pages_of_rows(database: Database) -> Iterator[RowsPage]:
+def pages_of_rows(rows: FlushedRows) -> Iterator[RowsPage]:
     """Iterate over all rows as snapshot pages. No query stays open between pages."""
-    return _pages(database, keyspace.rows_after, page_of_rows)
+    return _pages(lambda last: rows.between(b"" if last is None else last + b"\0"), page_of_rows)
 
 
 def pages_of_sessions(database: Database) -> Iterator[SessionsPage]:
     """Iterate over all sessions as snapshot pages. No query stays open between pages."""
-    return _pages(database, keyspace.sessions_after, page_of_sessions)
+
+    def after(last: LogIndex | None) -> Generator[SessionRecord]:
+        with database.errors():
+            yield from keyspace.sessions_after(database.connection, last)
+
+    return _pages(after, page_of_sessions)
 
 
 def _pages(
-    database: Database,
-    after: Callable[[Connection, Any], Generator[Any]],
-    fill_page: Callable[[Iterable[Any]], P],
+    after: Callable[[Any], Generator[Any]], fill_page: Callable[[Iterable[Any]], P]
 ) -> Iterator[P]:
     last = None
     while True:
-        with database.errors(), closing(after(database.connection, last)) as found:
+        with closing(after(last)) as found:
             page = fill_page(found)
         if not page.records:
             return

@@ -21,8 +21,9 @@ from sqlalchemy.schema import CreateTable, DropTable
 
 from huffleraft.core.types import LogIndex
 from huffleraft.errors import StorageFailed, StorageFull
-from huffleraft.store import keyspace, metadata, schema
+from huffleraft.store import deferred, keyspace, metadata, schema
 from huffleraft.store.database import PAGE_BYTES, Database
+from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.snapshots.format import Page, RowsPage
 
 _CHANGES = (
@@ -40,7 +41,7 @@ _BATCH_BYTES = 1 << 20
 
 
 def replace_rows(
-    database: Database, pages: Iterator[Page], index: LogIndex
+    database: Database, rows: FlushedRows, pages: Iterator[Page], index: LogIndex
 ) -> Generator[None, None, None]:
     """Replace all rows and sessions with *pages*, a snapshot of the state at *index*.
 
@@ -61,7 +62,9 @@ def replace_rows(
             for table, successor, old in _CHANGES:
                 connection.exec_driver_sql(f"ALTER TABLE {table} RENAME TO {old}")
                 connection.exec_driver_sql(f"ALTER TABLE {successor} RENAME TO {table}")
+            deferred.remove_all(connection)
             metadata.update_row(connection, schema.machine, index)
+        rows.forget_deferred()
     except BaseException:
         with suppress(StorageFull, StorageFailed), database.transaction(frames=4) as connection:
             drop_unfinished(connection)

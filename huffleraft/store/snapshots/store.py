@@ -23,6 +23,7 @@ from huffleraft.errors import StorageFailed
 from huffleraft.ports import SnapshotCopy
 from huffleraft.store import metadata
 from huffleraft.store.database import Database
+from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.snapshots.files import BACKUP, SnapshotFiles
 from huffleraft.store.snapshots.format import Page
 from huffleraft.store.snapshots.incoming import IncomingSnapshot
@@ -43,11 +44,16 @@ class FileSnapshotStore(ABC):
     """One node's snapshots, stored as files next to its database."""
 
     def __init__(
-        self, database: Database, files: SnapshotFiles, incoming: IncomingSnapshot
+        self,
+        database: Database,
+        rows: FlushedRows,
+        files: SnapshotFiles,
+        incoming: IncomingSnapshot,
     ) -> None:
         self._database = database
-        self._outgoing = OutgoingSnapshot(database, files)
-        self._backup = OutgoingSnapshot(database, files, BACKUP)
+        self._rows = rows
+        self._outgoing = OutgoingSnapshot(database, rows, files)
+        self._backup = OutgoingSnapshot(database, rows, files, BACKUP)
         self._incoming = incoming
         self._copying, self._receiving = anyio.Lock(), anyio.Lock()
 
@@ -151,12 +157,12 @@ class FileSnapshotStore(ABC):
 
     def _restore(self, snapshot: Snapshot) -> Generator[None, None, None]:
         with closing(self._incoming.pages(snapshot)) as pages:
-            yield from replace_rows(self._database, pages, snapshot.last_included_index)
+            yield from replace_rows(self._database, self._rows, pages, snapshot.last_included_index)
         self._incoming.discard()
 
     async def replace_rows(self, pages: Iterator[Page], index: LogIndex) -> None:
         """Replace all rows and sessions with *pages*, a snapshot of the state at *index*."""
-        await self._in_steps(replace_rows(self._database, pages, index))
+        await self._in_steps(replace_rows(self._database, self._rows, pages, index))
 
     # Running an operation step by step.
 

@@ -61,7 +61,7 @@ def run(seed, clock, folder, *, workload=None, faults=None, duration=20, stop_at
     workload = workload or WORKLOADS[seed % len(WORKLOADS)]
     drawn = rng.choice([*Severity, Severity.ANY, Severity.ANY])
     world.worst = Severity[faults.upper()] if faults else drawn
-    world.level = founders.NEWEST = rng.choice([4, 5, 5, 5])
+    world.level = founders.NEWEST = rng.choice([4, 5, 6, 6])
     config = ClusterConfig(
         size=rng.choice([3, 3, 3, 5]),
         heartbeat_ms=130,

@@ -21,6 +21,7 @@ from huffleraft.settings import NodeSettings
 from jepsen_lite.small_limits import REACHED, SMALL, counted
 from tests.kv.reference_adapter import FULL_SIZE
 from tests.kv.replicas import REACHABLE
+from tests.store.strategies import SMALL_STORE
 
 LEASES_AT_ONCE = "raftstore.lifecycle.lease_expiry._AT_ONCE"
 
@@ -50,6 +51,8 @@ SETTINGS = {
         "dirty_rows": (6, 24, 500),
         "dirty_bytes": (1_000, 64 << 10),
         "unflushed_entries": (10, 60),
+        "remembered_flushes": (1, 32),
+        "remembered_bytes": (400, 64 << 10),
         "cached_rows": (3, 3, 100),
         "cached_bytes": (400, 4_000),
     },
@@ -114,5 +117,5 @@ def count_step(
 
 def never_reached(reached: Counter[str], *, alone: bool) -> list[str]:
     """Return the limits that runs of this kind can reach, and that are missing in *reached*."""
-    limits = REACHABLE if alone else {*SMALL, *FULL_SIZE}.union(*SETTINGS.values())
+    limits = REACHABLE if alone else {*SMALL, *FULL_SIZE, *SMALL_STORE}.union(*SETTINGS.values())
     return sorted(name for name in limits if not reached[name])

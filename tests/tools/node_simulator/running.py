@@ -22,6 +22,7 @@ from jepsen_lite.simulation import system
 from jepsen_lite.simulation.loop import SimulatedLoop, TimeStandsStill
 from jepsen_lite.small_limits import REACHED, SMALL, small_limits
 from tests.kv.replicas import first_index
+from tests.store.strategies import SMALL_STORE
 from tests.tools.node_simulator.alone import run_alone
 from tests.tools.node_simulator.clients import Clients
 from tests.tools.node_simulator.cluster import Gone, NodeCluster
@@ -44,7 +45,7 @@ def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
     `tests.tools.node_simulator.system.install` has returned before this was imported.
     """
     gc.disable()  # it would let killed nodes clean up
-    with small_limits():
+    with small_limits({**SMALL, **SMALL_STORE}):
         return _simulate(run_alone if alone else _run, seed, clock)
 
 
@@ -53,13 +54,14 @@ def _simulate(
 ) -> Tally:
     """What *play* comes to, by *seed*, from the beginning of time."""
     chance = Random(f"nodes {seed}")
-    system.reseed(chance.getrandbits(32))
     clock.seconds = 0.0
     loop = SimulatedLoop(clock)
     loop.set_exception_handler(lambda _loop, _context: None)  # of those who were killed
     asyncio.set_event_loop(loop)
     _ENDED.append(loop)
     with _folder() as folder:
+        # Seed only now: depending on the order of imports, `mkdtemp` draws a simulated number.
+        system.reseed(chance.getrandbits(32))
         try:
             return loop.run_until_complete(play(folder, chance))
         except BaseExceptionGroup as group:

@@ -44,11 +44,11 @@ def _make_bounds_small() -> None:
 
     restore._BATCH_PAGES = 1
     admission._IN_FLIGHT_MIN, admission._INITIAL_THROUGHPUT = 4_000, 40_000.0
-    engine.Bounds = lambda: small_bounds(random.Random())
+    engine.Engine._default_bounds = property(lambda _: small_bounds(random.Random()))
 
 
 def _replace_thread() -> None:
-    from huffleraft.store import keyspace, raft_log, sqlite  # noqa: PLC0415
+    from huffleraft.store import raft_log, sqlite  # noqa: PLC0415
     from huffleraft.store.database import Database  # noqa: PLC0415
     from tests.tools.node_simulator.disks import SimulatedWriter, disk_in_use  # noqa: PLC0415
 
@@ -70,7 +70,7 @@ def _replace_thread() -> None:
         disk_in_use().committed()
 
     async def digest(store: sqlite.SqliteStore) -> bytes:
-        return await store._run(lambda: store._read(keyspace.state_digest))
+        return await store._run(store._rows.digest)
 
     sqlite.Writer = SimulatedWriter
     Database.transaction = begun

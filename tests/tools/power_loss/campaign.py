@@ -13,7 +13,8 @@ from time import process_time
 import anyio
 
 from huffleraft.store.memory import MemoryDisk
-from tests.store.strategies import included_by
+from jepsen_lite.small_limits import small_limits
+from tests.store.strategies import SMALL_STORE, included_by
 from tests.store.system_calls import hooked
 from tests.tools.power_loss.disk import Call, Disk, Image
 from tests.tools.power_loss.node import NODE, Node, Promise
@@ -109,7 +110,7 @@ def _live(disk: Path, image: Image | None, held: MemoryDisk, dice: Random) -> li
     if image is not None:
         image.write(disk)
     recorder: Recorder[Promise] = Recorder(disk)
-    with hooked(recorder):
+    with hooked(recorder), small_limits(SMALL_STORE | {"store.flushed_rows.DEFERRED_SINCE": 1}):
         anyio.run(Node(recorder, held, dice).live, disk / NODE, _STEPS)
     recorder.look()
     return recorder.calls

@@ -18,7 +18,7 @@ from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
 from huffleraft.ports import Flush, Row, SessionRow
-from huffleraft.store import sqlite
+from huffleraft.store import maintenance
 from huffleraft.store.database import CHECKPOINT_FRAMES
 from huffleraft.store.memory import MemoryDisk, MemoryStore, open_memory
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
@@ -173,9 +173,9 @@ class Node:
         await self._do(lambda store: store.restore(snapshot))
 
     async def _shrink(self) -> None:
-        with patch.object(sqlite, "KEPT_PAGES", 4):
+        with patch.object(maintenance, "KEPT_PAGES", 4):
             await self._do(lambda store: store.shrink())
 
     async def _rest(self) -> None:
         """Nobody wants anything for a while."""
-        await self._store._writer.run(self._store._when_idle)
+        await self._store._writer.run(self._store._maintenance.when_idle)

@@ -39,7 +39,7 @@ def open_image(image: Image, folder: Path) -> MemoryDisk | str:
         base=recovered.base,
         entries=list(recovered.entries),
         last_applied=recovered.last_applied,
-        rows={key_text(key): Row(*row) for key, *row in keyspace.rows_after(connection)},
+        rows={key_text(key): Row(*row) for key, *row in opened.rows.between()},
         sessions=dict(keyspace.sessions(connection)),
     )
     opened.database.close()
