@@ -1,14 +1,22 @@
 """Members that were all started at other addresses: no configuration names one that answers."""
 
+from contextlib import suppress
+
 import pytest
 
+from huffleraft.errors import HuffleraftError
 from huffleraft.kv.queries import Found
-from tests.raftstore.growing_cluster import growing_cluster
+from tests.raftstore.growing_cluster import GrowingCluster, growing_cluster
 from tests.raftstore.stores import free_addresses
 
 pytestmark = pytest.mark.anyio
 
 NODES = ("n1", "n2", "n3")
+
+
+def all_know_the_addresses(cluster: GrowingCluster) -> bool:
+    known = [one.server.configuration.addresses for one in cluster.running.values()]
+    return all(dict(addresses) == cluster.addresses for addresses in known)
 
 
 @pytest.mark.parametrize("told", [NODES, ("n1",), ()])
@@ -32,8 +40,24 @@ async def test_members_that_have_all_moved_find_each_other(told: tuple[str, ...]
         assert isinstance(found, Found)
         assert found.value == b"kept"
 
-        def all_know() -> bool:
-            known = [one.server.configuration.addresses for one in cluster.running.values()]
-            return all(dict(addresses) == cluster.addresses for addresses in known)
+        await cluster.until(lambda: all_know_the_addresses(cluster))
 
-        await cluster.until(all_know)
+
+async def test_a_late_member_rejoins_if_only_a_follower_knows_its_address() -> None:
+    """The follower connects to the late member, but has no message to send to it."""
+    async with growing_cluster(size=3) as cluster:
+        await cluster.until(lambda: all_know_the_addresses(cluster))
+        for node in NODES:
+            await cluster.stop(node)
+        new = free_addresses(3)
+        cluster.addresses.update(zip(NODES, new, strict=True))
+        n1, n2 = await cluster.start("n1", join=",".join(new)), await cluster.start("n2")
+        await n1.joined()
+        await n2.joined()
+        while await cluster.leader() is n1:
+            with suppress(HuffleraftError):
+                await n1.transfer_leadership("n2")
+
+        await cluster.start("n3")
+
+        await cluster.until(lambda: all_know_the_addresses(cluster))

@@ -228,6 +228,14 @@ async def test_a_member_that_moved_is_answered_at_its_new_address() -> None:
         await deliver(one, moved, a_message("n1"))
 
 
+async def test_a_member_that_moved_is_found_even_if_it_sends_no_message() -> None:
+    one, moved = Peer("n1"), Peer("n2")
+    async with living(one, moved):
+        one.network.connect({"n2": "127.0.0.1:1"})  # where it was
+        moved.network.connect({"n1": one.address})
+        await deliver(one, moved, a_message("n1"))
+
+
 async def test_a_link_that_stands_is_kept_whatever_its_peer_says_of_itself() -> None:
     one, two = Peer("n1"), Peer("n2")
     async with living(one, two):

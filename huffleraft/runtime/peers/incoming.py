@@ -24,6 +24,7 @@ from huffleraft.errors import FrameInvalid
 from huffleraft.ports import Clock, Inbox
 from huffleraft.runtime.peers.dialling import LOST, READ_BYTES
 from huffleraft.runtime.peers.frames import FRAME_BYTES_MAX, FrameReader
+from huffleraft.runtime.peers.handshake import Hello
 from huffleraft.runtime.peers.message_frames import decode_peer_message
 
 
@@ -36,7 +37,7 @@ class IncomingLink:
 
     def __init__(
         self,
-        peer: NodeId,
+        hello: Hello,
         stream: ByteStream,
         reader: FrameReader,
         inbox: Inbox,
@@ -44,7 +45,9 @@ class IncomingLink:
         *,
         on_first_message: Callable[[], None],
     ) -> None:
-        self._peer = peer
+        self.address = hello.address
+        """The address at which the peer claims to listen, or an empty string."""
+        self._peer = hello.node_id
         self._stream = stream
         self._reader = reader
         self._inbox = inbox

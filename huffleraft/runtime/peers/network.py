@@ -191,7 +191,9 @@ class PeerNetwork:
     async def _find_missing_peers(self) -> None:
         """Periodically search for unreachable peers.
 
-        The search probes every known address, except our own and those of connected peers.
+        The search probes every known address, except our own and those of connected peers. That
+        includes the address in a missing peer's handshake, because a follower that has found us has
+        no message to send, and only a message makes us dial back at once.
         """
         while True:
             await anyio.sleep(self._dice(self._settings.redial_max, 2 * self._settings.redial_max))
@@ -199,7 +201,8 @@ class PeerNetwork:
             if not missing:
                 continue
             taken = {self._me.address, *self.reached_at()}
-            places = {*self._places, *self._addresses.values()} - taken
+            claimed = {self._incoming[peer].address for peer in missing & self._incoming.keys()}
+            places = {*self._places, *self._addresses.values(), *filter(None, claimed)} - taken
             timeout = self._settings.dial_timeout
             try:
                 found = await find_members(self._me, places, timeout, self._log_once)
@@ -302,7 +305,7 @@ class PeerNetwork:
                 self._relink()
 
         incoming = IncomingLink(
-            peer, stream, reader, inbox, self._clock, on_first_message=first_message
+            hello, stream, reader, inbox, self._clock, on_first_message=first_message
         )
         self._incoming[peer] = incoming
         try:
