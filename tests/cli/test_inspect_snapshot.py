@@ -1,6 +1,7 @@
 """`huffleraft inspect snapshot` tells what a backup or a stored copy holds, and if it is sound."""
 
 import json
+from base64 import b64decode
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -10,15 +11,18 @@ import anyio
 import pytest
 import typer
 
+from huffleraft import RaftStore
 from huffleraft.cli import main
 from huffleraft.cli.common.output import Output
 from huffleraft.cli.inspect.snapshot import show_snapshot
+from huffleraft.client import Grant, Put
 from huffleraft.core import Configuration, Snapshot
 from huffleraft.errors import BackupUnusable, ConfigurationInvalid
 from huffleraft.ports import Flush, Row
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import open_sqlite
+from tests.cli.processes import run
 from tests.cli.test_command_line import sentence_of
 from tests.cli.test_inspect import told
 from tests.raftstore.test_restoring import GOLDEN
@@ -43,6 +47,28 @@ def test_a_backup_is_told_with_its_keys_if_asked(capsys: pytest.CaptureFixture[s
     table = told(capsys, "snapshot", GOLDEN, "--values").splitlines()
     assert "key='a' version=2 index=5 value=b'2'" in table
     assert ["members", "n1"] in [line.split() for line in table]
+
+
+def test_keys_are_shown_as_clients_see_them(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """A backup also has rows for leases and the history, and extra fields in some values."""
+    file = tmp_path / "backup"
+    with RaftStore.open(tmp_path / "node") as store:
+        for key in ("once", "twice", "twice", "deleted"):
+            store.set(key, key.encode())
+        store.delete("deleted")
+        store.transact(Grant(600, 7), Put("leased", b"leased", 7))
+        assert run("cluster", "backup", str(file), "--endpoints", store.address).returncode == 0
+
+    facts, *keys = documents(capsys, file, "--values")
+
+    assert facts["keys"] == 3
+    assert [(one["key"], one["version"], b64decode(one["value"])) for one in keys] == [
+        ("leased", 1, b"leased"),
+        ("once", 1, b"once"),
+        ("twice", 2, b"twice"),
+    ]
 
 
 async def with_copies(data_dir: Path) -> None:

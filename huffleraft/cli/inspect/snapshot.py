@@ -8,7 +8,9 @@ from pathlib import Path
 
 from huffleraft.cli.common.exits import fail
 from huffleraft.cli.common.output import Output, print_fields, print_json
+from huffleraft.codec.keys import CLIENTS_END
 from huffleraft.errors import ConfigurationInvalid, SchemaNewer, SnapshotDamaged
+from huffleraft.kv.key_rows import decode_row
 from huffleraft.machine.former_members import MEMBERS_KEY, members_in
 from huffleraft.ports import Row
 from huffleraft.store.identity import read_identity
@@ -85,19 +87,26 @@ def _summarize(found: SnapshotFile, stream: BufferedReader) -> dict[str, object]
     about = {"bytes": copy.size, "sha256": copy.digest.hex()}
     if found.received is not None:
         return {**facts, **about, "received": found.received, "sound": None}
-    members, counts = members_in(None), {True: 0, False: 0}
+    members, keys, sessions = members_in(None), 0, 0
     for page in found.pages(stream):
-        counts[isinstance(page, RowsPage)] += len(page.records)
-        if isinstance(page, RowsPage) and page.records[0][0] == MEMBERS_KEY.encode():
-            members = members_in(Row(*page.records[0][1:]))
-            counts[True] -= 1
+        if isinstance(page, RowsPage):
+            keys += sum(_is_client_key(record[0]) for record in page.records)
+            if page.records[0][0] == MEMBERS_KEY.encode():
+                members = members_in(Row(*page.records[0][1:]))
+        else:
+            sessions += len(page.records)
     facts |= {"members": members.members, "former_members": members.former}
-    return {**facts, "keys": counts[True], "sessions": counts[False], **about, "sound": True}
+    return {**facts, "keys": keys, "sessions": sessions, **about, "sound": True}
 
 
 def _keys(found: SnapshotFile, stream: BufferedReader) -> Iterator[dict[str, object]]:
     for page in found.pages(stream):
         for record in page.records if isinstance(page, RowsPage) else ():
-            key, value, version, index = record
-            if key != MEMBERS_KEY.encode():
+            if _is_client_key(key := record[0]):
+                value, version, index, _, _ = decode_row(Row(*record[1:]))
                 yield {"key": key.decode(), "version": version, "index": index, "value": value}
+
+
+def _is_client_key(key: bytes) -> bool:
+    """Return False for the internal rows, which hold the members, leases and history."""
+    return MEMBERS_KEY.encode() < key < CLIENTS_END
