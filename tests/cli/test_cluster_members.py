@@ -127,6 +127,15 @@ def test_a_cluster_is_raised_to_the_newest_level(shell: Shell) -> None:
     assert shell.document("members")["level"] == NEWEST
 
 
+def test_upgrade_warns_if_the_node_runs_an_older_release(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cluster_members, "NEWEST", NEWEST + 1)
+    code, out, err = shell.run("upgrade", "-o", "json")
+    assert (code, json.loads(out)["level"]) == (0, NEWEST)
+    assert f"the cluster version is {NEWEST}, not {NEWEST + 1}" in err
+
+
 def test_people_are_told_what_came_of_a_change(shell: Shell) -> None:
     _, joined, _ = shell.run("join", HERE)
     assert joined.splitlines()[1].split() == ["n2", HERE, "voter", "3"]

@@ -21,6 +21,7 @@ from huffleraft.client import (
     Patience,
     SyncClient,
 )
+from huffleraft.codec.levels import NEWEST
 
 REFUSED: Final = 1
 NO_EFFECT: Final = 3
@@ -158,6 +159,12 @@ def upgrade_cluster(request: Request) -> None:
         print_json({"level": upgraded.level, "index": upgraded.index})
     else:
         print_table(("LEVEL", "INDEX"), [(upgraded.level, upgraded.index)])
+    if upgraded.level < NEWEST:
+        print(
+            f"huffleraft: the cluster version is {upgraded.level}, not {NEWEST}, because the "
+            "leader runs an older release; install this release on all members and try again",
+            file=sys.stderr,
+        )
 
 
 def transfer_leadership(request: Request, node_id: str | None) -> None:
