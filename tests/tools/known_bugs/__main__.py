@@ -73,6 +73,8 @@ def _measure(arguments: argparse.Namespace) -> list[str]:
         # The monitor is measured on its own, so it runs even if another layer has caught the bug.
         monitored = [pair for pair in pairs if pair[1] == "monitor"]
         others = [pair for pair in pairs if pair[1] != "monitor"]
+        # An outdated catch by the monitor must not make `--enough` skip the other layers.
+        results.forget([one for one in monitored if not results.suffices(*one, arguments.seconds)])
         broken = run_all(others, results, **limits, enough=is_enough)
         if broken := broken + run_all(monitored, results, **limits):
             problems.append(f"{broken} runs gave no result")
