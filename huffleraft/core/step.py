@@ -17,6 +17,7 @@ from huffleraft.core.effects import (
     Committed,
     ConfigurationChanged,
     Effect,
+    Halt,
     Reply,
     Restore,
     Send,
@@ -329,7 +330,7 @@ def _with_configuration_change(
 
     The `ConfigurationChanged` goes before the first message to a new address. If there is no such
     message, it goes last. The final messages to removed servers are then sent before their
-    connections close.
+    connections close. If the server halts, it goes just before `Halt`, which nothing may follow.
     """
     before, after = old.membership, new.membership
     if after is before or (after.configuration, after.leaving) == (
@@ -340,7 +341,11 @@ def _with_configuration_change(
     added = {*after.configuration.addresses, *after.leaving}
     added -= {*before.configuration.addresses, *before.leaving}
     waiting = {node for node, _ in added}
-    needs = [isinstance(effect, Send | SendSnapshot) and effect.to in waiting for effect in effects]
+    needs = [
+        isinstance(effect, Halt)
+        or (isinstance(effect, Send | SendSnapshot) and effect.to in waiting)
+        for effect in effects
+    ]
     position = [*needs, True].index(True)
     change = ConfigurationChanged(after.configuration, after.leaving)
     return (*effects[:position], change, *effects[position:])

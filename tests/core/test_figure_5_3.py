@@ -139,9 +139,8 @@ def test_5_1_an_older_snapshot_that_ends_late_says_nothing() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=5, limits=SHORT)
     server, _ = take(server, SnapshotTaken(4))
 
-    again, effects = take(server, SnapshotTaken(3))
-
-    assert (again, effects) == (server, ())
+    for index in (3, 4):
+        assert take(server, SnapshotTaken(index)) == (server, ())
 
 
 def test_5_1_a_snapshot_has_the_configuration_in_force_at_its_index() -> None:
@@ -256,7 +255,7 @@ def test_w11_recovery_asks_for_the_restore_that_a_crash_prevented() -> None:
 
     assert behind[0] == Restore(snapshot("9:1"))
     assert not any(isinstance(one, Restore) for one in restored)
-    assert (server.last_applied, server.commit_index) == (9, 9)
+    assert (server.last_applied, server.commit_index, server.disk.snapshot_index) == (9, 9, 9)
 
 
 def test_w12_an_install_is_one_write_even_in_a_new_term() -> None:

@@ -85,6 +85,19 @@ def test_w15_a_follower_serves_once_it_has_applied_what_the_leader_said() -> Non
     assert [type(one) for one in effects] == [Apply, ReadReady]
 
 
+def test_w15_serving_one_read_keeps_a_read_with_a_later_index_waiting() -> None:
+    log = ("1:1", "2:2", "3:2", "4:2")
+    server, _ = receive(follower(*log, term=2), append("4:2", term=2, commit=2))
+    reads = ((1, 3), (2, 4))
+    for ref, index in reads:
+        server, _ = take(server, ReadRequested((ref,)))
+        server, _ = receive(server, answer(ref, index))
+
+    for ref, index in reads:
+        server, effects = receive(server, append("4:2", term=2, commit=index))
+        assert [one for one in effects if isinstance(one, ReadReady)] == [ReadReady(ref)]
+
+
 def test_w15_one_question_is_open_and_what_comes_meanwhile_waits_for_the_next() -> None:
     server, _ = take(following(), ReadRequested((1,)))
     server, effects = take(server, ReadRequested((2,)))

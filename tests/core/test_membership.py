@@ -19,6 +19,7 @@ from huffleraft.core import (
     Effect,
     Entry,
     Follower,
+    Halt,
     Leader,
     Limits,
     NodeId,
@@ -36,6 +37,7 @@ from huffleraft.core import (
     Server,
     Snapshot,
     SnapshotTaken,
+    StorageFailed,
     Timer,
     TimerExpired,
     Unknown,
@@ -666,3 +668,16 @@ def test_4_2_2_who_follows_forgets_those_who_left_with_the_commit() -> None:
 
     server, effects = take(server, Received(append("4:2", term=2, commit=4)))
     assert ConfigurationChanged(group("n1 n2")) in effects
+
+
+def test_w13_halt_is_the_last_effect_at_every_stage_of_a_removal() -> None:
+    stages = [joint("n1 n2 n4")]
+    for index in (4, 5):
+        stages.append(durable(acked(stages[-1], index, "n2", "n4")[0]))
+    assert stages[-1].commit_index == 5
+    assert "n3" in dict(stages[-1].membership.leaving)
+    causes = StorageFailed("input/output error"), Received(append("1:1", term=2, source="n2"))
+
+    for server in stages:
+        for cause in causes:
+            assert isinstance(take(server, cause)[1][-1], Halt)

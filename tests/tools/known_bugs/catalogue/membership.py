@@ -84,6 +84,8 @@ BUGS = (
         core("membership", "    if server.commit_index < role.term_start:", "    if False:")),
     bug("configuration-effect-comes-last", RuleTest("§4.1", "membership", "4_"),
         core("step", "    position = [*needs, True].index(True)", "    position = len(effects)")),
+    bug("configuration-effect-follows-halt", RuleTest("W13", "membership", "w13_halt"),
+        core("step", "isinstance(effect, Halt)", "False")),
     bug("change-is-pending-only-while-joint", RuleTest("§4.1", "membership", "4_1_one_change"),
         core("membership",
              "server.configuration.is_joint or server.last_applied < server.membership.index:",
