@@ -142,7 +142,7 @@ clientbugs: venv ## check that a general check catches each planted bug in locks
 hostile: venv ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
 	HUFFLERAFT_FRAMES=$(FRAMES) $(BIN)/python -m pytest -m deep $(HOSTILE) $(ARGS)
 
-namespaces: venv ## in network namespaces, check linearizability while links are down, and the procedures in docs/production.md
+namespaces: venv ## in network namespaces, check linearizability while links are down, and the procedures in docs/operate/deploy.md
 	$(BIN)/python -m pytest -m deep $(NAMESPACES) $(ARGS)
 
 patroni: venv ## check that PostgreSQL under Patroni loses no commit when the primary or the huffleraft leader dies

@@ -43,13 +43,13 @@ class Recovered:
 
 
 class Storage(Protocol):
-    """Makes one node's Raft writes durable, in order (obligation O2 in docs/rules.md)."""
+    """Makes one node's Raft writes durable, in order (obligation O2 in docs/generated/rules.md)."""
 
     async def write(self, writes: Sequence[Persist]) -> None:
         """Make *writes* durable, in order and in one transaction, and then return.
 
         Calls never overlap. Raises `errors.StorageFull` if the disk is full and nothing was
-        written, in which case the call may be repeated (rule W13 in docs/rules.md). Raises
+        written, in which case the call may be repeated (rule W13 in docs/generated/rules.md). Raises
         `errors.StorageFailed` for any other failure, and the node then halts.
         """
         ...

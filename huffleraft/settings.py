@@ -20,7 +20,7 @@ class NodeSettings:
     - ``heartbeat < election_min <= election_max`` must hold, or healthy leaders would be replaced.
     - Give every node of a cluster the same election timeouts. A node ignores vote requests for
       ``election_min`` after it hears from the leader ("leader stickiness"), and that period must be
-      the same on all nodes (obligation O5 in docs/rules.md).
+      the same on all nodes (obligation O5 in docs/generated/rules.md).
 
     Raises ValueError for values that cannot work.
     """
@@ -47,7 +47,7 @@ class NodeSettings:
     """The largest fraction by which the rates of two nodes' clocks may differ.
 
     A leader's lease is shorter than ``election_min`` by this fraction, so that it expires before
-    another leader can be elected (obligation O5 in docs/rules.md).
+    another leader can be elected (obligation O5 in docs/generated/rules.md).
     """
 
     # The core's limits.
@@ -75,7 +75,7 @@ class NodeSettings:
     sends_held: int = 16_384
     """The maximum number of outgoing messages that are held back until a write is durable.
 
-    Further messages are dropped. See obligation O3 in docs/rules.md.
+    Further messages are dropped. See obligation O3 in docs/generated/rules.md.
     """
     entries_unapplied: int = 65_536
     """If this many committed entries are waiting to be applied, new writes are rejected."""
@@ -151,7 +151,7 @@ class NodeSettings:
     def stickiness(self) -> float:
         """How long a node ignores vote requests after it has heard from the leader.
 
-        See obligation O5 in docs/rules.md.
+        See obligation O5 in docs/generated/rules.md.
         """
         return self.election_min
 
@@ -159,7 +159,7 @@ class NodeSettings:
     def lease(self) -> float:
         """How long a leader's lease lasts: `stickiness`, minus an allowance for clock drift.
 
-        See obligation O5 in docs/rules.md.
+        See obligation O5 in docs/generated/rules.md.
         """
         return self.stickiness * (1 - self.clock_drift)
 

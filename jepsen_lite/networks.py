@@ -7,7 +7,7 @@
         await network.cut([Link("n1", "n2")])
 
 With either kind, peers and clients reach a node at `host(node)` and `public(node)`. The node binds
-`host(node)` and `listen(node)`. docs/networks.md compares the two kinds.
+`host(node)` and `listen(node)`. docs/jepsen-lite/networks.md compares the two kinds.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The pytest plugin, with the fixture `jepsen`. See docs/pytest.md.
+"""The pytest plugin, with the fixture `jepsen`. See docs/jepsen-lite/pytest.md.
 
 pytest imports this module wherever the package is installed. The rest of the suite is therefore
 imported only when a test requests the fixture.

@@ -1,4 +1,4 @@
-"""The description of a system under test. See docs/targets.md.
+"""The description of a system under test. See docs/jepsen-lite/targets.md.
 
     class Counter(Target):
         def commands(self, me, nodes):
@@ -132,11 +132,11 @@ class Target:
         raise NotImplementedError
 
     def extra_faults(self) -> Mapping[str, Callable[[Node, Sequence[Node]], object]]:
-        """Return the kinds of fault that only this system has, by name. See docs/faults.md."""
+        """Return the kinds of fault that only this system has, by name. See docs/jepsen-lite/faults.md."""
         return {}
 
     def extra_workloads(self) -> Mapping[str, type[Any]]:
-        """Return the workloads that only this system has, by name. See docs/workloads.md."""
+        """Return the workloads that only this system has, by name. See docs/jepsen-lite/workloads.md."""
         return {}
 
     def own_run(self, plan: RunPlan) -> Any:

@@ -5,7 +5,7 @@
 \* and the messages to send.  An action only applies such a result to the node, to its write queue
 \* and to the network.  One action corresponds to one step of the code.  Names follow the code and
 \* Figures 3.1 and 3.2 of the dissertation.  The rules (RV.1 to L.4, W1 to W16) are listed in
-\* docs/rules.md.
+\* docs/generated/rules.md.
 \*
 \* You can skip the parts about configurations on a first reading: in this module, only the initial
 \* configuration is ever in effect.

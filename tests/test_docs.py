@@ -25,7 +25,11 @@ from tests.cli.nodes import ask, founded, knows_a_leader, stop
 from tests.cli.processes import Running
 
 ROOT = Path(__file__).parent.parent
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+DOCS = ROOT / "docs"
+PAGES = [
+    ROOT / "README.md",
+    *(page for page in sorted(DOCS.rglob("*.md")) if page.parent.name not in {"book", "decisions"}),
+]
 
 needs_curl = pytest.mark.skipif(
     shutil.which("curl") is None and "HUFFLERAFT_CI" not in os.environ,
@@ -120,37 +124,37 @@ def reader(tmp_path: Path) -> Iterator[Reader]:
 @pytest.mark.deep
 @needs_curl
 def test_a_cluster_is_used_as_the_pages_say(reader: Reader) -> None:
-    reader.reads("README.md", "docs/using.md")
+    reader.reads("README.md", "docs/store/clients.md")
 
 
 @pytest.mark.deep
 def test_the_commands_of_the_page_on_networks(reader: Reader) -> None:
-    reader.reads("docs/networks.md")
+    reader.reads("docs/jepsen-lite/networks.md")
 
 
 @pytest.mark.deep
 def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/embedding.md", "docs/embedding-the-core.md", "docs/changing-a-class.md")
+    reader.reads("docs/embed/node.md", "docs/embed/core.md", "docs/embed/changing-a-class.md")
 
 
 @pytest.mark.deep
 def test_an_embedding_is_checked_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/conformance.md")
+    reader.reads("docs/embed/conformance.md")
 
 
 @pytest.mark.deep
 def test_the_examples_of_the_pages_on_workloads_and_histories_run(reader: Reader) -> None:
-    reader.reads("docs/workloads.md", "docs/history.md")
+    reader.reads("docs/jepsen-lite/workloads.md", "docs/jepsen-lite/checking-histories.md")
 
 
 @pytest.mark.deep
 def test_scripts_run_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/scripts.md")
+    reader.reads("docs/learn/scripts.md")
 
 
 @pytest.mark.deep
 def test_the_examples_of_the_page_on_testing_pass(reader: Reader) -> None:
-    *tests, script = (text for _, text in blocks(ROOT / "docs" / "testing.md"))
+    *tests, script = (text for _, text in blocks(ROOT / "docs" / "embed" / "memory-cluster.md"))
     (reader.directory / "test_page.py").write_text("\n".join(tests), "utf-8")
 
     reader.types("sh", f"{sys.executable} -m pytest test_page.py  # -> 3 passed")
@@ -161,13 +165,18 @@ def test_the_examples_of_the_page_on_testing_pass(reader: Reader) -> None:
 @needs_curl
 def test_the_commands_of_the_pages_on_coordination_locks_and_etcd(reader: Reader) -> None:
     reader.types("sh", "huffleraft dev")
-    reader.reads("docs/coordination.md", "docs/watches.md", "docs/locks.md", "docs/etcd.md")
+    reader.reads(
+        "docs/store/transactions-and-leases.md",
+        "docs/store/watches.md",
+        "docs/store/locks.md",
+        "docs/store/etcd-api.md",
+    )
 
 
 @pytest.mark.deep
 @needs_curl
 def test_a_cluster_is_operated_as_the_page_says(reader: Reader) -> None:
-    for language, text in blocks(ROOT / "docs" / "operating.md"):
+    for language, text in blocks(ROOT / "docs" / "operate" / "cluster.md"):
         if "inspect verify" in text:  # n3 fails
             kill(reader.nodes["n3"])
         if "--from-data-dir" in text:  # a majority is left, with the vote of n3's successor
@@ -182,35 +191,37 @@ def test_a_cluster_is_operated_as_the_page_says(reader: Reader) -> None:
 @pytest.mark.deep
 @needs_curl
 def test_callers_are_let_in_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/access.md")
+    reader.reads("docs/operate/access-control.md")
 
 
 def test_each_page_with_commands_is_read_above() -> None:
     read = {
         "README.md",
-        "access.md",
-        "changing-a-class.md",
-        "conformance.md",
-        "coordination.md",
-        "embedding-the-core.md",
-        "embedding.md",
-        "etcd.md",
-        "history.md",
-        "locks.md",
-        "networks.md",
-        "operating.md",
-        "scripts.md",
-        "testing.md",
-        "using.md",
-        "watches.md",
-        "workloads.md",
+        "operate/access-control.md",
+        "embed/changing-a-class.md",
+        "embed/conformance.md",
+        "store/transactions-and-leases.md",
+        "embed/core.md",
+        "embed/node.md",
+        "store/etcd-api.md",
+        "jepsen-lite/checking-histories.md",
+        "store/locks.md",
+        "jepsen-lite/networks.md",
+        "operate/cluster.md",
+        "learn/scripts.md",
+        "embed/memory-cluster.md",
+        "store/clients.md",
+        "store/watches.md",
+        "jepsen-lite/workloads.md",
     }
 
-    assert {page.name for page in PAGES if blocks(page)} == read
+    assert {
+        page.relative_to(ROOT).as_posix().removeprefix("docs/") for page in PAGES if blocks(page)
+    } == read
 
 
 def test_nodes_are_damaged_and_lost_as_the_page_says(reader: Reader) -> None:
-    reader.types(*blocks(ROOT / "docs" / "operating.md")[0])
+    reader.types(*blocks(ROOT / "docs" / "operate" / "cluster.md")[0])
     nodes, serve_n3 = reader.nodes, reader.nodes["n3"].command[3:]
     data = reader.directory / "data" / "n3"
     n1, _, n3, *_ = (f"http://{address}/v1/kv/k" for address in reader.addresses)

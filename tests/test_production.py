@@ -1,4 +1,4 @@
-"""What docs/production.md says is typed on five machines, each an address of one network namespace.
+"""What docs/operate/deploy.md says is typed on five machines, each an address of one network namespace.
 
 Names lead to these addresses, and `scp` copies into the folder of the machine that is named.
 """
@@ -109,4 +109,4 @@ def exported(commands: str) -> dict[str, str]:
 
 
 if __name__ == "__main__":
-    follow((ROOT / "docs" / "production.md").read_text("utf-8"), Path(sys.argv[1]))
+    follow((ROOT / "docs" / "operate" / "deploy.md").read_text("utf-8"), Path(sys.argv[1]))

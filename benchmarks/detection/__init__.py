@@ -1,1 +1,1 @@
-"""A benchmark of how many bugs the default run of jepsen-lite catches. See docs/detection.md."""
+"""A benchmark of how many bugs the default run of jepsen-lite catches. See docs/jepsen-lite/detection.md."""

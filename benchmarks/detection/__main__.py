@@ -1,6 +1,6 @@
 """Measure how often the default run of jepsen-lite catches each bug of a small Raft service.
 
-The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See docs/detection.md.
+The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See docs/jepsen-lite/detection.md.
 """
 
 import argparse

@@ -11,25 +11,25 @@ nav:
   - Playground: playground/index.html
   - Guides:
       - Getting started: start.md
-      - Using the store: [using.md, coordination.md, watches.md, locks.md, etcd.md, patroni.md]
+      - Using the store: [store/clients.md, store/transactions-and-leases.md, store/watches.md, store/locks.md, store/etcd-api.md, store/patroni.md]
       - Running a cluster:
-          [production.md, operating.md, tls.md, access.md, metrics.md, data-directory.md, limits.md, performance.md]
-      - Embedding: [embedding.md, changing-a-class.md, testing.md, embedding-the-core.md, conformance.md]
-      - Learning: [playground.md, scripts.md]
-      - status.md
+          [operate/deploy.md, operate/cluster.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
+      - Embedding: [embed/node.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/conformance.md]
+      - Learning: [learn/playground.md, learn/scripts.md]
+      - limitations.md
       - changelog.md
   - jepsen_lite:
-      - Overview: jepsen-lite.md
-      - Testing your system: [tutorial.md, targets.md, pytest.md, workloads.md, faults.md, networks.md, maelstrom.md]
-      - Findings: findings.md
-      - What a default run detects: detection.md
-      - Checking histories: [transactions.md, history.md]
-      - Testing huffleraft: [chaos.md, simulation.md]
+      - Overview: jepsen-lite/index.md
+      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/targets.md, jepsen-lite/pytest.md, jepsen-lite/workloads.md, jepsen-lite/faults.md, jepsen-lite/networks.md, jepsen-lite/maelstrom.md]
+      - Findings: jepsen-lite/known-anomalies.md
+      - What a default run detects: jepsen-lite/detection.md
+      - Checking histories: [jepsen-lite/isolation-levels.md, jepsen-lite/checking-histories.md]
+      - Testing huffleraft: [jepsen-lite/testing-huffleraft.md, jepsen-lite/simulated-runs.md]
   - Internals:
-      - reading.md
-      - rules.md
+      - learn/reading-the-code.md
+      - generated/rules.md
       - How it is checked:
-          [checks.md, proof.md, tla.md, specification.md, divergences.md, worlds.md, kill-matrix.md, mutation.md, test-tools.md]
+          [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
       - Decisions: [decisions/index.md, decisions/*]
       - contributing.md
   - API: [api/index.md, api/*]

@@ -2,7 +2,7 @@
 """A node for the workload lin-kv: huffleraft's Raft, with Maelstrom's messages as its network.
 
 Its journal is in the working directory, so it tolerates kills as well as network faults. See
-docs/embedding-the-core.md for the loop in `advance`.
+docs/embed/core.md for the loop in `advance`.
 """
 
 import asyncio

@@ -108,7 +108,7 @@ class StorageFull(StructuredError):
     """The disk is full. Nothing was written, so the write can be retried.
 
     *why* is None if the disk has no space left. If there is another cause, such as an exceeded
-    quota, *why* is the operating system's message. See rule W13 in docs/rules.md.
+    quota, *why* is the operating system's message. See rule W13 in docs/generated/rules.md.
     """
 
     code = "storage-full"
@@ -139,7 +139,7 @@ class StateNotSaved(StructuredError):
 class StorageFailed(StructuredError):
     """A write failed and may or may not be durable, so the node must halt.
 
-    See rule W13 in docs/rules.md.
+    See rule W13 in docs/generated/rules.md.
     """
 
     code = "storage-failed"

@@ -3,7 +3,7 @@
 The node keeps plain numbers rather than the Prometheus library's counters, and a collector reads
 them only when the metrics are scraped. Each scrape uses its own registry, because one process may
 run several nodes. Labels have low cardinality: they never contain a key, a client or an address.
-`docs/metrics.md` lists every metric with the same help text.
+`docs/operate/monitoring.md` lists every metric with the same help text.
 """
 
 from __future__ import annotations

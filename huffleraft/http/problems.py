@@ -217,7 +217,7 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.StateNotSaved()
             | errors.TooManyWatches()
             # Only a read can fail with StorageFull. A write waits while the disk is full
-            # (docs/rules.md, W13).
+            # (docs/generated/rules.md, W13).
             | errors.StorageFull()
         ):
             return _retry_later(error.code, str(error), RETRY_MS)

@@ -1,4 +1,4 @@
-"""The renames and removals that a replicated class declares. See docs/changing-a-class.md."""
+"""The renames and removals that a replicated class declares. See docs/embed/changing-a-class.md."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class ClassMismatch(MachineMismatch):
     why: str
 
     def __str__(self) -> str:
-        return f"{self.why}; see docs/changing-a-class.md"
+        return f"{self.why}; see docs/embed/changing-a-class.md"
 
 
 class Changes:

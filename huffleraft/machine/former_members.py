@@ -1,6 +1,6 @@
 """The row in which the state machine records former members and the cluster version.
 
-A node id must never be reused (obligation O6 in docs/embedding-the-core.md). That could happen in
+A node id must never be reused (obligation O6 in docs/embed/core.md). That could happen in
 two ways: a node that was removed while it was down may come back, or an operator may give a new
 node the id of a removed node. A configuration lists only the current members, so it cannot reveal
 either case. Whenever the state machine applies a configuration, it therefore records the ids that

@@ -2,7 +2,7 @@
 
 A script decides which message arrives, which timer expires, which write becomes durable and which
 server crashes. A golden script also contains the expected output of its commands, so it is a test.
-The language is described in docs/scripts.md.
+The language is described in docs/learn/scripts.md.
 
 This package needs only the standard library, so it also runs in a browser.
 """

@@ -2,7 +2,7 @@
 
 Four conditions are temporary: a full disk, an exceeded quota, a file at its size limit, and running
 out of file descriptors. They damage nothing and are all reported as StorageFull. The caller waits,
-and continues normally once the resource is available again (rule W13 in docs/rules.md).
+and continues normally once the resource is available again (rule W13 in docs/generated/rules.md).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Check that a store's snapshots do not change once taken, and are installed atomically.
 
-See `huffleraft.ports.Snapshots`, and rules W11 and W12 in docs/rules.md.
+See `huffleraft.ports.Snapshots`, and rules W11 and W12 in docs/generated/rules.md.
 """
 
 from __future__ import annotations

@@ -103,7 +103,7 @@ def check(
 
     A history has two lines for each operation. The first is the invocation, such as {"process": 0,
     "type": "invoke", "f": "write", "value": 1}. The second is the completion, which has the same
-    fields and the type ok, fail or info. See docs/history.md for the full format.
+    fields and the type ok, fail or info. See docs/jepsen-lite/checking-histories.md for the full format.
     """
     flags = {"consistency": consistency, "budget": budget, "mutants": mutants, "seed": seed}
     options = {name: value for name, value in flags.items() if value} | _parse(option or [])
@@ -362,6 +362,6 @@ def _explain_missing_files(folder: Path) -> str | None:
 
 _JEPSEN_FILES = ("history.edn", "history.txt")
 _FINDINGS_SHOWN = 5
-_SEE = "(see docs/history.md for the format)"
+_SEE = "(see docs/jepsen-lite/checking-histories.md for the format)"
 _ONE_LINE_MODELS = ("register", "cas-register", "kv")
 """Scripts rely on these models to print one line, which starts with the verdict."""

@@ -1,4 +1,4 @@
-"""One PostgreSQL server, at an isolation level of your choice. See docs/findings.md.
+"""One PostgreSQL server, at an isolation level of your choice. See docs/jepsen-lite/known-anomalies.md.
 
 To try it:
 

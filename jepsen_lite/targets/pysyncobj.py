@@ -1,4 +1,4 @@
-"""PySyncObj, a Raft library. pysyncobj_node.py makes a server of it. See docs/findings.md.
+"""PySyncObj, a Raft library. pysyncobj_node.py makes a server of it. See docs/jepsen-lite/known-anomalies.md.
 
 To try it:
 

@@ -1,4 +1,4 @@
-"""Redis with Sentinel. Each node runs a server and a Sentinel. See docs/findings.md.
+"""Redis with Sentinel. Each node runs a server and a Sentinel. See docs/jepsen-lite/known-anomalies.md.
 
 To try it:
 

@@ -1,4 +1,4 @@
-"""A proof that Raft is safe for any number of servers, terms and entries.  See docs/proof.md.
+"""A proof that Raft is safe for any number of servers, terms and entries.  See docs/verification/proof.md.
 
 Read the modules in this order:
 

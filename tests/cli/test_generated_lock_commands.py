@@ -32,7 +32,7 @@ EXIT_CODES = {
     "SIGKILL": -signal.SIGKILL,
     "command killed": 128 + signal.SIGKILL,
 }
-"""The disturbances, each with the exit code that docs/locks.md gives for it."""
+"""The disturbances, each with the exit code that docs/store/locks.md gives for it."""
 
 TRAPS = {
     "obeys": "",

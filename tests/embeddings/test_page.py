@@ -1,4 +1,4 @@
-"""docs/embedding-the-core.md describes everything that a host can meet."""
+"""docs/embed/core.md describes everything that a host can meet."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 
 from huffleraft import core, driver
 
-PAGE = (Path(__file__).parents[2] / "docs" / "embedding-the-core.md").read_text("utf-8")
+PAGE = (Path(__file__).parents[2] / "docs" / "embed" / "core.md").read_text("utf-8")
 
 
 def table(heading):

@@ -1,4 +1,4 @@
-"""What docs/using.md promises a person at a terminal: `curl -L` on any node of a real cluster."""
+"""What docs/store/clients.md promises a person at a terminal: `curl -L` on any node of a real cluster."""
 
 import os
 import shutil

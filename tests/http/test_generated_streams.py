@@ -43,7 +43,9 @@ def find_streaming_routes(address):
     with request(address, "GET", "/v1/openapi.json") as response:
         paths = json.load(response)["paths"]
     routes = [(one.upper(), path) for path in paths for one in paths[path].keys() & {"get", "post"}]
-    page = (Path(__file__).parents[2] / "docs" / "etcd.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs" / "store" / "etcd-api.md").read_text(
+        encoding="utf-8"
+    )
     for group, names in re.findall(r"`/v3/(\w+/|)([\w/]+`(?:, `\w+`)*)", page):
         for name in re.findall(r"[\w/]+", names):
             routes += [("POST", f"/{version}/{group}{name}") for version in ("v3", "v3beta")]

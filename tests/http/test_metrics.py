@@ -1,4 +1,4 @@
-"""What `/metrics` serves is what happened, and what `docs/metrics.md` says of it."""
+"""What `/metrics` serves is what happened, and what `docs/operate/monitoring.md` says of it."""
 
 import re
 import subprocess
@@ -21,8 +21,8 @@ from tests.runtime.parts import Steps
 
 pytestmark = pytest.mark.anyio
 
-ALERTS = Path(__file__).parent.parent.parent / "docs" / "alerts.yml"
-DOCUMENT = Path(__file__).parent.parent.parent / "docs" / "metrics.md"
+ALERTS = Path(__file__).parent.parent.parent / "docs" / "operate" / "alerts.yml"
+DOCUMENT = Path(__file__).parent.parent.parent / "docs" / "operate" / "monitoring.md"
 
 
 def families(text: str) -> dict[str, Metric]:

@@ -1,4 +1,4 @@
-"""Every case of docs/changing-a-class.md, and the changes that it does not allow."""
+"""Every case of docs/embed/changing-a-class.md, and the changes that it does not allow."""
 
 from __future__ import annotations
 

@@ -99,5 +99,5 @@ def test_without_the_solver_the_command_names_the_extra():
 
 
 def test_the_page_counts_the_actions_and_the_rules():
-    page = (ROOT / "docs" / "proof.md").read_text("utf-8")
+    page = (ROOT / "docs" / "verification" / "proof.md").read_text("utf-8")
     assert f"{len(protocol.ACTIONS)} actions and {len(COUNTEREXAMPLES)} rules" in page

@@ -13,7 +13,7 @@ from huffleraft.scripts.options import ClusterOptions
 from huffleraft.scripts.scenario import COMMANDS
 from tests.scripts.helpers import after, state_of
 
-MANUAL = Path(__file__).parents[2] / "docs" / "scripts.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "learn" / "scripts.md"
 LED = "cluster n1 n2 n3; elect n1"
 
 

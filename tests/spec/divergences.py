@@ -1,7 +1,7 @@
 """Plant bugs in the core, and check that the comparisons with the TLA+ specification catch them.
 
 Each bug with a `Spec` check in `tests.tools.known_bugs.catalogue` runs against three comparisons:
-traces, vectors and counts. This program writes docs/divergences.md, which explains them. The exit
+traces, vectors and counts. This program writes docs/generated/spec-comparison.md, which explains them. The exit
 code is 1 if both traces and vectors miss a bug.
 """
 
@@ -21,7 +21,7 @@ from tests.tools.known_bugs.catalogue import BUGS, select
 from tests.tools.known_bugs.checks import Spec
 from tests.tools.trace_check.detection import notices
 
-PAGE = Path(__file__).parents[2] / "docs" / "divergences.md"
+PAGE = Path(__file__).parents[2] / "docs" / "generated" / "spec-comparison.md"
 MOST_SECONDS = 900
 RULES = {bug.name: check.rule for bug, check in select(Spec)}
 """The rule that each bug breaks."""

@@ -130,7 +130,7 @@ def test_the_page_shows_commands_that_work(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    page = (PROJECT / "docs" / "tls.md").read_text("utf-8")
+    page = (PROJECT / "docs" / "operate" / "tls.md").read_text("utf-8")
 
     for line in re.findall(r"^huffleraft tls (.*)", page, re.MULTILINE):
         run(capsys, *shlex.split(line, comments=True))

@@ -112,7 +112,7 @@ class Cluster:
             return self._availability
         return (
             f"the replicas have diverged: the state of {', '.join(self.diverged)} differs from "
-            'that of other members (see "When a node\'s state differs" in docs/operating.md); '
+            'that of other members (see "When a node\'s state differs" in docs/operate/cluster.md); '
             f"{self._availability}"
         )
 

@@ -1,1 +1,1 @@
-"""Serves etcd 3.4's JSON API, so that existing etcd clients work. See `docs/etcd.md`."""
+"""Serves etcd 3.4's JSON API, so that existing etcd clients work. See `docs/store/etcd-api.md`."""

@@ -1,4 +1,4 @@
-"""Test nodes that speak Maelstrom's protocol, in any language. See docs/maelstrom.md.
+"""Test nodes that speak Maelstrom's protocol, in any language. See docs/jepsen-lite/maelstrom.md.
 
 A node reads JSON messages from its stdin and writes them to its stdout. The harness is the network.
 

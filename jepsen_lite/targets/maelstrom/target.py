@@ -39,7 +39,7 @@ _NO_PEER_TRAFFIC: Final = "no node sent a message to another node"
 
 
 class Maelstrom(Target):
-    """Runs the program *bin* as every node. docs/maelstrom.md describes the options."""
+    """Runs the program *bin* as every node. docs/jepsen-lite/maelstrom.md describes the options."""
 
     nodes = 5
     workload = "lin-kv"

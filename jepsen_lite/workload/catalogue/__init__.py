@@ -1,7 +1,7 @@
 """The workloads that can run on any target.
 
 A workload chooses requests, performs them by calling the methods of a target's client, and names
-the model that checks the history. docs/workloads.md describes each one.
+the model that checks the history. docs/jepsen-lite/workloads.md describes each one.
 
 Suggested reading order: `base` (the interface), `sets` (the simplest workload), then the others.
 """

@@ -89,7 +89,9 @@ def test_the_exit_code_of_the_process_is_the_verdict(
 
 
 def test_the_example_of_the_page_on_histories_is_judged_as_it_says(check: Check) -> None:
-    page = (Path(__file__).parents[3] / "docs" / "history.md").read_text()
+    page = (
+        Path(__file__).parents[3] / "docs" / "jepsen-lite" / "checking-histories.md"
+    ).read_text()
     history, console = re.findall(r"```(?:json|console)\n(.*?)```", page, re.DOTALL)[:2]
     command, said = console.removeprefix("$ jepsen-lite ").split("\n", 1)
     check.path.write_text(history)
@@ -116,7 +118,7 @@ def test_a_malformed_history_exits_254_and_names_the_line(check: Check) -> None:
     assert told.err.startswith("jepsen-lite: '")
     assert told.err.endswith(
         "history.jsonl' is not a register history: line 5: 'ok' has no invocation: process 0 has "
-        "no operation in flight (see docs/history.md for the format)\n"
+        "no operation in flight (see docs/jepsen-lite/checking-histories.md for the format)\n"
     )
 
 
@@ -162,7 +164,10 @@ def test_nothing_is_true_of_a_file_in_which_nothing_can_be_judged(
 
     assert (told.code, told.out) == (254, "")
     assert "has no completed operation" in told.err
-    assert "so there is nothing to check (see docs/history.md for the format)" in told.err
+    assert (
+        "so there is nothing to check (see docs/jepsen-lite/checking-histories.md for the format)"
+        in told.err
+    )
 
 
 def test_unknown_names_the_key_and_the_furthest_event(check: Check) -> None:
@@ -345,7 +350,9 @@ def test_a_model_that_cannot_judge_the_file_is_refused_in_one_sentence(
 def test_the_model_of_the_page_on_histories_is_found_in_the_current_folder(
     check: Check, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    page = (Path(__file__).parents[3] / "docs" / "history.md").read_text()
+    page = (
+        Path(__file__).parents[3] / "docs" / "jepsen-lite" / "checking-histories.md"
+    ).read_text()
     (tmp_path / "stack.py").write_text(re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0])
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", list(sys.path))

@@ -132,7 +132,7 @@ def test_isolate_hits_the_leader_and_a_follower(run, seed):
 
 
 def test_every_kind_in_the_manual_can_be_named():
-    manual = (Path(__file__).parents[3] / "docs" / "faults.md").read_text("utf-8")
+    manual = (Path(__file__).parents[3] / "docs" / "jepsen-lite" / "faults.md").read_text("utf-8")
     cells = re.findall(r"^\| `[a-z-]+` \| (.+?) \|", manual, re.MULTILINE)
     names = re.findall(r"`(.+?)`", " ".join(cells))
     with_leader = target_with(leader=None)

@@ -252,7 +252,7 @@ def test_the_example_in_the_docs_loses_writes(tmp_path):
     pytest.importorskip("redis")
     if shutil.which("redis-server") is None:
         pytest.skip("redis-server is not installed")
-    page = (Path(__file__).parents[3] / "docs" / "targets.md").read_text()
+    page = (Path(__file__).parents[3] / "docs" / "jepsen-lite" / "targets.md").read_text()
     example = page[page.index("    import redis") : page.index("Save it as")]
     quick = "    fault_seconds, settle_seconds, operation_seconds = 0.5, 0, 30\n"
     (tmp_path / "one_redis.py").write_text(textwrap.dedent(example) + quick)

@@ -12,7 +12,7 @@ from tests.tools.diagram.of_cluster import diagram_of
 def describe(cluster: RecordingCluster, error: BaseException) -> str:
     """Save the script of the run that ended with *error*, and return the text to print."""
     script = cluster.script(" ".join(str(error).split()) or type(error).__name__)
-    advice = "docs/scripts.md explains how to turn it into a regression test."
+    advice = "docs/learn/scripts.md explains how to turn it into a regression test."
     return "\n".join(["", script, as_text(diagram_of(cluster)), save(script), advice])
 
 

@@ -1,4 +1,4 @@
-"""Renders `docs/kill-matrix.md`, and finds its holes: bugs that were missed, and false alarms."""
+"""Renders `docs/generated/kill-matrix.md`, and finds its holes: bugs that were missed, and false alarms."""
 
 import textwrap
 from collections.abc import Iterable, Iterator
@@ -10,7 +10,7 @@ from tests.tools.known_bugs.layers import ABOVE_CORE, LAYERS, OF_CORE, SEARCHING
 from tests.tools.known_bugs.outcome import Verdict
 from tests.tools.known_bugs.results import Results
 
-PAGE = ROOT / "docs" / "kill-matrix.md"
+PAGE = ROOT / "docs" / "generated" / "kill-matrix.md"
 ABOVE_CORE_ROWS = [row for row, one in MATRIX.items() if one.layers[0] in ABOVE_CORE]
 CORE_ROWS = [row for row in MATRIX if row not in ABOVE_CORE_ROWS]
 MONITOR_ROWS = [

@@ -1,4 +1,4 @@
-"""Checks that a run of the real core is a run of the proved protocol.  See docs/proof.md.
+"""Checks that a run of the real core is a run of the proved protocol.  See docs/verification/proof.md.
 
 The monitor contains no rule of Raft. It translates what the core does into actions of
 `spec.proof.protocol`, which refuses an action that breaks a rule. It then compares the real server

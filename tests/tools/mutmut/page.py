@@ -1,4 +1,4 @@
-"""Renders the results in `docs/mutation.md`, which has one section for each part."""
+"""Renders the results in `docs/generated/mutation.md`, which has one section for each part."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from tests.tools.mutmut.parts import Part
 
-PAGE = Path(__file__).parents[3] / "docs" / "mutation.md"
+PAGE = Path(__file__).parents[3] / "docs" / "generated" / "mutation.md"
 
 
 @dataclass(frozen=True, slots=True)

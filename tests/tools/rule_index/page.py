@@ -1,4 +1,4 @@
-"""Renders `docs/rules.md`."""
+"""Renders `docs/generated/rules.md`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from tests.tools.rule_index.mapping import Mapped
 
-PAGE = Path(__file__).parents[3] / "docs" / "rules.md"
+PAGE = Path(__file__).parents[3] / "docs" / "generated" / "rules.md"
 
 _HEAD = """\
 # Index of rules

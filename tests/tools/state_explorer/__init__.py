@@ -1,4 +1,4 @@
-"""Explores every state that a small cluster of real Raft cores can reach (see docs/worlds.md).
+"""Explores every state that a small cluster of real Raft cores can reach (see docs/verification/exhaustive-search.md).
 
 A *world* is a starting state with bounds on what may happen. `catalogue` lists the worlds, `world`
 computes the successors of a state, and `explore` runs the search. `telling` turns a counterexample

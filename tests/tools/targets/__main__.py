@@ -1,4 +1,4 @@
-"""Test etcd, Redis, PySyncObj and PostgreSQL, and compare the outcomes with docs/findings.md.
+"""Test etcd, Redis, PySyncObj and PostgreSQL, and compare the outcomes with docs/jepsen-lite/known-anomalies.md.
 
 The exit code is 1 if a case has another outcome, and 2 if a system is not installed.
 """

@@ -1,4 +1,4 @@
-"""The runs behind docs/findings.md, and the outcome that each must have."""
+"""The runs behind docs/jepsen-lite/known-anomalies.md, and the outcome that each must have."""
 
 from pathlib import Path
 from typing import NamedTuple

@@ -7,7 +7,7 @@ values may not have been durable. The check therefore compares them only within 
 Two rules hold even across a crash:
 
 - If a node led term T, its term never falls below T. A candidate makes its own vote durable before
-  it can receive votes (rule W2 in docs/rules.md).
+  it can receive votes (rule W2 in docs/generated/rules.md).
 - A node's boot counter never decreases. The node durably increments the counter before it starts
   (rule O6).
 """

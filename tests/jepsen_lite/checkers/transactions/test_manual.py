@@ -1,4 +1,4 @@
-"""The example in docs/transactions.md prints what the page says."""
+"""The example in docs/jepsen-lite/isolation-levels.md prints what the page says."""
 
 import re
 import shlex
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-PAGE = Path(__file__).parents[4] / "docs" / "transactions.md"
+PAGE = Path(__file__).parents[4] / "docs" / "jepsen-lite" / "isolation-levels.md"
 
 
 @pytest.mark.deep
