@@ -5,8 +5,8 @@
 
 Each line covers one interval. It shows the sets per second, the refused requests, and each node's
 memory and disk usage in MB. The last line shows the peak memory of any node in each quarter of the
-run. That peak should stop growing once the caches are full. `docs/operate/limits.md` explains what bounds a
-node's memory.
+run. That peak should stop growing once the caches are full. `docs/operate/limits.md` explains
+what bounds a node's memory.
 """
 
 from __future__ import annotations

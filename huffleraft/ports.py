@@ -49,8 +49,8 @@ class Storage(Protocol):
         """Make *writes* durable, in order and in one transaction, and then return.
 
         Calls never overlap. Raises `errors.StorageFull` if the disk is full and nothing was
-        written, in which case the call may be repeated (rule W13 in docs/generated/rules.md). Raises
-        `errors.StorageFailed` for any other failure, and the node then halts.
+        written, in which case the call may be repeated (rule W13 in docs/generated/rules.md).
+        Raises `errors.StorageFailed` for any other failure, and the node then halts.
         """
         ...
 

@@ -132,11 +132,17 @@ class Target:
         raise NotImplementedError
 
     def extra_faults(self) -> Mapping[str, Callable[[Node, Sequence[Node]], object]]:
-        """Return the kinds of fault that only this system has, by name. See docs/jepsen-lite/faults.md."""
+        """Return the kinds of fault that only this system has, by name.
+
+        See docs/jepsen-lite/faults.md.
+        """
         return {}
 
     def extra_workloads(self) -> Mapping[str, type[Any]]:
-        """Return the workloads that only this system has, by name. See docs/jepsen-lite/workloads.md."""
+        """Return the workloads that only this system has, by name.
+
+        See docs/jepsen-lite/workloads.md.
+        """
         return {}
 
     def own_run(self, plan: RunPlan) -> Any:

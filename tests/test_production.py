@@ -1,6 +1,7 @@
-"""What docs/operate/deploy.md says is typed on five machines, each an address of one network namespace.
+"""Runs the commands of docs/operate/deploy.md on five machines.
 
-Names lead to these addresses, and `scp` copies into the folder of the machine that is named.
+Each machine is an address in one network namespace. Host names resolve to these addresses, and
+`scp` copies into the folder of the machine that is named.
 """
 
 from __future__ import annotations

@@ -65,8 +65,8 @@ class RaftStore(StoreOperations):
         - *settings* holds the timeouts and limits.
         - *tls* names the node's certificate, its key and the CA to trust. All connections then use
           TLS, and the node takes its id from the certificate.
-        - *access* is the path of an access control file (see docs/operate/access-control.md). Without it, every
-          client may do everything.
+        - *access* is the path of an access control file (see docs/operate/access-control.md).
+          Without it, every client may do everything.
         - *hub* connects the nodes of one program in memory, instead of through sockets.
         - *observe* is called after each step of the Raft core.
 

@@ -1,8 +1,8 @@
 """Connects a `huffleraft.driver.Driver` to the node's clock, network and state machine.
 
 The driver steps the Raft core, and enforces the core's rules for timers, disk writes and messages
-(the obligations in docs/generated/rules.md). This module tells the driver the time, and passes on the
-driver's output in order:
+(the obligations in docs/generated/rules.md). This module tells the driver the time, and passes on
+the driver's output in order:
 
 - Messages go to the network, and requests to send a snapshot go to the snapshot transfers.
 - Committed entries and replies to clients go to the applier.

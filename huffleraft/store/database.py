@@ -282,7 +282,8 @@ class Database:
     def _while_running(self, error: DBAPIError) -> HuffleraftError:
         """Translate a SQLite error that occurs after the store has opened.
 
-        A full disk is temporary, and every other error is fatal (rule W13 in docs/generated/rules.md).
+        A full disk is temporary, and every other error is fatal (rule W13 in
+        docs/generated/rules.md).
         """
         return self._storage_full(error) or StorageFailed(_message(error))
 

@@ -102,7 +102,8 @@ class SqliteStore(FileSnapshotStore):
 
     This class implements the storage interfaces in `huffleraft.ports`. Once a call has raised
     StorageFailed, every later call does too. The contents of the disk are then unknown, and must
-    not be relied on until the directory has been reopened and verified (rule W13 in docs/generated/rules.md).
+    not be relied on until the directory has been reopened and verified (rule W13 in
+    docs/generated/rules.md).
     """
 
     def __init__(self, writer: Writer, directory: DataDirectory, opened: Opened) -> None:

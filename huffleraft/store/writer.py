@@ -5,8 +5,8 @@ each connection is used by a single thread.
 
 We use a dedicated thread with a queue, not a thread pool, for two reasons:
 
-- The thread runs writes in the order in which the Raft core issued them (rule O2 in docs/generated/rules.md).
-  A pool would not preserve that order.
+- The thread runs writes in the order in which the Raft core issued them (rule O2 in
+  docs/generated/rules.md). A pool would not preserve that order.
 - Handing a job to a pool costs 90 microseconds of CPU on asyncio and 180 on trio. Handing it to the
   dedicated thread costs half as much.
 

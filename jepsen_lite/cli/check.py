@@ -103,7 +103,8 @@ def check(
 
     A history has two lines for each operation. The first is the invocation, such as {"process": 0,
     "type": "invoke", "f": "write", "value": 1}. The second is the completion, which has the same
-    fields and the type ok, fail or info. See docs/jepsen-lite/checking-histories.md for the full format.
+    fields and the type ok, fail or info. See docs/jepsen-lite/checking-histories.md for the
+    full format.
     """
     flags = {"consistency": consistency, "budget": budget, "mutants": mutants, "seed": seed}
     options = {name: value for name, value in flags.items() if value} | _parse(option or [])

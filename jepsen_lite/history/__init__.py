@@ -5,8 +5,8 @@
         history.append(Event(process=0, type=EventType.OK, f="write", key="x", value=1, time=9))
     read_history(folder / "history.jsonl", KV).operations
 
-docs/jepsen-lite/checking-histories.md describes the format: the fields, the meaning of each outcome, and the accepted file
-layouts. This package always writes one JSON object per line.
+docs/jepsen-lite/checking-histories.md describes the format: the fields, the meaning of each
+outcome, and the accepted file layouts. This package always writes one JSON object per line.
 
 Suggested reading order: `event` (one line), `operation` (an invocation and its completion),
 `grammar`, `plain` and `registers` (validation), `keyed` (independent keys), `decoding`, `edn`,

@@ -16,7 +16,8 @@ is therefore measured, and a fault that had none is injected again.
 
 The main entry points:
 
-- `kinds_named` returns the kinds that the names in `--faults` stand for. See docs/jepsen-lite/faults.md.
+- `kinds_named` returns the kinds that the names in `--faults` stand for. See
+  docs/jepsen-lite/faults.md.
 - `Nemesis.run` injects faults until the time limit and until every kind has been tried, and returns
   a `NemesisOutcome`. If it is cancelled, it undoes the active faults before it stops.
 - `describe_rounds` formats the first round of each track for printing.

@@ -1,6 +1,6 @@
-"""Redis with Sentinel. Each node runs a server and a Sentinel. See docs/jepsen-lite/known-anomalies.md.
+"""Redis with Sentinel. Each node runs a server and a Sentinel.
 
-To try it:
+See docs/jepsen-lite/known-anomalies.md. To try it:
 
     jepsen-lite run --target redis --time-limit 10
 """

@@ -1,6 +1,6 @@
-"""A proof that Raft is safe for any number of servers, terms and entries.  See docs/verification/proof.md.
+"""A proof that Raft is safe for any number of servers, terms and entries.
 
-Read the modules in this order:
+See docs/verification/proof.md. Read the modules in this order:
 
 - `logic`: the operations that the protocol is written with.
 - `state` and `protocol`: the variables, and the actions with their rules.

@@ -1,4 +1,4 @@
-"""What docs/store/clients.md promises a person at a terminal: `curl -L` on any node of a real cluster."""
+"""`curl -L` works on any node of a real cluster, as docs/store/clients.md promises."""
 
 import os
 import shutil

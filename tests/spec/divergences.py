@@ -1,8 +1,8 @@
 """Plant bugs in the core, and check that the comparisons with the TLA+ specification catch them.
 
 Each bug with a `Spec` check in `tests.tools.known_bugs.catalogue` runs against three comparisons:
-traces, vectors and counts. This program writes docs/generated/spec-comparison.md, which explains them. The exit
-code is 1 if both traces and vectors miss a bug.
+traces, vectors and counts. This program writes docs/generated/spec-comparison.md, which explains
+them. The exit code is 1 if both traces and vectors miss a bug.
 """
 
 from __future__ import annotations

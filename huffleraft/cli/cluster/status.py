@@ -112,8 +112,8 @@ class Cluster:
             return self._availability
         return (
             f"the replicas have diverged: the state of {', '.join(self.diverged)} differs from "
-            'that of other members (see "When a node\'s state differs" in docs/operate/cluster.md); '
-            f"{self._availability}"
+            'that of other members (see "When a node\'s state differs" in '
+            f"docs/operate/cluster.md); {self._availability}"
         )
 
     @property

@@ -108,7 +108,7 @@ class EtcdRoutes:
             raise BodyAwaited
         method = "GET" if request.method == "HEAD" else request.method
         if (route := _BY_REQUEST.get((method, request.path))) is None:
-            why = "this etcd route is not supported; docs/store/etcd-api.md lists the supported routes"
+            why = "this etcd route is not supported; docs/store/etcd-api.md lists those that are"
             return Refusal(Code.NOT_FOUND, why).response()
         try:
             result = await route.handler(self)(request)
