@@ -1,4 +1,4 @@
-"""docs/embed/core.md describes everything that a host can meet."""
+"""The pages on the core in docs/embed describe everything that an embedder can meet."""
 
 import re
 from pathlib import Path
@@ -8,12 +8,14 @@ import pytest
 
 from huffleraft import core, driver
 
-PAGE = (Path(__file__).parents[2] / "docs" / "embed" / "core.md").read_text("utf-8")
+FOLDER = Path(__file__).parents[2] / "docs" / "embed"
+PAGE = (FOLDER / "core.md").read_text("utf-8")
+REFERENCE = (FOLDER / "core-reference.md").read_text("utf-8")
 
 
 def table(heading):
     """Return the names that start a piece of code in the first column under *heading*."""
-    section = PAGE.split(f"\n### {heading}\n")[1].split("\n#")[0]
+    section = REFERENCE.split(f"\n### {heading}\n")[1].split("\n#")[0]
     cells = re.findall(r"^\| (`.*?) \|", section, re.MULTILINE)
     return {name for cell in cells for name in re.findall(r"`(\.?\w+)[^`]*`", cell)}
 

@@ -113,7 +113,7 @@ class Cluster:
         return (
             f"the replicas have diverged: the state of {', '.join(self.diverged)} differs from "
             'that of other members (see "When a node\'s state differs" in '
-            f"docs/operate/cluster.md); {self._availability}"
+            f"docs/operate/recovery.md); {self._availability}"
         )
 
     @property

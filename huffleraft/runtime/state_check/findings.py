@@ -113,7 +113,7 @@ class Findings:
         self._logged = self.diverged
         _log.error(
             "the replicas have diverged: at index %d the state of %s differs from that of other "
-            'members (in: %s); see "When a node\'s state differs" in docs/operate/cluster.md',
+            'members (in: %s); see "When a node\'s state differs" in docs/operate/recovery.md',
             result.request.index,
             ", ".join(self._logged),
             "; ".join(sorted({difference.part for difference in result.differences})),
