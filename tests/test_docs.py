@@ -1,6 +1,6 @@
-"""Every command and every snippet of the README and of docs/ runs as it stands there.
+"""The commands and snippets in the README and in docs/ run as written, and their links resolve.
 
-These are the blocks marked `sh` and `python`.  `# -> TEXT` behind a line says what is printed.
+The tests run the blocks marked `sh` and `python`. A comment `# -> TEXT` gives the expected output.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
 from importlib.util import find_spec
+from itertools import chain
 from pathlib import Path
 from typing import Self
 
@@ -38,7 +39,7 @@ needs_curl = pytest.mark.skipif(
 
 
 def blocks(page: Path) -> list[tuple[str, str]]:
-    """What a page has a reader run: the language and the text of each block."""
+    """Return the language and the text of each runnable block of *page*."""
     return re.findall(
         r"^```(sh|python)\n(.*?)^```", page.read_text("utf-8"), re.DOTALL | re.MULTILINE
     )
@@ -48,7 +49,7 @@ SNIPPETS = [text for page in PAGES for language, text in blocks(page) if languag
 
 
 class Reader:
-    """Types what pages say, with ports that are free and a directory of its own."""
+    """Runs the blocks of pages as a reader would, on free ports and in its own directory."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -56,7 +57,7 @@ class Reader:
         self.environment = {
             "HUFFLERAFT_HEARTBEAT_MS": "60",
             "HUFFLERAFT_ELECTION_MS": "400-800",
-            "HUFFLERAFT_NODES": "1",  # of `dev`: as good to ask as three, and sooner there
+            "HUFFLERAFT_NODES": "1",  # for `dev`: one node starts sooner than three
             "HUFFLERAFT_ENDPOINTS": self.addresses[0],
             "HUFFLERAFT_FIRST_PORT": self.addresses[0].rpartition(":")[2],
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
@@ -96,7 +97,7 @@ class Reader:
             assert printed in run.stdout, f"{text}\n{run.stdout}"
 
     def _starts(self, text: str) -> None:
-        """Run each line in a terminal of its own; a node that runs already is stopped before."""
+        """Run each line in its own process. A node that is already running is stopped first."""
         started = []
         for line in text.splitlines():
             command, *words = shlex.split(line, comments=True)
@@ -107,7 +108,7 @@ class Reader:
             if name in self.nodes:
                 stop(self.nodes[name], signal.SIGINT)
             running = self._terminals.enter_context(Running(*words, env=self.environment))
-            if name == "dev":  # which ends its nodes, if it is let
+            if name == "dev":  # it stops its nodes only on a graceful exit
                 self._terminals.callback(stop, running, signal.SIGINT)
             self.nodes[name] = running
             started.append(running)
@@ -134,7 +135,13 @@ def test_the_commands_of_the_page_on_networks(reader: Reader) -> None:
 
 @pytest.mark.deep
 def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
-    reader.reads("docs/embed/node.md", "docs/embed/core.md", "docs/embed/changing-a-class.md")
+    reader.reads(
+        "docs/embed/node.md",
+        "docs/embed/replicated-class.md",
+        "docs/embed/core.md",
+        "docs/embed/core-reference.md",
+        "docs/embed/changing-a-class.md",
+    )
 
 
 @pytest.mark.deep
@@ -176,7 +183,8 @@ def test_the_commands_of_the_pages_on_coordination_locks_and_etcd(reader: Reader
 @pytest.mark.deep
 @needs_curl
 def test_a_cluster_is_operated_as_the_page_says(reader: Reader) -> None:
-    for language, text in blocks(ROOT / "docs" / "operate" / "cluster.md"):
+    pages = [DOCS / "operate" / name for name in ("cluster.md", "upgrading.md", "recovery.md")]
+    for language, text in chain.from_iterable(map(blocks, pages)):
         if "inspect verify" in text:  # n3 fails
             kill(reader.nodes["n3"])
         if "--from-data-dir" in text:  # a majority is left, with the vote of n3's successor
@@ -202,12 +210,16 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embed/conformance.md",
         "store/transactions-and-leases.md",
         "embed/core.md",
+        "embed/core-reference.md",
         "embed/node.md",
+        "embed/replicated-class.md",
         "store/etcd-api.md",
         "jepsen-lite/checking-histories.md",
         "store/locks.md",
         "jepsen-lite/networks.md",
         "operate/cluster.md",
+        "operate/recovery.md",
+        "operate/upgrading.md",
         "learn/scripts.md",
         "embed/memory-cluster.md",
         "store/clients.md",
@@ -228,7 +240,7 @@ def test_nodes_are_damaged_and_lost_as_the_page_says(reader: Reader) -> None:
     assert ask("PUT", f"{n1}?leader=forward", b"1")[0] == 200
 
     def refused(*, by: int) -> str:
-        """The sentence with which n3 does not start, and ends by this exit code."""
+        """Check that n3 refuses to start with exit code *by*, and return its message."""
         with Running(*serve_n3, env=reader.environment) as running:
             assert running.end() == by, running.report()
             return running.sentence()
@@ -263,9 +275,10 @@ def kill(running: Running) -> None:
 
 
 def test_what_pages_name_is_there() -> None:
-    """Commands that take too long to be run here, and links with their headings."""
+    """Every make target, module, link and heading that a page names exists."""
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
-    for page in [*PAGES, ROOT / "CHANGELOG.md", *(ROOT / "docs" / "decisions").glob("*.md")]:
+    others = [ROOT / "CHANGELOG.md", ROOT / "benchmarks" / "README.md"]
+    for page in [*PAGES, *others, *(DOCS / "decisions").glob("*.md")]:
         text = page.read_text("utf-8")
         for target in re.findall(r"(?:^ *|`)make ([a-z][a-z-]*)", text, re.MULTILINE):
             assert target in targets, page
@@ -277,14 +290,28 @@ def test_what_pages_name_is_there() -> None:
             assert not heading or heading in headings(linked), f"{page} links to {link}#{heading}"
 
 
+def test_the_map_links_to_every_page() -> None:
+    """The book and the decisions list their own pages, and `site` holds the site's home page."""
+    maps = [DOCS / "README.md", DOCS / "book" / "README.md", DOCS / "decisions" / "README.md"]
+    linked = {
+        (page.parent / link).resolve()
+        for page in maps
+        for link in re.findall(r"\]\(([^)# ]+\.md)", page.read_text("utf-8"))
+        if page.parent == DOCS or "/" not in link
+    }
+    pages = {page.resolve() for page in DOCS.rglob("*.md") if page.parent.name != "site"}
+
+    assert pages - linked == {maps[0].resolve()}
+
+
 def headings(page: Path) -> list[str]:
-    """Its headings, as links name them."""
+    """Return the anchors of the headings of *page*."""
     titles = re.findall(r"^#+ (.*)", page.read_text("utf-8"), re.MULTILINE)
     return [re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles]
 
 
 LENIENCE = '# mypy: disable-error-code="exhaustive-match"'
-"""Of what is asked of our own code beyond `mypy --strict`."""
+"""Turns off a check that the project adds to `mypy --strict`."""
 
 
 @pytest.mark.skipif(

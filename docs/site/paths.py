@@ -8,13 +8,18 @@ from typing import Final
 
 ROOT: Final = Path(__file__).resolve().parents[2]
 
-_OUTSIDE_DOCS: Final = {
+_RENAMED: Final = {
+    "docs/site/home.md": "index.md",
+    "docs/README.md": "map.md",
     "README.md": "start.md",
     "CHANGELOG.md": "changelog.md",
     "CONTRIBUTING.md": "contributing.md",
+    "ARCHITECTURE.md": "architecture.md",
+    "benchmarks/README.md": "benchmarks.md",
     "spec/README.md": "tla.md",
     "tests/tools/README.md": "test-tools.md",
 }
+"""The pages that are outside docs/, or that have another name on the site."""
 
 
 class SiteError(Exception):
@@ -25,7 +30,7 @@ def pages(root: Path) -> dict[Path, str]:
     """Return each Markdown file that becomes a page, and the page's name on the site."""
     docs = root / "docs"
     found = {path: path.relative_to(docs).as_posix() for path in sorted(docs.rglob("*.md"))}
-    found |= {root / name: page for name, page in _OUTSIDE_DOCS.items() if (root / name).exists()}
+    found |= {root / name: page for name, page in _RENAMED.items() if (root / name).exists()}
     return {path: page.replace("README.md", "index.md") for path, page in found.items()}
 
 

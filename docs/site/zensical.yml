@@ -11,26 +11,30 @@ nav:
   - Playground: playground/index.html
   - Guides:
       - Getting started: start.md
+      - All pages: map.md
       - Using the store: [store/clients.md, store/transactions-and-leases.md, store/watches.md, store/locks.md, store/etcd-api.md, store/patroni.md]
       - Running a cluster:
-          [operate/deploy.md, operate/cluster.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
-      - Embedding: [embed/node.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/conformance.md]
+          [operate/deploy.md, operate/cluster.md, operate/recovery.md, operate/upgrading.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
+      - Embedding: [embed/node.md, embed/replicated-class.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/core-reference.md, embed/conformance.md]
       - Learning: [learn/playground.md, learn/scripts.md]
+      - public-api.md
       - limitations.md
       - changelog.md
-  - jepsen_lite:
+  - jepsen-lite:
       - Overview: jepsen-lite/index.md
-      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/targets.md, jepsen-lite/pytest.md, jepsen-lite/workloads.md, jepsen-lite/faults.md, jepsen-lite/networks.md, jepsen-lite/maelstrom.md]
-      - Findings: jepsen-lite/known-anomalies.md
+      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/targets.md, jepsen-lite/pytest.md, jepsen-lite/reports.md, jepsen-lite/workloads.md, jepsen-lite/faults.md, jepsen-lite/networks.md, jepsen-lite/maelstrom.md]
+      - Known anomalies: jepsen-lite/known-anomalies.md
       - What a default run detects: jepsen-lite/detection.md
       - Checking histories: [jepsen-lite/isolation-levels.md, jepsen-lite/checking-histories.md]
       - Testing huffleraft: [jepsen-lite/testing-huffleraft.md, jepsen-lite/simulated-runs.md]
   - Internals:
+      - architecture.md
       - learn/reading-the-code.md
       - generated/rules.md
       - How it is checked:
           [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
       - Decisions: [decisions/index.md, decisions/*]
+      - benchmarks.md
       - contributing.md
   - API: [api/index.md, api/*]
 
