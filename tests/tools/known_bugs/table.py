@@ -1,4 +1,4 @@
-"""Renders `docs/generated/kill-matrix.md`, and finds its holes: bugs that were missed, and false alarms."""
+"""Renders `docs/generated/kill-matrix.md`, and finds its holes: missed bugs and false alarms."""
 
 import textwrap
 from collections.abc import Iterable, Iterator
@@ -55,10 +55,10 @@ Every liveness bug must be killed by `schedules` or `simulation`."""
 _MONITOR = """\
 ### The monitor on its own
 
-[The monitor](proof.md#the-monitor) runs with all other checks switched off, and even if another
-layer has killed the bug. It kills {killed} of the {rows} safety bugs in elections, replication,
-commitment, durability and membership (ids that start with E, T, R, C, D or M). This list explains
-every safety bug that it misses, and every control that it flags:"""
+[The monitor](../verification/proof.md#the-monitor) runs with all other checks switched off, and
+even if another layer has killed the bug. It kills {killed} of the {rows} safety bugs in elections,
+replication, commitment, durability and membership (ids that start with E, T, R, C, D or M). This
+list explains every safety bug that it misses, and every control that it flags:"""
 
 _ABOVE = """\
 ## Above the core

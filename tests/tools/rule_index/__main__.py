@@ -1,4 +1,4 @@
-"""Write docs/generated/rules.md, and print what any rule lacks: `python -m tests.tools.rule_index`."""
+"""Write the index of rules, and print what any rule lacks: `python -m tests.tools.rule_index`."""
 
 from __future__ import annotations
 

@@ -57,10 +57,10 @@ def _told(one: Mapped) -> Iterator[str]:
         return
     yield one.rule.sentence
     yield ""
-    yield f"- Code: {_places(one.functions, '../huffleraft')}"
+    yield f"- Code: {_places(one.functions, '../../huffleraft')}"
     if one.invariants:
-        yield f"- Invariants: {_places(one.invariants, '../huffleraft')}"
-    yield f"- Tests: {_places(one.tests, '../tests')}"
+        yield f"- Invariants: {_places(one.invariants, '../../huffleraft')}"
+    yield f"- Tests: {_places(one.tests, '../../tests')}"
     if one.scripts:
         yield f"- Scripts: {_scripts(one.scripts)}"
     if one.patches:
@@ -75,5 +75,5 @@ def _places(found: Mapping[str, tuple[str, ...]], root: str) -> str:
 
 
 def _scripts(scripts: Sequence[str]) -> str:
-    root = "../tests/core/scripts"
+    root = "../../tests/core/scripts"
     return ", ".join(f"[{script.removesuffix('.txt')}]({root}/{script})" for script in scripts)

@@ -1,6 +1,7 @@
-"""Test etcd, Redis, PySyncObj and PostgreSQL, and compare the outcomes with docs/jepsen-lite/known-anomalies.md.
+"""Test etcd, Redis, PySyncObj and PostgreSQL, and compare the outcomes with the documented ones.
 
-The exit code is 1 if a case has another outcome, and 2 if a system is not installed.
+They are in docs/jepsen-lite/known-anomalies.md. The exit code is 1 if a case has another outcome,
+and 2 if a system is not installed.
 """
 # ruff: noqa: T201  # it prints a table
 

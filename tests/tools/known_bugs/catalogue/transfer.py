@@ -18,7 +18,9 @@ BUGS = (
         core("transfer", " or dict(role.progress)[target].match_index < server.log.last_index:",
              ":")),
     bug("T03", "a non-voter campaigns on TimeoutNow",
-        safety("etcd 816fc51", monitor="the protocol lets any server campaign, as for E21"),
+        safety("etcd 816fc51",
+               monitor="the protocol lets any server campaign, so the campaign itself breaks none"
+                       " of its rules"),
         RuleTest("§3.10", "transfer", "3_10_who_does_not_vote"),
         core("transfer", " or not may_campaign(server):", ":")),
     bug("T05", "leader stickiness blocks the election of a transfer's target",
