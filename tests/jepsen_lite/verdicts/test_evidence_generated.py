@@ -66,7 +66,7 @@ def operations_of(batches):
 
 
 def has_enough_load(batches, faults, ending):
-    """The row `load` of the table in docs/jepsen-lite/targets.md."""
+    """The rows `load` of the table in docs/jepsen-lite/reports.md."""
 
     def number(*, f=None, outcomes=None, done_from=0, sent_after=-1):
         return sum(
