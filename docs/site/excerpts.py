@@ -21,6 +21,11 @@ def excerpt(file: Path, symbol: str, *, docstring: bool = True) -> tuple[int, st
     return found
 
 
+def language(file: Path) -> str:
+    """Return the language of a fenced excerpt from *file*."""
+    return "python" if file.suffix == ".py" else "text"
+
+
 def _python(text: str, symbol: str, docstring: bool) -> tuple[int, str] | None:
     node: ast.stmt | None = None
     body = ast.parse(text).body

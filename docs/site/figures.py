@@ -12,6 +12,7 @@ from typing import Any
 from docs.site.paths import SiteError, url
 from huffleraft.playground import stories
 from huffleraft.playground.api import handle
+from huffleraft.playground.bugs import BUGS
 
 _MODULES = ("cluster-view", "dom", "logs-view", "message-token", "words")
 """The modules that figure.js needs. Without a list, a browser finds them one level at a time."""
@@ -34,15 +35,23 @@ class Run:
         return f"{url('playground/index.html', page)}#{fragment}"
 
 
-def run(file: Path, options: list[str]) -> Run:
-    """Run the story in *file*. Raise SiteError if it does not run to its end."""
+def read(file: Path, options: list[str]) -> tuple[stories.Story, str | None, dict[str, str]]:
+    """Return the story in *file*, the bug to run it with, and the *options* by name."""
     story = stories.load().get(file.stem)
     if story is None:
         raise SiteError(f"{file.name} is not one of the playground's stories")
     given = {name: value for name, _, value in (option.partition("=") for option in options)}
-    if unknown := given.keys() - {"bug", "at", "logs"}:
+    if unknown := given.keys() - {"bug", "at", "logs", "still"}:
         raise SiteError(f"{min(unknown)} is not an option of a figure")
     bug = None if given.get("bug") == "none" else given.get("bug", story.bug)
+    if bug is not None and bug not in BUGS:
+        raise SiteError(f"there is no bug {bug}")
+    return story, bug, given
+
+
+def run(file: Path, options: list[str]) -> Run:
+    """Run the story in *file*. Raise SiteError if it does not run to its end."""
+    story, bug, given = read(file, options)
     response = _response(story.script, bug)
     if response["error"]:
         raise SiteError(f"{file.name} does not run: {response['error']['message']}")

@@ -13,12 +13,14 @@ from pathlib import Path
 from typing import Final
 
 from docs.site import figures
-from docs.site.excerpts import excerpt
+from docs.site.book import BLOCK
+from docs.site.excerpts import excerpt, language
 from docs.site.paths import SiteError, url
 from docs.site.sources import source_page
 
 _LINK: Final = re.compile(
-    r"(?P<verbatim>^ *```(?s:.*?)^ *```$|``.+?``|`[^`\n]+`)"  # a link in code is only text
+    rf"(?P<generated>{BLOCK})"  # the site shows its own excerpts and figures
+    r"|(?P<verbatim>^ *```(?s:.*?)^ *```$|``.+?``|`[^`\n]+`)"  # a link in code is only text
     r"|\[(?P<text>(?:`[^`]*`|[^\[\]`])*)\]"
     r'\((?P<file>[^\s)#]*)(?P<anchor>#[^\s)]*)?(?:\s+"(?P<title>[^"]*)")?\)',
     re.MULTILINE,
@@ -52,6 +54,8 @@ class Copier:
         page.write_text(copy, encoding="utf-8")
 
     def _replace(self, link: re.Match[str], file: Path) -> str:
+        if link["generated"]:
+            return ""
         if link["verbatim"] or not link["file"] or ":" in link["file"]:
             return link[0]
         target, page, text = (file.parent / link["file"]).resolve(), self.pages[file], link["text"]
@@ -76,9 +80,8 @@ class Copier:
     def _code(self, file: Path, symbol: str, page: str, *, docstring: bool) -> str:
         line, source = excerpt(file, symbol, docstring=docstring)
         href = f"{url(self._publish(file), page)}#L-{line}"
-        language = "python" if file.suffix == ".py" else "text"
         origin = f"[{file.relative_to(self.root).as_posix()}]({href})\n{{ .origin }}"
-        return f"{origin}\n\n````{language}\n{source}\n````"
+        return f"{origin}\n\n````{language(file)}\n{source}\n````"
 
     def _publish(self, target: Path) -> str:
         """Put *target* on the site unless it is a page, and return its name there."""

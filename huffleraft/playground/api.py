@@ -3,7 +3,8 @@
 A request has an ``op``. All operations except ``catalog`` also take a ``script``, which is a list
 of lines, and optionally the id of a ``bug``. The lines may be those of a whole golden script.
 
-- ``catalog`` returns the ``version``, the ``bugs``, the ``stories`` and the ``limits``.
+- ``catalog`` returns the ``version``, the ``bugs``, the ``stories``, the book's ``chapters`` and
+  the ``limits``.
 - ``run`` returns the script's ``frames``, starting at the index ``from``. It stops at the first
   line that is impossible, and reports that line's number, counted from 1, in ``error``.
 - ``auto`` lets the clock continue the script, and returns at most ``count`` new ``frames``.
@@ -118,6 +119,7 @@ def _catalog() -> Json:
         "version": __version__,
         "bugs": [{"id": b.id, "title": b.title, "summary": b.summary} for b in bugs.BUGS.values()],
         "stories": [asdict(story) for story in stories.load().values()],
+        "chapters": stories.chapters(),
         "limits": {
             "frames": limits.MAX_FRAMES,
             "lines": limits.MAX_LINES,

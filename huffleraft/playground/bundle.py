@@ -31,6 +31,7 @@ _SOURCES: Final = (
     "scripts/**/*.py",
     "playground/**/*.py",
     "playground/stories/**/*.txt",
+    "playground/stories/book.json",
 )
 
 

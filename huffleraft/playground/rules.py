@@ -61,8 +61,8 @@ FIGURE_5_3 = Group("Figure 5.3: snapshots", (
     Rule("IS.2", "When the sender switches to a different snapshot, the receiver starts again from the first byte."),
     Rule("IS.3", "The receiver accepts a snapshot chunk only if the chunk belongs to the current stream and starts at the next expected offset."),
     Rule("IS.4", "The receiver acknowledges each chunk. It notifies the Raft core only when the whole snapshot is durable."),
-    Rule("IS.5", "A snapshot is installed only if its last index is greater than the receiver's commit index."),
-    Rule("IS.6", "If the receiver's log contains the snapshot's last entry, the receiver keeps the entries after that one."),
+    Rule("IS.5", "A snapshot is installed only if its last index is greater than the receiver's commit index. The figure compares it with the receiver's latest snapshot instead."),
+    Rule("IS.6", "If the receiver's log contains the snapshot's last entry, the receiver keeps the entries after that one. Unlike the figure, the core still restores the state machine."),
     Rule("IS.7", "If the receiver's log does not contain the snapshot's last entry, the receiver discards its whole log."),
     Rule("IS.8", "The receiver restores its state machine from the snapshot, and loads the snapshot's cluster configuration."),
 ))  # fmt: skip
@@ -97,11 +97,10 @@ EMBEDDER = Group("The embedder's obligations", (
 ))  # fmt: skip
 
 SECTIONS = Group("Beyond the figures: sections of the dissertation", (
-    Rule("§3.2", "Any two majorities of the same set of voters have a member in common."),
     Rule("§3.3", "Terms act as a logical clock: a message from an earlier term changes nothing."),
     Rule("§3.4", "A leader does not start an election during its term. It has no election timer, and runs a heartbeat timer and a CheckQuorum timer instead."),
     Rule("§3.5", "If two logs match at one entry, they match at all earlier ones. When a follower rejects entries, it reports the last entry at which their logs could still match."),
-    Rule("§3.6.1", "A server that lacks a committed entry cannot be elected."),
+    Rule("§3.6.1", "Any two majorities of the same set of voters have a member in common. A server that lacks a committed entry cannot be elected."),
     Rule("§3.6.2", "A leader never commits an entry from an earlier term by counting its replicas. Such an entry is committed only when a later entry from the leader's own term is committed."),
     Rule("§3.8", "The term, the vote and the log survive a crash. A server refuses to start if they are inconsistent with each other."),
     Rule("§3.10", "A leader transfers leadership only to a server that has every entry in the leader's log."),

@@ -15,26 +15,18 @@ The output that a file records is that of the correct core, without the bug.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from huffleraft.playground.bugs import BUGS
 from huffleraft.scripts import parse_script
 
 FOLDER = Path(__file__).parent / "stories"
-
-# The lessons without a bug, in the order of the book. A test compares this with the chapters.
-_LESSONS = """
-    welcome leader-crash one-write no-majority lost-and-repeated four-events first-election
-    split-vote old-leader log-repair figure-7 who-can-win figure-8-safe inherited-entry
-    slow-leader-disk minority-leader unknown-and-lost retried-write follower-read lease-read
-    snapshot-catch-up joint-new-majority member-change hand-over one-at-a-time pipeline batching
-    full-window failed-disk
-"""
 
 _FIELD = re.compile(r"^# (Title|Bug|Goal|Hint): (.*(?:\n#  .*)*)", re.MULTILINE)
 _SOLUTION = "# Solution"
@@ -58,20 +50,28 @@ class Story:
 
 @cache
 def load() -> dict[str, Story]:
-    """Return all stories by id: the lessons in the book's order, the bug stories, the puzzles."""
+    """Return all stories by id: the welcome, the book's figures in order, and then the others."""
     stories: dict[str, Story] = {}
     for path in sorted(FOLDER.rglob("*.txt")):
         if path.stem in stories:
             msg = f"two stories have the id {path.stem}; rename one of the files"
             raise ValueError(msg)
         stories[path.stem] = parse(path.stem, path.read_text("utf-8"))
-    return {story.id: story for story in sorted(stories.values(), key=_position)}
+    book = ["welcome", *(one["story"] for chapter in chapters() for one in chapter["figures"])]
+
+    def position(story: Story) -> tuple[int, int, int]:
+        kind = ("lesson", "bug", "puzzle").index(story.kind)
+        return [*book, story.id].index(story.id), kind, [None, *BUGS].index(story.bug)
+
+    return {story.id: story for story in sorted(stories.values(), key=position)}
 
 
-def _position(story: Story) -> tuple[int, int, int]:
-    kind = ("lesson", "bug", "puzzle").index(story.kind)
-    lesson = [*_LESSONS.split(), story.id].index(story.id)  # a lesson that is not listed is last
-    return kind, [None, *BUGS].index(story.bug), lesson
+def chapters() -> list[dict[str, Any]]:
+    """Return the ``title`` of each chapter of the book, and its ``figures``.
+
+    A figure has a ``caption``, a ``story`` and a ``bug``. `docs.site.book` generates the file.
+    """
+    return list(json.loads((FOLDER / "book.json").read_text("utf-8")))
 
 
 def parse(name: str, text: str) -> Story:

@@ -34,6 +34,11 @@ SENTENCES = [
     (f"{WRITE}; slow n2; deliver n1 -> n2; flush n2", None, "can therefore go to n1."),
     (f"{WRITE}; slow n2; deliver n1 -> n2; crash n2", None, "still writing: entry 3:2."),
     (f"{WRITE}; deliver n1 -> n2; deliver n2 -> n1", None, "so it commits the entry. n1 replies"),
+    (
+        f"{LEADER}; slow n1; propose n1; deliver n1 -> n2; deliver n2 -> n1",
+        "C07",
+        "its own copy of entry 3:2, although that copy is not durable yet. That makes 2 of the 3",
+    ),
     (f"{WRITE}; deliver n1 -> n2 keep; deliver n1 -> n2", None, "already has entry 3:2 from n1"),
     (f"{WRITE}; deliver n1 -> n2; repeat n1 -> n2 [3:2]", None, "repeats an old message. n2 al"),
     (f"{WRITE}; deliver n1 -> n2 crash 1", None, "n2 loses power during this step, and restarts."),

@@ -95,4 +95,4 @@ def test_the_playground_lists_the_lessons_in_the_order_of_the_book():
     book = "".join(page.read_text("utf-8") for page in sorted(ROOT.glob("docs/book/[0-9]*.md")))
     linked = dict.fromkeys(["welcome", *re.findall(r'([\w-]+)\.txt "(?:figure|play)', book)])
     expected = [name for name in linked if name in lessons]
-    assert lessons == expected, "update _LESSONS in huffleraft/playground/stories.py"
+    assert lessons == expected, "run python -m docs.site.book"

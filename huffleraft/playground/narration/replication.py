@@ -181,6 +181,12 @@ def _committed(step: Step, replicas: dict[str, int]) -> str:
     holders = {node for node, at in replicas.items() if at >= last.index}
     stored = _count(last, configuration, holders)
     if not decides(configuration, holders):
+        if decides(configuration, holders | {new.id}):
+            counted = words.tally(configuration, holders | {new.id})
+            return (
+                f"It counts its own copy of entry {render_id(last.id)}, although that copy is not"
+                f" durable yet. That makes {counted}, so it commits the entry."
+            )
         return f"{stored}, which is not {words.quorum(configuration)}, and yet it commits it."
     if last.term != new.current_term:
         return f"{stored}. It commits the entry, although the entry is from an earlier term."

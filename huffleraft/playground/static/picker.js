@@ -2,9 +2,10 @@
 
 import { button, byId, fill, html } from "./dom.js";
 
+// The sections for the stories that are not figures of the book.
 const SECTIONS = [
-  ["lesson", "Lessons", "Watch Raft work, one step at a time."],
-  ["bug", "Break Raft", "See what one bug in the real code does."],
+  ["lesson", "Start here", "Watch Raft work, one step at a time."],
+  ["bug", "More bugs", "See what one bug in the real code does."],
   ["puzzle", "Puzzles", "The bug is on. Can you lose a committed entry?"],
 ];
 const MAX_SERVERS = 7;
@@ -21,10 +22,17 @@ export class Picker {
 
   constructor(run, catalog) {
     this.#run = run;
-    const sections = SECTIONS.map(([kind, title, about]) => {
-      const stories = catalog.stories.filter((story) => story.kind === kind);
+    const inBook = new Set(catalog.chapters.flatMap(({ figures }) => figures.map(({ story }) => story)));
+    const [start, ...others] = SECTIONS.map(([kind, title, about]) => {
+      const stories = catalog.stories.filter((story) => story.kind === kind && !inBook.has(story.id));
       return stories.length > 0 && this.#section(title, about, "choices", stories.map((story) => this.#choice(story)));
     });
+    const chapters = catalog.chapters.map(({ title, figures }) => {
+      const choices = figures.map(({ caption, story, bug }) =>
+        this.#choice(catalog.stories.find(({ id }) => id === story), caption, bug));
+      return this.#section(title, null, "choices", choices);
+    });
+    const sections = [start, ...chapters, ...others];
     const index = html("nav", { "aria-label": "Sections" }, sections.map((section) =>
       section && button(section.ariaLabel, () => section.querySelector("button").focus(), { class: "quiet" })));
     fill(byId("stories"), index, this.#freePlay(), sections);
@@ -58,15 +66,16 @@ export class Picker {
       "section",
       { "aria-label": title },
       html("h3", {}, title),
-      html("p", { class: "hint" }, about),
+      about && html("p", { class: "hint" }, about),
       html("div", { class: look }, children),
     );
   }
 
-  #choice(story) {
-    const label = [html("b", {}, story.title), html("span", {}, story.summary)];
-    const attributes = { "data-story": story.id, "aria-label": story.title, "aria-description": story.summary };
-    return button(label, () => this.#open({ story, bug: story.bug }), attributes);
+  #choice(story, title = story.title, bug = story.bug) {
+    const about = bug === story.bug ? story.summary : `"${story.title}", with the bug switched off.`;
+    const label = [html("b", {}, title), html("span", {}, about)];
+    const attributes = { "data-story": story.id, "aria-label": title, "aria-description": about };
+    return button(label, () => this.#open({ story, bug }), attributes);
   }
 
   #freePlay() {
