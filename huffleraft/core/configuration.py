@@ -127,7 +127,7 @@ class Configuration:
     # Quorums.
 
     def is_quorum(self, servers: AbstractSet[NodeId]) -> bool:
-        """Whether *servers* form a quorum.  §3.2; for joint configurations, §4.3"""
+        """Whether *servers* form a quorum.  §3.4; for joint configurations, §4.3"""
         if not is_majority(self.voters, servers):
             return False
         return not self.old_voters or is_majority(self.old_voters, servers)

@@ -94,10 +94,11 @@ class Reason(Enum):
     HALTED = "halted"
     """This server's disk failed, and it no longer serves requests."""
     NOT_READY = "not-ready"
-    """The leader is not ready for this request yet. Retry (§4.1, §6.2).
+    """The leader is not ready for this request yet. Retry.
 
     Either the leader has not committed an entry in its current term, or it does not yet know which
-    peers are alive.
+    peers are alive.  For membership changes, the first condition is a later correction to
+    Chapter 4 (see the dissertation's errata).
     """
     CHANGE_PENDING = "change-pending"
     """Another configuration change is in progress.  Retry when it has finished (§4.1)."""

@@ -1,7 +1,7 @@
 """Majorities, on which all of Raft's safety arguments depend.
 
-Any two majorities of the same set have a member in common (§3.2).  All code that counts servers
-does so through this module.
+Any two majorities of the same set have a member in common (§3.4, §3.6.1).  All code that counts
+servers does so through this module.
 """
 
 from __future__ import annotations

@@ -6,6 +6,15 @@ a snapshot's data. It knows only the last included index, its term, and the conf
 
 IS.1 to IS.8 are the numbered steps of Figure 5.3. `handle_install_snapshot_request` implements IS.1
 and IS.5 to IS.8. The transport implements IS.2 to IS.4, which deal with chunks.
+
+The core differs from the figure in two steps:
+
+- IS.5 compares the new snapshot with the commit index, where the figure compares it with the
+  server's latest snapshot. A server has every committed entry already, so it needs no snapshot of
+  them.
+- IS.6 keeps the entries that follow the snapshot, as in the figure. But the figure then replies at
+  once, whereas the core also restores the state machine (IS.8), because it has just dropped entries
+  that it has not applied.
 """
 
 from __future__ import annotations

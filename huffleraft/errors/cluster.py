@@ -9,7 +9,7 @@ from huffleraft.errors.base import PlainError, StructuredError
 
 @dataclass(eq=False)
 class ChangePending(StructuredError):
-    """Another membership change is in progress, or the leader was only just elected (§4.1)."""
+    """Another membership change is in progress (§4.1), or the leader was only just elected."""
 
     code = "change-pending"
     retry_after_ms: int

@@ -1,4 +1,4 @@
-"""Proves that two majorities of one set have a server in common, by counting.  §3.2
+"""Proves that two majorities of one set have a server in common, by counting.  §3.6.1
 
 Number the servers from 0. Suppose that two sets are disjoint. Then, among the first n servers, the
 voters in one set and the voters in the other add up to at most all voters. This follows by

@@ -119,8 +119,9 @@ def _check_one_change_at_a_time(old: Server, event: Event, new: Server) -> None:
     A joint configuration must be followed by its final configuration, which has only the new set of
     voters. Each new voter must have acknowledged at least one entry (§4.2.1).
 
-    The core also makes a leader refuse changes until it has committed an entry in its term (§4.1).
-    That rule is not checked here, because joint consensus is safe without it.
+    The core also makes a leader refuse changes until it has committed an entry in its term.
+    That rule is a later correction to Chapter 4 (see the dissertation's errata). It is not checked
+    here, because joint consensus is safe without it.
     """
     before, index = old.configuration, old.membership.index
     if before.is_joint:
