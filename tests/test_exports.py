@@ -14,7 +14,8 @@ from huffleraft import raftstore
 from huffleraft.raftstore import RaftStore, SyncRaftStore
 
 PROJECT = Path(__file__).parent.parent
-PAGES = [PROJECT / "README.md", *PROJECT.glob("docs/*.md"), *PROJECT.glob("examples/*.py")]
+GUIDES = [page for page in PROJECT.glob("docs/**/*.md") if "book" not in page.parts[-2:]]
+PAGES = [PROJECT / "README.md", *GUIDES, *PROJECT.glob("examples/*.py")]
 IMPORTS = re.compile(r"^ *from (huffleraft[\w.]*) import (?:\(([^)]*)\)|(.*))$", re.MULTILINE)
 
 
