@@ -18,8 +18,8 @@ SLOW_TO_IMPORT = (
 )
 
 SLOWER_THAN_TO_ASK = {
-    *("anyio", "asyncio", "email", "huffleraft.cli.cluster"),
-    *("prometheus_client", "pydantic", "rich", "sqlalchemy", "ssl", "tomllib", "trio"),
+    *("anyio", "asyncio", "huffleraft.cli.cluster", "http.client"),
+    *("prometheus_client", "rich", "sqlalchemy", "ssl", "tomllib", "trio"),
 }
 
 HELP = [

@@ -1,12 +1,4 @@
-"""Argument parsing that is faster and more forgiving than typer's own.
-
-Typer validates every option with pydantic, whether or not it was given, and that takes longer than
-reading a key. So this module converts simple strings, numbers and choices without pydantic. The
-conversion overrides private parts of typer, which is why pyproject.toml puts an upper bound on
-typer's version.
-
-This module also suggests corrections for mistyped commands and misplaced options.
-"""
+"""Argument parsing that accepts values with a leading dash, and suggests corrections for typos."""
 
 from __future__ import annotations
 
@@ -14,7 +6,6 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from difflib import get_close_matches
-from enum import Enum
 from typing import Any, Final
 
 from typer.core import TyperCommand, TyperGroup
@@ -23,52 +14,7 @@ _OPTION: Final = re.compile(r"--?[A-Za-z]")
 """Matches the start of an option, but not values such as `-5`, `- milk` or `-----BEGIN`."""
 
 
-class FastParsing:
-    """A mixin for commands and groups that converts simple values without pydantic.
-
-    Complex types and invalid values are still left to typer, which reports the errors.
-    """
-
-    def get_params(self, ctx: Any) -> list[Any]:
-        """Return the command's options and arguments, with the fast conversion installed."""
-        # defined by typer's class
-        params: list[Any] = super().get_params(ctx)  # type: ignore[misc]
-        for one in params:
-            _install_fast_conversion(one)
-        return params
-
-
-def _install_fast_conversion(param: Any) -> None:
-    """Replace `param.process_value` with a version that bypasses pydantic for simple types."""
-    typed = getattr(param, "type_descriptor", None)
-    if typed is None or param.nargs != 1 or param.multiple or "process_value" in vars(param):
-        return
-    by_typer = param.process_value
-
-    def process_value(ctx: Any, value: Any) -> Any:
-        if param.required if value is None else not _is_simple(typed):
-            return by_typer(ctx, value)
-        try:
-            read = None if value is None else typed.annotation(value)
-        except ValueError:
-            return by_typer(ctx, value)
-        return read if param.callback is None else param.callback(ctx, param, read)
-
-    param.process_value = process_value
-
-
-def _is_simple(typed: Any) -> bool:
-    """Return whether a value can be converted just by calling its type, as in `int(text)`."""
-    kind, how = typed.annotation, typed.parameter_info
-    return (
-        isinstance(kind, type)
-        and issubclass(kind, str | int | float | Enum)
-        and kind is not bool
-        and how.parser is how.min is how.max is None
-    )
-
-
-class KeyCommand(FastParsing, TyperCommand):
+class KeyCommand(TyperCommand):
     """A `kv` command, whose keys and values may start with a dash.
 
     A value such as `-5` is accepted as it is. A value that looks like an option, such as `--x`,
@@ -175,7 +121,7 @@ _SYNONYMS: Final = {
 """Maps command names that other programs use to the corresponding names in huffleraft."""
 
 
-class Group(FastParsing, TyperGroup):
+class Group(TyperGroup):
     """A command group that suggests similar commands when it is given an unknown one.
 
     The suggested command is never run automatically, because a wrong guess could do harm. For
