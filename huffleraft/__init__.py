@@ -66,14 +66,16 @@ _HOMES = {
 }
 
 
-def __getattr__(name: str) -> object:
-    """Import a public name on first use, and cache it in this module."""
-    home = _HOMES.get(name)
-    if home is None:
-        raise AttributeError(f"module 'huffleraft' has no attribute {name!r}")
-    value: object = getattr(import_module(home), name)
-    globals()[name] = value
-    return value
+if not TYPE_CHECKING:  # A type checker that saw this function would accept misspelled names.
+
+    def __getattr__(name: str) -> object:
+        """Import a public name on first use, and cache it in this module."""
+        home = _HOMES.get(name)
+        if home is None:
+            raise AttributeError(f"module 'huffleraft' has no attribute {name!r}")
+        value: object = getattr(import_module(home), name)
+        globals()[name] = value
+        return value
 
 
 def __dir__() -> list[str]:

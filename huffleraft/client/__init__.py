@@ -127,11 +127,13 @@ __all__ = [
 ]
 
 
-def __getattr__(name: str) -> object:
-    """Import `Client` or `Lock` on first use, and cache it in this module (PEP 562)."""
-    if name not in ("Client", "Lock"):
-        raise AttributeError(f"module 'huffleraft.client' has no attribute {name!r}")
-    from huffleraft.client import asynchronous  # noqa: PLC0415
+if not TYPE_CHECKING:  # A type checker that saw this function would accept misspelled names.
 
-    globals()[name] = found = getattr(asynchronous, name)
-    return found
+    def __getattr__(name: str) -> object:
+        """Import `Client` or `Lock` on first use, and cache it in this module (PEP 562)."""
+        if name not in ("Client", "Lock"):
+            raise AttributeError(f"module 'huffleraft.client' has no attribute {name!r}")
+        from huffleraft.client import asynchronous  # noqa: PLC0415
+
+        globals()[name] = found = getattr(asynchronous, name)
+        return found
