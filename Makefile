@@ -27,6 +27,7 @@ TRACES ?= 2000
 FRAMES ?= 100000
 INSTALL ?=
 QUICK_STATES := 20000
+DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-11s %s\n", $$1, $$2 }'
 
 # Test files that have a make target of their own.
 HOSTILE := tests/http/test_hostile.py tests/runtime/test_hostile_frames.py tests/tls/test_hostile_callers.py
@@ -40,13 +41,24 @@ EMBEDDINGS := tests/embeddings tests/conformance
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv format lint types contracts pytest test chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
+.PHONY: help venv constraints format lint types contracts pytest test chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
+
+# The targets that `make help` lists first.
+EVERYDAY := test pytest format chaos site
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@echo "Everyday targets:"
+	@for target in $(EVERYDAY); do grep "^$$target:" Makefile; done | $(DESCRIBE)
+	@printf '\nOther targets:\n'
+	@grep -v $(foreach target,$(EVERYDAY),-e '^$(target):') Makefile | $(DESCRIBE)
 
 venv: ## create or update the virtual environment in .venv (PYTHON=)
 	@PYTHON="$(PYTHON)" .ci/venv
+
+constraints: venv ## update the pinned versions in constraints.txt after a change to the dependencies (ARGS=--upgrade for all)
+	@# The three extra names are the installer and the build backend.
+	printf '%s\n' uv hatchling editables | $(BIN)/uv pip compile --quiet pyproject.toml - --all-extras --universal \
+		--python-version 3.11 --no-annotate --custom-compile-command 'make constraints' -o constraints.txt $(ARGS)
 
 format: venv ## format the code and apply ruff's automatic fixes
 	$(BIN)/ruff format .
@@ -77,7 +89,7 @@ campaign: venv ## run simulated chaos tests seed after seed; report failures and
 	$(BIN)/jepsen-lite campaign --simulated --jobs 2 --for $(FOR) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 dask: venv ## check that a campaign on a Dask cluster equals a local one, and survives the death of workers
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --requirements pyproject.toml --extra dask
+	$(BIN)/uv pip install --quiet --python $(BIN)/python --constraints constraints.txt --requirements pyproject.toml --extra dask
 	$(BIN)/python -m pytest -m deep $(DASK) $(ARGS)
 
 canaries: venv ## check that each planted bug is caught by the check meant to catch it (SEED=)
@@ -162,7 +174,7 @@ site: venv ## build the book, the playground, the guides and the API reference i
 	$(BIN)/python -m docs.site
 
 playground: venv ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --requirements pyproject.toml --extra browser
+	$(BIN)/uv pip install --quiet --python $(BIN)/python --constraints constraints.txt --requirements pyproject.toml --extra browser
 	$(BIN)/python -m pytest -m deep $(BROWSER_TESTS) $(ARGS)
 
 wheel: venv ## check that the wheel installs in an empty environment, serves requests and passes the core's tests
