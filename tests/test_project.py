@@ -6,11 +6,14 @@ import ast
 import re
 import subprocess
 import sys
+import tomllib
 from graphlib import TopologicalSorter
+from itertools import chain
 from pathlib import Path
 
 import grimp
 import pytest
+from packaging.requirements import Requirement
 
 import huffleraft
 
@@ -31,6 +34,50 @@ def test_each_make_target_named_in_the_documents_is_listed_by_make_help() -> Non
     for document in (ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / ".ci" / "run"):
         named = set(re.findall(r"\bmake ([a-z]+)", re.sub(r"#.*", "", document.read_text())))
         assert named <= targets, f"{document.name} names {named - targets}"
+
+
+def test_the_version_is_the_newest_release_in_the_changelog() -> None:
+    headings = re.findall(r"^## (.*)", (ROOT / "CHANGELOG.md").read_text("utf-8"), re.MULTILINE)
+    releases = [tuple(map(int, heading.split("."))) for heading in headings]
+
+    assert headings[0] == huffleraft.__version__
+    assert releases == sorted(set(releases), reverse=True)
+
+
+def test_every_dependency_is_pinned_to_a_version_that_pyproject_allows() -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+    wanted = chain(project["dependencies"], *project["optional-dependencies"].values())
+    constraints = (ROOT / "constraints.txt").read_text("utf-8")
+    pinned = dict(re.findall(r"^([\w-]+)==(\S+)", constraints, re.MULTILINE))
+
+    unpinned = [
+        one.name
+        for one in map(Requirement, wanted)
+        if one.name != "huffleraft"
+        and not (one.name in pinned and pinned[one.name] in one.specifier)
+    ]
+
+    assert unpinned == [], "run `make constraints`"
+    assert "://" not in constraints
+
+
+def test_every_page_that_the_source_names_exists() -> None:
+    named = {
+        page
+        for folder in (*PACKAGES, "benchmarks", "examples", "spec")
+        for path in (ROOT / folder).rglob("*.py")
+        for page in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text("utf-8"))
+    }
+
+    assert named
+    assert [page for page in named if not (ROOT / page).exists()] == []
+
+
+def test_the_architecture_page_names_every_package() -> None:
+    page = (ROOT / "ARCHITECTURE.md").read_text("utf-8")
+    packages = [file.parent for top in PACKAGES for file in (ROOT / top).glob("*/__init__.py")]
+
+    assert [package for package in packages if f" {package.name}/" not in page] == []
 
 
 @pytest.mark.parametrize("package", PACKAGES)
