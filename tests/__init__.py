@@ -3,4 +3,4 @@
 import gc
 
 if hasattr(gc, "set_threshold"):  # PyPy lacks it
-    gc.set_threshold(50_000)  # they make millions of values without cycles, and few with any
+    gc.set_threshold(50_000)  # tests create millions of objects, and few have cycles

@@ -1,4 +1,4 @@
-"""A browser without a window, which reaches nothing but loopback."""
+"""Runs a headless browser that can reach only loopback."""
 
 import os
 import shutil
@@ -9,7 +9,7 @@ import pytest
 
 
 def browse(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    """What a browser without a window says and draws."""
+    """Run headless Chromium with *arguments*, and return the completed process."""
     chromium = shutil.which("chromium") or shutil.which("chromium-browser")
     if chromium is None:
         if os.environ.get("HUFFLERAFT_CI"):

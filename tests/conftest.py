@@ -1,4 +1,4 @@
-"""What every test stands on: both async backends, and seeds that are told beforehand."""
+"""Shared fixtures: async backends and reproducible seeds."""
 
 import gc
 import os
@@ -8,15 +8,15 @@ import signal
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
-# `quick` and `ci` draw the same examples on every machine; `fresh` and `long` draw new ones and say
-# which.
-# They say so to Hypothesis too, which derandomizes by default where the variable CI is set.
+# `quick` and `ci` generate the same examples on every machine. `fresh` and `long` generate new ones
+# and print the seed. They set derandomize=False explicitly, because Hypothesis derandomizes by
+# default if the variable CI is set.
 settings.register_profile(
     "quick", derandomize=True, print_blob=True, deadline=None, max_examples=25
 )
 settings.register_profile("ci", derandomize=True, print_blob=True, deadline=None)
 settings.register_profile("fresh", derandomize=False, print_blob=True, deadline=None)
-# `brief` is for those who only want to know whether a change is noticed.
+# `brief` generates few examples and does not shrink them, for checks such as coverage.
 settings.register_profile(
     "brief", derandomize=True, deadline=None, max_examples=3, phases=[Phase.generate]
 )
@@ -32,18 +32,18 @@ settings.register_profile(
 _PROFILE = os.environ.get("HYPOTHESIS_PROFILE", "quick")
 
 
-# Ports are free until somebody listens, and tests run in several processes: each has its own place
-# to look for them, where `dev` and `tests.cli.nodes` begin.
+# A free port can be taken before a node listens on it. So each test process has its own range, in
+# which `dev` and `tests.cli.nodes` start to look for ports.
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 os.environ["HUFFLERAFT_FIRST_PORT"] = str(7201 + _WORKER % 8 * 1300 + os.getpid() % 13 * 100)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Heed Ctrl-C, and choose the Hypothesis profile.
+    """Restore signal handling, and load the Hypothesis profile.
 
-    One that draws fresh examples gets a seed that can be told.
+    A profile with random examples gets an explicit seed, which the report's header prints.
     """
-    # What a shell starts in the background ignores Ctrl-C, and so would all that it starts.
+    # A shell's background jobs ignore SIGINT, and their child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     # The same goes for SIGQUIT, and for SIGHUP under nohup. A handler is not inherited.
     for number in (signal.SIGQUIT, signal.SIGHUP):
@@ -51,34 +51,34 @@ def pytest_configure(config: pytest.Config) -> None:
             signal.signal(number, lambda *_: None)
     settings.load_profile(_PROFILE)
     if _PROFILE not in {"quick", "ci", "brief"} and config.getoption("--hypothesis-seed") is None:
-        # Test processes inherit the environment, and so the seed that is told.
+        # Test processes inherit the environment, so they all use the printed seed.
         drawn = os.environ.setdefault("HUFFLERAFT_TEST_SEED", str(secrets.randbits(64)))
         config.option.hypothesis_seed = drawn
 
 
 def pytest_report_header(config: pytest.Config) -> str:
-    """The words to type to get this very run again."""
+    """Return the command that reproduces this run."""
     seed = config.getoption("--hypothesis-seed")
     again = f"HYPOTHESIS_PROFILE={_PROFILE} .venv/bin/python -m pytest"
     return f"to reproduce: {again}" + (f" --hypothesis-seed={seed}" if seed is not None else "")
 
 
 def pytest_collection_finish() -> None:
-    """Let the garbage collector pass over thousands of tests, which live until the end."""
+    """Make the garbage collector skip the thousands of test objects, which live until the end."""
     gc.collect()
     gc.freeze()
 
 
 @pytest.fixture(scope="module", params=["asyncio", pytest.param("trio", marks=pytest.mark.deep)])
 def anyio_backend(request: pytest.FixtureRequest) -> object:
-    """Each asynchronous test runs once on asyncio and once on trio.
+    """Run each asynchronous test on asyncio and on trio.
 
-    Where both event loops matter most, `make test` sees both; elsewhere trio is left to
-    `make properties`.
+    The trio run is marked `deep`, so only `make properties` runs it. Folders in which both event
+    loops matter most override this fixture.
     """
     return request.param
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Golden scripts are told anew on demand only."""
+    """Add `--rewrite`, without which golden scripts are never changed."""
     parser.addoption("--rewrite", action="store_true", help="rewrite the golden scripts")

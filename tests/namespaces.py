@@ -1,6 +1,6 @@
-"""Python programs in Linux namespaces of their own: network, mounts and processes.
+"""Runs Python programs in their own Linux network, mount and PID namespaces.
 
-Whatever a program does to its network or leaves running there is gone when it ends.
+A program's network changes and leftover processes disappear when it exits.
 """
 
 import subprocess
@@ -34,9 +34,9 @@ def run_in_namespaces(
     hosts: Mapping[str, str] = MappingProxyType({}),
     within: float = 150.0,
 ) -> str:
-    """What `python PROGRAM...` prints after the shell commands *setup*; *hosts* maps names to IPs.
+    """Run the shell commands *setup*, then `python PROGRAM...`, and return the output.
 
-    Skips the test where there can be no namespaces.
+    *hosts* maps names to IP addresses. The test is skipped if namespaces are unavailable.
     """
     if why := _obstacle():
         pytest.skip(f"no namespaces can be made here: {why}")
@@ -56,7 +56,7 @@ def run_in_namespaces(
 
 @cache
 def _obstacle() -> str:
-    """Why there can be none; empty if there can."""
+    """Return why namespaces are unavailable, or "" if they are available."""
     command = [*UNSHARE, "sh", "-ec", BEGINNING, "sh", "", "true"]
     try:
         return subprocess.run(command, capture_output=True, text=True, check=False).stderr.strip()

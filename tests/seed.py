@@ -1,4 +1,4 @@
-"""A seed that is drawn anew for each run of tests, and told by what fails."""
+"""A random seed for each test run, which a failing test prints. HUFFLERAFT_SEED overrides it."""
 
 import os
 import secrets
@@ -10,7 +10,7 @@ SEED = int(os.environ.get("HUFFLERAFT_SEED") or secrets.randbits(32))
 
 @contextmanager
 def told_how_to_repeat(command: str) -> Iterator[None]:
-    """What fails in the block says that *command*, with this seed, does the same again."""
+    """Add a note to any exception from the block, with the seed and *command* to reproduce it."""
     try:
         yield
     except BaseException as error:

@@ -1,4 +1,4 @@
-"""Every rule has a function that cites it and a test named by it, and the page says which."""
+"""Every rule has a function that cites it and a test named after it, and the index lists them."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ def found(
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.id)
-def test_a_rule_is_cited_by_a_function_tested_by_name_and_broken_by_a_patch(rule: Rule) -> None:
+def test_every_rule_has_code_that_cites_it_a_test_and_any_required_planted_bug(rule: Rule) -> None:
     assert found(rule).gaps() == []
 
 
 @pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
-def test_a_citation_that_is_removed_is_missed(rule: Rule) -> None:
+def test_a_missing_citation_is_reported(rule: Rule) -> None:
     id_ = re.compile(rf"(?<![\w.]){re.escape(rule.id)}(?![\w])")
     product = {
         file: id_.sub("", text) if rule.id in text else text for file, text in PRODUCT.items()
@@ -42,7 +42,7 @@ def test_a_citation_that_is_removed_is_missed(rule: Rule) -> None:
 
 
 @pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
-def test_a_test_that_is_removed_is_missed(rule: Rule) -> None:
+def test_a_missing_test_is_reported(rule: Rule) -> None:
     tests = {file: text.replace(rule.test_prefix, "test_of_") for file, text in TESTS.items()}
 
     (gap,) = found(rule, tests=tests).gaps()
@@ -50,7 +50,7 @@ def test_a_test_that_is_removed_is_missed(rule: Rule) -> None:
     assert gap == f"{rule.id} has no test whose name begins with {rule.test_prefix}"
 
 
-def test_a_rule_that_is_said_not_to_be_built_and_is_cited_is_noticed() -> None:
+def test_a_cited_rule_that_is_marked_as_not_implemented_is_reported() -> None:
     rule = Rule("W17", "One that nobody has built yet.", built=False)
     product = {"core/new.py": f'def new() -> None:\n    """New.  {rule.id}"""\n'}
 
@@ -59,7 +59,7 @@ def test_a_rule_that_is_said_not_to_be_built_and_is_cited_is_noticed() -> None:
     ]
 
 
-def test_a_citation_belongs_to_the_innermost_function_and_a_modules_counts_for_none() -> None:
+def test_a_citation_belongs_to_the_innermost_function_or_else_to_the_module() -> None:
     text = (
         '"""A module.  W1"""\nclass A:\n    def b(self):\n        # AE.2-AE.4, §4.2.2; not XAE.5\n'
     )
@@ -70,14 +70,14 @@ def test_a_citation_belongs_to_the_innermost_function_and_a_modules_counts_for_n
     }  # fmt: skip
 
 
-def test_whatever_the_core_cites_is_in_the_table() -> None:
+def test_every_rule_that_the_core_cites_is_in_the_table() -> None:
     core = {file: text for file, text in PRODUCT.items() if file.startswith("core/")}
     named = {rule for text in core.values() for line in text.splitlines() for rule in cited(line)}
 
     assert named - {rule.id for rule in RULES} == set()
 
 
-def test_the_page_of_the_rules_is_up_to_date() -> None:
+def test_the_index_of_rules_is_up_to_date() -> None:
     assert PAGE.read_text("utf-8") == page(rule_map()), (
         "write it with python -m tests.tools.rule_index"
     )

@@ -1,4 +1,7 @@
-"""Servers, entries and messages for rule tests, said in few words."""
+"""Helpers that build servers, entries and messages for the core's tests.
+
+An entry is written as index:term, so "3:2" is the entry at index 3 from term 2.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ FIRST = Entry(1, 1, THREE)
 
 
 def entries(*ids: str) -> tuple[Entry, ...]:
-    """Entries named index:term, as in `entries("2:1", "3:2")`; each carries its own name."""
+    """Build entries, as in `entries("2:1", "3:2")`. Index 1 is `FIRST`; others hold their name."""
     made = []
     for name in ids:
         index, term = map(int, name.split(":"))
@@ -47,7 +50,7 @@ def entries(*ids: str) -> tuple[Entry, ...]:
 
 
 def at(name: str) -> EntryId:
-    """The id named index:term."""
+    """Return the entry id that is written as index:term."""
     index, term = map(int, name.split(":"))
     return EntryId(term, index)
 
@@ -60,7 +63,7 @@ def follower(
     limits: Limits | None = None,
     sticky: bool = False,
 ) -> Server:
-    """Server n1 of three, with all of *log* durable; it heard no leader lately unless *sticky*."""
+    """Return n1, one of three, with *log* durable. Its stickiness has expired unless *sticky*."""
     made, _ = recover(
         "n1",
         1,
@@ -79,14 +82,14 @@ def follower(
 
 
 def candidate(*log: str, term: Term = 1, commit: LogIndex = 0) -> Server:
-    """n1 asking for votes in the term after *term*; its write is durable."""
+    """Return n1 as a candidate in the term after *term*, with its vote durable."""
     server, _ = take(follower(*log, term=term, commit=commit), TimerExpired(Timer.ELECTION))
     server, _ = take(server, Received(PreVoteResponse("n2", term, vote_granted=True)))
     return durable(server)
 
 
 def leader(*log: str, term: Term = 1, commit: LogIndex = 0, limits: Limits | None = None) -> Server:
-    """n1 leading the term after *term*; its log ends in that term's no-op, all durable."""
+    """Return n1 as leader of the term after *term*. Its log ends in a no-op, and is durable."""
     server = follower(*log, term=term, commit=commit, limits=limits)
     server, _ = take(server, TimerExpired(Timer.ELECTION))
     server, _ = take(server, Received(PreVoteResponse("n2", term, vote_granted=True)))
@@ -95,29 +98,29 @@ def leader(*log: str, term: Term = 1, commit: LogIndex = 0, limits: Limits | Non
 
 
 def take(server: Server, event: Event) -> tuple[Server, tuple[Effect, ...]]:
-    """One step, checked."""
+    """Take one step, and check its invariants."""
     new, effects = step(server, event)
     check_step(server, event, new, effects)
     return new, effects
 
 
 def receive(server: Server, message: Message) -> tuple[Server, tuple[Effect, ...]]:
-    """One step by a message, checked."""
+    """Deliver *message*, and check the step's invariants."""
     return take(server, Received(message))
 
 
 def durable(server: Server) -> Server:
-    """*server* once all its writes are durable."""
+    """Return *server* after all its writes have completed."""
     return take(server, Persisted(server.disk.issued))[0]
 
 
 def sent(effects: tuple[Effect, ...], to: NodeId | None = None) -> list[Message]:
-    """The messages among *effects*, all or those to one peer."""
+    """Return the messages in *effects*, optionally only those to one peer."""
     return [one.message for one in effects if isinstance(one, Send) and to in (None, one.to)]
 
 
 def persisted(effects: tuple[Effect, ...]) -> Persist | None:
-    """The write among *effects*."""
+    """Return the write in *effects*, if there is one."""
     return next((one for one in effects if isinstance(one, Persist)), None)
 
 
@@ -131,14 +134,14 @@ def append(
 def appended(
     prev: str, match: LogIndex, *, term: Term, source: NodeId = "n2", round_: int = 0
 ) -> AppendEntriesResponse:
-    """A successful answer from *source*."""
+    """A successful AppendEntries response from *source*."""
     return AppendEntriesResponse(source, term, at(prev), True, match, None, round_)
 
 
 def refused(
     prev: str, conflict: str, *, term: Term, source: NodeId = "n2", round_: int = 0
 ) -> AppendEntriesResponse:
-    """A refusal from *source*."""
+    """A response from *source* that rejects an append."""
     return AppendEntriesResponse(source, term, at(prev), False, 0, at(conflict), round_)
 
 
@@ -148,5 +151,5 @@ def ask(last: str, *, term: Term, source: NodeId = "n2") -> RequestVoteRequest:
 
 
 def vote(*, term: Term, granted: bool = True, source: NodeId = "n2") -> RequestVoteResponse:
-    """A vote, or a refusal, from *source*."""
+    """A response from *source* to a vote request."""
     return RequestVoteResponse(source, term, granted)

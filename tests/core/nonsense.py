@@ -1,8 +1,8 @@
-"""Hypothesis strategies for messages of the right types, and of nothing else.
+"""Hypothesis strategies for messages that have the right types but arbitrary contents.
 
-Most are near what servers say, since what is far from it is refused early.  Any payload may stand
-under any id.  Only which configuration follows which is a leader's to see to, and a follower takes
-what it says (§4.1); those of `test_every_message` follow each other.
+Most values are close to real ones, because others are rejected early. Any payload may appear under
+any id. Appends contain no configurations: a follower trusts its leader to order them correctly
+(§4.1). `test_every_message` covers those.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ scattered = st.lists(st.builds(Entry, numbers, numbers, payloads), max_size=4).m
 
 @st.composite
 def in_order(draw: st.DrawFn) -> AppendEntriesRequest:
-    """An append that could be a piece of some log, if its first id and its term can be."""
+    """Generate an append with consecutive entries. Its term and previous id may be invalid."""
     term, prev = draw(numbers), draw(ids)
     lowest = max(prev.term, 1)
     terms = sorted(draw(st.lists(st.integers(lowest, max(term, lowest)), max_size=4)))

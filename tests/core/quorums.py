@@ -1,4 +1,4 @@
-"""Who can be missed in a cluster: as long as a quorum is well, it has to get on."""
+"""Finds the nodes that a cluster can lose and still make progress."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from huffleraft.scripts.cluster import CoreCluster
 
 
 def who_may_be_missed(cluster: CoreCluster, first: int) -> set[NodeId]:
-    """As many nodes as can be away while the others are a quorum, whatever is in force for them.
+    """Return a maximal set of nodes whose loss leaves a quorum in every possible configuration.
 
-    One after the other is asked, from the *first* on.
+    The nodes are tried in order, starting at position *first*.
     """
     known = [one for node in cluster.nodes for one in _configurations(cluster, node)]
     known.extend(_on_their_way(cluster))
@@ -25,7 +25,7 @@ def who_may_be_missed(cluster: CoreCluster, first: int) -> set[NodeId]:
 
 
 def _configurations(cluster: CoreCluster, node: NodeId) -> Iterator[Configuration]:
-    """Every configuration that *node* may yet go by: on its disk, or in its memory."""
+    """Yield every configuration that *node* may still use, from its disk and its memory."""
     disk, server = cluster.nodes[node].disk, cluster.nodes[node].server
     images = [(disk.log, disk.snapshot)]
     if server is not None:
@@ -38,7 +38,7 @@ def _configurations(cluster: CoreCluster, node: NodeId) -> Iterator[Configuratio
 
 
 def _on_their_way(cluster: CoreCluster) -> Iterator[Configuration]:
-    """Every configuration in a message: whoever sent it may have lost it, and others may get it."""
+    """Yield every configuration in flight. Its sender may have lost it, but it can still arrive."""
     for packet in cluster.network:
         if isinstance(packet.message, AppendEntriesRequest):
             for entry in packet.message.entries:

@@ -1,8 +1,7 @@
-"""Only what `step` and `recover` reach counts as covered: the one way in is the one that is used.
+"""A coverage.py plugin that counts only the code reached through `step` and `recover`.
 
-A plugin of coverage.py, which asks it for every call made while nothing is being counted.  What a
-module does when it is imported counts too, and what the values that go in and come out do by
-themselves: how they are made, compared, printed and stored.
+Those are the core's only entry points. Code that runs on import also counts, as do the methods that
+construct, compare, print and pickle the core's values.
 """
 
 from __future__ import annotations
@@ -18,10 +17,10 @@ OF_VALUES = {"__post_init__", "of", "address_of"}
 
 
 class Reach(CoveragePlugin):
-    """Names the way by which the core was entered."""
+    """Labels coverage with the entry point through which the core was called."""
 
     def dynamic_context(self, frame: FrameType) -> str | None:
-        """The function that *frame* runs, if what it reaches counts."""
+        """Return the label for *frame*, or None if it is not an entry point."""
         code = frame.f_code
         if "/huffleraft/core/" not in code.co_filename:
             return None
@@ -35,5 +34,5 @@ class Reach(CoveragePlugin):
 
 
 def coverage_init(registry: Plugins, options: TConfigurable) -> None:
-    """Let coverage.py know of it."""
+    """Register the plugin."""
     registry.add_dynamic_context(Reach())

@@ -1,6 +1,6 @@
-"""The follower's append against Figure 3.1 written over plain lists, for all small cases.
+"""Compares the follower's handling of appends with a model of Figure 3.1, for all small cases.
 
-A log is a list of terms.  The rendering below shares no code with the core.
+In the model, a log is a list of terms. The model shares no code with the core.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def figure_3_1(log: list[int], commit: int, request: Request) -> Outcome:
 
 
 def all_logs(longest: int) -> list[list[int]]:
-    """Each begins with the first configuration, in term 1."""
+    """Return all logs of up to *longest* entries. Each starts with a configuration in term 1."""
     return [
         [1, *rest]
         for length in range(longest)
@@ -104,7 +104,7 @@ def make_follower(log: list[int], commit: int, base: int) -> Server:
 
 
 def run_core(server: Server, log: list[int], request: Request) -> Outcome:
-    """What the core does.  Its write must turn *log* into the log that it holds in memory."""
+    """Run the core, and check that its write turns *log* into the log that it holds in memory."""
     prev = EntryId(request.prev_term, request.prev_index)
     batch = as_entries(request.entries, prev.index)
     message = AppendEntriesRequest("n2", request.term, prev, batch, request.leader_commit, 0)

@@ -1,4 +1,4 @@
-"""What no server can say is not heard, and whatever else is said breaks nothing."""
+"""Malformed messages are ignored, and no message makes the core raise or violate an invariant."""
 
 from __future__ import annotations
 
@@ -31,16 +31,18 @@ from tests.core.nonsense import messages
 from tests.core.test_every_message import campaigning, followers, leaders
 
 SERVERS = (*followers(), *campaigning(), *leaders())
-"""In every role; with and without a snapshot, a joint configuration, a transfer, waiting reads."""
+"""Servers in every role, with and without a snapshot, a joint change, a transfer and reads."""
 
 HUGE = 1 << 63
 
 
 @settings(max_examples=10 * settings().max_examples)
 @given(st.sampled_from(SERVERS), st.lists(messages, min_size=1, max_size=3))
-def test_no_message_raises_or_breaks_what_must_hold(server: Server, said: list[Message]) -> None:
+def test_random_messages_never_raise_or_violate_an_invariant(
+    server: Server, incoming: list[Message]
+) -> None:
     later: list[Event] = [Persisted(server.disk.issued), *(TimerExpired(one) for one in Timer)]
-    for event in (*map(Received, said), *later):
+    for event in (*map(Received, incoming), *later):
         server, effects = take(server, event)
         if effects and isinstance(effects[-1], Halt):
             return
@@ -75,18 +77,18 @@ def appended(*new: Entry, prev: str = "1:1", term: int = 2) -> AppendEntriesRequ
     ],
     ids=str,
 )
-def test_what_no_server_can_say_is_not_heard(message: Message) -> None:
+def test_a_malformed_message_is_ignored_in_every_role(message: Message) -> None:
     for server in (follower("1:1", term=2), candidate("1:1", term=1), leader("1:1", term=1)):
         assert receive(server, message) == (server, ())
 
 
-def test_a_term_that_can_be_is_entered_however_late_it_is() -> None:
+def test_the_largest_allowed_jump_in_the_term_is_accepted() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=MAX_JUMP))
 
     assert server.current_term == MAX_JUMP
 
 
-def test_3_3_no_single_message_takes_a_server_where_nobody_can_follow() -> None:
+def test_3_3_a_message_with_an_implausibly_large_term_or_index_is_ignored() -> None:
     server = follower("1:1", term=2)
 
     for number in (MAX_TERM_OR_INDEX, MAX_TERM_OR_INDEX - 1, MAX_JUMP + 9):
@@ -95,14 +97,14 @@ def test_3_3_no_single_message_takes_a_server_where_nobody_can_follow() -> None:
         assert receive(server, late) == receive(server, install) == (server, ())
 
 
-def test_3_5_entries_that_are_no_piece_of_a_log_are_not_heard() -> None:
+def test_3_5_entries_with_a_gap_or_a_decreasing_term_are_ignored() -> None:
     server = follower("1:1", term=2)
 
     for new in ((Entry(1, 2, None), Entry(1, 4, None)), (Entry(2, 2, None), Entry(1, 3, None))):
         assert receive(server, appended(*new)) == (server, ())
 
 
-def test_3_5_a_log_that_cannot_be_this_clusters_changes_nothing() -> None:
+def test_3_5_an_append_that_violates_log_matching_is_ignored() -> None:
     server = follower("1:1", "2:1", "3:2", "4:2", term=2)
     another_entry, another_past = appended(Entry(1, 2, b"?")), append("1:1", "2:2", "3:2", term=2)
 
@@ -110,7 +112,7 @@ def test_3_5_a_log_that_cannot_be_this_clusters_changes_nothing() -> None:
     assert receive(server, another_past) == (server, ())
 
 
-def test_what_is_held_already_matches_before_and_after_a_snapshots_end() -> None:
+def test_an_append_that_overlaps_the_snapshot_is_checked_against_the_remaining_log() -> None:
     server, _ = receive(
         follower("1:1", term=2), InstallSnapshotRequest("n2", 2, Snapshot(3, 1, THREE))
     )

@@ -1,4 +1,4 @@
-"""How a server, a leadership and a configuration begin, and clusters of other sizes than three."""
+"""Tests of recovery, new leaders, new configurations, and clusters of sizes other than three."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ from tests.core.building import (
 )
 
 
-def test_4_2_3_a_server_begins_sticky_with_both_timers_and_its_configuration() -> None:
+def test_4_2_3_a_server_starts_its_stickiness_and_election_timers_on_recovery() -> None:
     _, effects = recover("n1", 2, Limits(), Vote(1), None, at("0:0"), (FIRST,), 1)
 
     assert effects == (
@@ -91,7 +91,7 @@ OTHERS = Configuration.of({"n1": "n1:1", "n4": "n4:1"})
         (Vote(2), None, "0:0", ("1:1",), -1, "has applied up to -1"),
     ],
 )
-def test_3_8_a_disk_that_contradicts_itself_is_refused_and_the_contradiction_named(
+def test_3_8_recovery_rejects_inconsistent_stored_state_and_names_the_problem(
     vote: Vote,
     snapshot: Snapshot | None,
     base: str,
@@ -103,7 +103,7 @@ def test_3_8_a_disk_that_contradicts_itself_is_refused_and_the_contradiction_nam
         recover("n1", 1, Limits(), vote, snapshot, at(base), entries(*held), applied)
 
 
-def test_3_8_a_machine_behind_its_snapshot_and_a_log_behind_it_are_no_contradiction() -> None:
+def test_3_8_recovery_accepts_a_state_machine_or_log_that_starts_before_the_snapshot() -> None:
     included = Snapshot(3, 2, THREE)
 
     alone, restored = recover("n1", 1, Limits(), Vote(2, "n2"), included, at("3:2"), (), 0)
@@ -115,7 +115,7 @@ def test_3_8_a_machine_behind_its_snapshot_and_a_log_behind_it_are_no_contradict
     assert (alone.last_applied, trailing.last_applied) == (3, 4)
 
 
-def test_3_3_what_speaks_of_an_earlier_term_changes_nothing_and_learns_of_ours() -> None:
+def test_3_3_a_message_from_an_earlier_term_changes_nothing() -> None:
     old = (
         ask("9:2", term=2),
         append("2:2", "3:2", term=2),
@@ -130,7 +130,7 @@ def test_3_3_what_speaks_of_an_earlier_term_changes_nothing_and_learns_of_ours()
             assert all(answer.term == 3 for answer in sent(effects))
 
 
-def test_3_4_a_leader_begins_with_its_own_timers_and_without_an_election() -> None:
+def test_3_4_a_new_leader_replaces_its_election_timer_with_the_leader_timers() -> None:
     server, effects = receive(candidate("1:1", term=1), vote(term=2))
 
     assert isinstance(server.role, Leader)
@@ -141,7 +141,7 @@ def test_3_4_a_leader_begins_with_its_own_timers_and_without_an_election() -> No
     } <= set(effects)
 
 
-def test_what_a_leader_inherits_uncommitted_counts_against_the_limit() -> None:
+def test_uncommitted_entries_from_earlier_terms_count_against_the_byte_limit() -> None:
     limits = Limits(uncommitted_bytes=10, command_bytes=5)
     server = leader("1:1", "2:1", "3:1", term=1, commit=2, limits=limits)
     assert server.log[3].size == 3
@@ -155,7 +155,7 @@ def test_what_a_leader_inherits_uncommitted_counts_against_the_limit() -> None:
     assert server.role.uncommitted_bytes == 0
 
 
-def test_3_6_1_whoever_lacks_what_is_committed_finds_no_majority() -> None:
+def test_3_6_1_a_candidate_that_lacks_a_committed_entry_is_denied_votes() -> None:
     holders = [follower("1:1", "2:2", term=2, commit=2), follower("1:1", "2:2", term=2)]
 
     for lacking in ("1:1", "2:1", "9:1"):
@@ -164,9 +164,7 @@ def test_3_6_1_whoever_lacks_what_is_committed_finds_no_majority() -> None:
             assert sent(effects) == [RequestVoteResponse("n1", 3, vote_granted=False)], lacking
 
 
-def test_3_6_2_what_a_leader_inherits_commits_with_its_own_first_entry_and_without_a_client() -> (
-    None
-):
+def test_3_6_2_a_new_leaders_no_op_commits_the_entries_of_earlier_terms() -> None:
     server = leader("1:1", "2:1", term=1)
 
     server, effects = receive(server, appended("2:1", 3, term=2))
@@ -176,7 +174,7 @@ def test_3_6_2_what_a_leader_inherits_commits_with_its_own_first_entry_and_witho
     assert Apply((*entries("1:1", "2:1"), Entry(2, 3, None))) in effects
 
 
-def test_10_2_1_a_leader_sends_an_entry_in_the_step_that_begins_to_write_it() -> None:
+def test_10_2_1_a_leader_replicates_an_entry_in_parallel_with_writing_it() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
 
     server, effects = take(server, ClientRequested(((1, b"x"),)))
@@ -188,7 +186,7 @@ def test_10_2_1_a_leader_sends_an_entry_in_the_step_that_begins_to_write_it() ->
     assert server.disk.outstanding, "and it is not durable yet"
 
 
-def test_4_2_3_a_follower_that_need_not_be_loyal_any_more_still_knows_its_leader() -> None:
+def test_4_2_3_a_follower_still_knows_its_leader_after_stickiness_expires() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2))
 
     server, _ = take(server, TimerExpired(Timer.STICKINESS))
@@ -196,7 +194,7 @@ def test_4_2_3_a_follower_that_need_not_be_loyal_any_more_still_knows_its_leader
     assert (server.leader, server.is_sticky) == ("n2", False)
 
 
-def test_4_1_a_configuration_is_in_force_from_its_append_until_it_is_truncated() -> None:
+def test_4_1_a_configuration_applies_from_its_append_until_it_is_truncated() -> None:
     empty, _ = recover("n1", 1, Limits(), Vote(), None, at("0:0"), (), 0)
     assert (empty.configuration, may_campaign(empty)) == (NOBODY, False)
 
@@ -211,7 +209,7 @@ def test_4_1_a_configuration_is_in_force_from_its_append_until_it_is_truncated()
     assert ConfigurationChanged(NOBODY) in effects
 
 
-def test_3_2_any_two_majorities_share_a_member() -> None:
+def test_3_2_a_majority_is_more_than_half_of_the_voters() -> None:
     assert [majority(voters) for voters in range(1, 8)] == [1, 2, 2, 3, 3, 4, 4]
     assert not is_majority((), {"n1"})
     marks = {"a": 1, "b": 9, "c": 4, "d": 7}
@@ -219,7 +217,7 @@ def test_3_2_any_two_majorities_share_a_member() -> None:
 
 
 @pytest.mark.parametrize("size", [2, 4])
-def test_3_2_half_of_an_even_cluster_decides_nothing(size: int) -> None:
+def test_3_2_half_of_an_even_sized_cluster_is_not_a_quorum(size: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
     founding = Entry(1, 1, Configuration.of({node: f"{node}:1" for node in nodes}))
     half, one_more = nodes[1 : size // 2], nodes[size // 2]
@@ -242,5 +240,5 @@ def test_3_2_half_of_an_even_cluster_decides_nothing(size: int) -> None:
     assert ReadReady(1) in effects
 
 
-def test_the_first_entry_of_these_tests_is_the_founding_one() -> None:
+def test_the_entries_helper_puts_the_initial_configuration_at_index_1() -> None:
     assert entries("1:1") == (FIRST,)

@@ -1,6 +1,6 @@
-"""What Figure 3.1 leaves out and every good Raft has: PreVote, stickiness, CheckQuorum, limits.
+"""Tests of what Figure 3.1 leaves out: PreVote, stickiness, CheckQuorum, batching and limits.
 
-Named by the section that asks for each.
+A number at the start of a test's name is a section of the dissertation.
 """
 
 from __future__ import annotations
@@ -53,19 +53,19 @@ from tests.core.building import (
 
 
 def appends(effects: tuple[Effect, ...], to: NodeId = "n2") -> list[AppendEntriesRequest]:
-    """The appends to one peer among *effects*."""
+    """Return the appends to one peer in *effects*."""
     return [one for one in sent(effects, to) if isinstance(one, AppendEntriesRequest)]
 
 
 def appended_to(effects: tuple[Effect, ...], to: NodeId = "n2") -> list[LogIndex]:
-    """The indexes of all entries that one peer is sent."""
+    """Return the indexes of all entries that are sent to one peer."""
     return [entry.index for request in appends(effects, to) for entry in request.entries]
 
 
 # Elections.
 
 
-def test_9_6_a_pre_vote_changes_nothing_and_asks_for_the_term_after() -> None:
+def test_9_6_answering_a_pre_vote_request_does_not_change_the_server() -> None:
     server = follower("1:1", "2:1", term=2)
 
     same, effects = receive(server, PreVoteRequest("n2", 2, at("2:1")))
@@ -78,7 +78,7 @@ def test_9_6_a_pre_vote_changes_nothing_and_asks_for_the_term_after() -> None:
     assert sent(effects) == [PreVoteResponse("n1", 2, vote_granted=False)]
 
 
-def test_9_6_a_campaign_enters_no_term_before_a_quorum_says_it_could_win() -> None:
+def test_9_6_a_pre_candidate_keeps_its_term_until_it_has_a_quorum_of_pre_votes() -> None:
     server, effects = take(follower("1:1", term=2), TimerExpired(Timer.ELECTION))
     assert (server.vote, server.role) == (Vote(2), PreCandidate(frozenset({"n1"})))
     assert [type(one) for one in sent(effects)] == [PreVoteRequest, PreVoteRequest]
@@ -89,7 +89,7 @@ def test_9_6_a_campaign_enters_no_term_before_a_quorum_says_it_could_win() -> No
     assert isinstance(server.role, Candidate)
 
 
-def test_9_6_a_pre_candidate_that_votes_for_another_gives_up_its_own_campaign() -> None:
+def test_9_6_a_pre_candidate_that_grants_a_vote_becomes_a_follower() -> None:
     server, _ = take(follower("1:1", term=2), TimerExpired(Timer.ELECTION))
 
     server, _ = receive(server, ask("1:1", term=2))
@@ -97,7 +97,7 @@ def test_9_6_a_pre_candidate_that_votes_for_another_gives_up_its_own_campaign() 
     assert server.role == Follower()
 
 
-def test_4_2_3_a_server_that_heard_its_leader_ignores_candidates_and_their_terms() -> None:
+def test_4_2_3_a_sticky_follower_ignores_vote_requests_and_their_terms() -> None:
     server, effects = receive(follower("1:1", term=2), append("1:1", term=2))
     assert ResetTimer(Timer.STICKINESS) in effects
 
@@ -109,19 +109,19 @@ def test_4_2_3_a_server_that_heard_its_leader_ignores_candidates_and_their_terms
     assert server.vote == Vote(9, "n3")
 
 
-def test_4_2_3_a_leader_is_loyal_to_itself() -> None:
+def test_4_2_3_a_leader_ignores_vote_requests() -> None:
     server = leader(term=1)
 
     assert receive(server, ask("9:9", term=9)) == (server, ())
 
 
-def test_4_2_3_a_restarted_server_does_not_know_whom_it_promised_and_waits() -> None:
+def test_4_2_3_a_restarted_server_ignores_vote_requests_until_stickiness_expires() -> None:
     server = follower("1:1", term=2, sticky=True)
 
     assert receive(server, ask("9:2", term=3)) == (server, ())
 
 
-def test_4_2_3_stickiness_outlives_a_later_term() -> None:
+def test_4_2_3_a_follower_stays_sticky_when_it_learns_of_a_higher_term() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2))
 
     server, _ = receive(server, appended("1:1", 1, term=3))
@@ -130,7 +130,7 @@ def test_4_2_3_stickiness_outlives_a_later_term() -> None:
     assert receive(server, ask("9:9", term=4)) == (server, ())
 
 
-def test_4_1_a_vote_of_a_server_outside_the_configuration_is_never_counted() -> None:
+def test_4_1_responses_from_servers_outside_the_configuration_are_not_counted() -> None:
     server = candidate(term=1)
 
     for stranger in ("n8", "n9"):
@@ -141,7 +141,7 @@ def test_4_1_a_vote_of_a_server_outside_the_configuration_is_never_counted() -> 
     assert receive(server, appended("1:1", 2, term=2, source="n9")) == (server, ())
 
 
-def test_4_1_a_server_that_no_configuration_names_does_not_campaign() -> None:
+def test_4_1_a_server_without_a_configuration_does_not_campaign() -> None:
     empty, _ = recover("n7", 1, Limits(), Vote(), None, at("0:0"), (), 0)
 
     server, effects = take(empty, TimerExpired(Timer.ELECTION))
@@ -150,7 +150,7 @@ def test_4_1_a_server_that_no_configuration_names_does_not_campaign() -> None:
     assert effects == (ResetTimer(Timer.ELECTION),)
 
 
-def test_6_2_a_leader_that_no_quorum_answers_steps_down_at_the_next_look() -> None:
+def test_6_2_a_leader_steps_down_if_no_quorum_responds_between_two_checks() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((4,)))
 
@@ -168,10 +168,10 @@ def test_6_2_a_leader_that_no_quorum_answers_steps_down_at_the_next_look() -> No
 # Replication.
 
 
-def test_10_2_2_a_probe_waits_and_an_agreement_opens_the_pipeline() -> None:
+def test_10_2_2_pipelining_starts_only_after_a_probe_succeeds() -> None:
     server = leader("1:1", term=1, limits=Limits(entries_per_append=1, appends_in_flight=2))
     server, effects = take(server, ClientRequested(((1, b"a"), (2, b"b"), (3, b"c"))))
-    assert not sent(effects), "one guess at a time"
+    assert not sent(effects), "only one probe is in flight"
 
     server, effects = receive(server, appended("1:1", 2, term=2))
     assert isinstance(server.role, Leader)
@@ -189,7 +189,7 @@ def test_10_2_2_a_probe_waits_and_an_agreement_opens_the_pipeline() -> None:
     assert [entry.index for entry in third.entries] == [5]
 
 
-def test_10_2_2_requests_wait_once_so_many_bytes_are_under_way() -> None:
+def test_10_2_2_appends_pause_at_the_limit_of_bytes_in_flight() -> None:
     limits = Limits(entries_per_append=1, bytes_in_flight=10)
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     commands = tuple(enumerate((b"a" * 5, b"b" * 5, b"c" * 5)))
@@ -198,11 +198,11 @@ def test_10_2_2_requests_wait_once_so_many_bytes_are_under_way() -> None:
     assert [one.entries[0].index for one in appends(effects)] == [3, 4], "10 bytes, and not 15"
 
     server, effects = receive(server, appended("2:2", 3, term=2))
-    assert [one.entries[0].index for one in appends(effects)] == [5], "5 bytes are still under way"
+    assert [one.entries[0].index for one in appends(effects)] == [5], "5 bytes are still in flight"
 
 
 def committed_without_n2(limits: Limits) -> Server:
-    """A leader whose peer n2 is known to hold entry 2, and lacks 3 to 8, which are committed."""
+    """Return a leader whose peer n2 has entry 2, and lacks the committed entries 3 to 8."""
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     for ref in range(6):
         server, _ = take(server, ClientRequested(((ref, b"x" * 9),)))
@@ -213,7 +213,7 @@ def committed_without_n2(limits: Limits) -> Server:
     return server
 
 
-def test_10_2_2_who_lacks_what_is_committed_is_caught_up_in_larger_requests() -> None:
+def test_10_2_2_a_peer_that_lacks_committed_entries_catches_up_in_larger_batches() -> None:
     limits = Limits(
         entries_per_append=1, catch_up_entries=4, appends_in_flight=1, bytes_per_append=10
     )
@@ -230,7 +230,7 @@ def test_10_2_2_who_lacks_what_is_committed_is_caught_up_in_larger_requests() ->
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[4, 5]]
 
 
-def test_10_2_2_a_probe_is_no_larger_for_what_is_committed() -> None:
+def test_10_2_2_a_probe_does_not_use_the_larger_catch_up_batches() -> None:
     limits = Limits(entries_per_append=1, catch_up_entries=4, appends_in_flight=1)
     server = committed_without_n2(limits)
 
@@ -239,9 +239,9 @@ def test_10_2_2_a_probe_is_no_larger_for_what_is_committed() -> None:
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[3]]
 
 
-def test_10_2_2_a_silent_peer_is_sent_large_entries_once() -> None:
+def test_10_2_2_large_entries_are_not_resent_to_a_silent_peer() -> None:
     server, effects = take(leader("1:1", term=1), TimerExpired(Timer.HEARTBEAT))
-    assert appended_to(effects) == [2], "a few small ones go again"
+    assert appended_to(effects) == [2], "small entries are resent"
     server, _ = take(server, ClientRequested(((1, bytes(2000)),)))
 
     for _ in range(3):
@@ -252,7 +252,7 @@ def test_10_2_2_a_silent_peer_is_sent_large_entries_once() -> None:
     assert appended_to(effects) == [2, 3]
 
 
-def test_10_2_2_a_request_that_is_not_full_waits_for_the_answer_under_way() -> None:
+def test_10_2_2_a_batch_that_is_not_full_waits_for_the_append_in_flight() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
 
     server, first = take(server, ClientRequested(((1, b"a"),)))
@@ -268,7 +268,7 @@ def test_10_2_2_a_request_that_is_not_full_waits_for_the_answer_under_way() -> N
     assert [entry.payload for entry in request.entries] == [b"b", b"c"]
 
 
-def test_10_2_2_a_full_request_waits_for_no_answer() -> None:
+def test_10_2_2_a_full_batch_is_sent_without_waiting_for_a_response() -> None:
     limits = Limits(entries_per_append=3, bytes_per_append=20, command_bytes=20)
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"a"),)))
@@ -282,11 +282,11 @@ def test_10_2_2_a_full_request_waits_for_no_answer() -> None:
         [b"b", b"c", b"d"]
     ]
     assert [[one.size for one in request.entries] for request in appends(large)] == [[1, 19]], (
-        "full by its bytes"
+        "the batch has reached the byte limit"
     )
 
 
-def test_10_2_2_a_request_that_is_full_to_the_byte_waits_for_no_answer() -> None:
+def test_10_2_2_a_batch_exactly_at_the_byte_limit_is_sent_without_waiting() -> None:
     limits = Limits(bytes_per_append=20, command_bytes=20)
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b""),)))
@@ -296,7 +296,7 @@ def test_10_2_2_a_request_that_is_full_to_the_byte_waits_for_no_answer() -> None
     assert [[one.size for one in request.entries] for request in appends(effects)] == [[20]]
 
 
-def test_10_2_2_a_peer_far_behind_is_sent_full_requests_though_nothing_is_uncommitted() -> None:
+def test_10_2_2_committed_entries_count_toward_a_full_batch_for_a_lagging_peer() -> None:
     limits = Limits(bytes_per_append=20, command_bytes=20)
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"a"),)))
@@ -309,9 +309,9 @@ def test_10_2_2_a_peer_far_behind_is_sent_full_requests_though_nothing_is_uncomm
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[4, 5]]
 
 
-def test_10_2_2_a_lost_answer_is_made_good_by_the_next_one_and_what_gathered_goes() -> None:
+def test_10_2_2_after_a_lost_response_the_next_heartbeat_releases_the_waiting_entries() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
-    server, _ = take(server, ClientRequested(((1, b"a"),)))  # its answer is lost
+    server, _ = take(server, ClientRequested(((1, b"a"),)))  # its response is lost
     server, _ = take(server, ClientRequested(((2, b"b"),)))
 
     server, beat = take(server, TimerExpired(Timer.HEARTBEAT))
@@ -321,7 +321,7 @@ def test_10_2_2_a_lost_answer_is_made_good_by_the_next_one_and_what_gathered_goe
     assert [[one.payload for one in request.entries] for request in appends(answered)] == [[b"b"]]
 
 
-def test_10_2_2_a_lost_answer_is_covered_by_every_later_one() -> None:
+def test_10_2_2_a_later_response_also_acknowledges_earlier_appends() -> None:
     server = leader("1:1", term=1, limits=Limits(entries_per_append=1, appends_in_flight=2))
     server, _ = receive(server, appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"a"), (2, b"b"), (3, b"c"), (4, b"d"))))
@@ -331,7 +331,7 @@ def test_10_2_2_a_lost_answer_is_covered_by_every_later_one() -> None:
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[5], [6]]
 
 
-def test_10_2_2_a_commit_index_goes_with_what_follows_the_answer_under_way() -> None:
+def test_10_2_2_a_new_commit_index_is_sent_to_a_peer_only_after_its_pending_response() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = receive(server, appended("1:1", 2, term=2, source="n3"))
     server, _ = take(server, ClientRequested(((1, b"a"),)))
@@ -349,7 +349,7 @@ def test_10_2_2_a_commit_index_goes_with_what_follows_the_answer_under_way() -> 
     assert [(one.leader_commit, len(one.entries)) for one in appends(together)] == [(3, 1)]
 
 
-def test_3_5_a_lost_append_shows_at_the_next_heartbeat_and_is_sent_again() -> None:
+def test_3_5_a_lost_append_is_detected_by_the_next_heartbeat_and_resent() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"lost"),)))
 
@@ -364,7 +364,7 @@ def test_3_5_a_lost_append_shows_at_the_next_heartbeat_and_is_sent_again() -> No
     assert [entry.payload for entry in request.entries] == [b"lost"]
 
 
-def test_3_5_a_conflict_skips_a_whole_term_on_either_side() -> None:
+def test_3_5_a_conflict_hint_lets_the_leader_and_the_follower_skip_a_whole_term() -> None:
     theirs = follower("1:1", "2:2", "3:2", "4:2", "5:2", term=3)
     _, effects = receive(theirs, append("5:3", term=3))
     (answer,) = sent(effects)
@@ -374,16 +374,16 @@ def test_3_5_a_conflict_skips_a_whole_term_on_either_side() -> None:
     _, effects = receive(theirs, append("4:1", term=3))
     (answer,) = sent(effects)
     assert isinstance(answer, AppendEntriesResponse)
-    assert answer.conflict == at("1:1"), "no entry of term 2 can stand before one of term 1"
+    assert answer.conflict == at("1:1"), "no entry of term 2 can precede one of term 1"
 
     ours = leader("1:1", "2:1", "3:3", "4:3", "5:3", term=3)
     _, effects = receive(ours, refused("5:3", "5:2", term=4))
     (request,) = sent(effects, "n2")
     assert isinstance(request, AppendEntriesRequest)
-    assert request.prev_log_id == at("2:1"), "no entry of term 3 can stand before one of term 2"
+    assert request.prev_log_id == at("2:1"), "no entry of term 3 can precede one of term 2"
 
 
-def test_3_5_a_late_refusal_changes_nothing() -> None:
+def test_3_5_a_stale_rejection_is_ignored() -> None:
     server, _ = receive(leader("1:1", "2:1", term=1), appended("2:1", 3, term=2))
 
     late, effects = receive(server, refused("2:1", "1:1", term=2))
@@ -391,7 +391,7 @@ def test_3_5_a_late_refusal_changes_nothing() -> None:
     assert (late, effects) == (server, ())
 
 
-def test_3_5_a_commit_is_announced_at_once() -> None:
+def test_3_5_an_up_to_date_peer_is_sent_the_new_commit_index_immediately() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2, source="n3"))
     assert server.commit_index == 2
 
@@ -402,7 +402,7 @@ def test_3_5_a_commit_is_announced_at_once() -> None:
     ] == [2]
 
 
-def test_a_request_is_as_large_as_its_limits_and_a_larger_entry_goes_alone() -> None:
+def test_appends_respect_the_byte_limit_and_an_oversized_entry_is_sent_alone() -> None:
     limits = Limits(bytes_per_append=10, command_bytes=50)
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
 
@@ -416,7 +416,7 @@ def test_a_request_is_as_large_as_its_limits_and_a_larger_entry_goes_alone() -> 
     ] == [[6, 4], [6], [40]]
 
 
-def test_proposals_beyond_the_limit_of_uncommitted_bytes_are_refused_in_order() -> None:
+def test_proposals_beyond_the_limit_of_uncommitted_bytes_are_rejected_in_order() -> None:
     server = leader("1:1", term=1, limits=Limits(uncommitted_bytes=10, command_bytes=8))
 
     server, effects = take(
@@ -430,10 +430,10 @@ def test_proposals_beyond_the_limit_of_uncommitted_bytes_are_refused_in_order() 
     )
     server, _ = receive(durable(server), appended("1:1", 3, term=2))
     server, effects = take(server, ClientRequested(((5, b"x" * 8),)))
-    assert not any(isinstance(one, Reply) for one in effects), "committed bytes make room"
+    assert not any(isinstance(one, Reply) for one in effects), "a commit frees capacity"
 
 
-def test_a_follower_refuses_clients_and_names_the_leader() -> None:
+def test_a_follower_rejects_writes_and_lease_reads_and_names_the_leader() -> None:
     server, _ = receive(follower(term=2), append("1:1", term=2))
 
     _, writes = take(server, ClientRequested(((1, b"x"),)))
@@ -443,7 +443,7 @@ def test_a_follower_refuses_clients_and_names_the_leader() -> None:
     assert reads == (Reply(2, Rejected(Reason.NOT_LEADER, "n2")),)
 
 
-def test_a_leader_that_contradicts_what_is_committed_here_stops_this_server() -> None:
+def test_a_follower_halts_if_an_append_conflicts_with_a_committed_entry() -> None:
     server = follower("1:1", "2:1", term=2, commit=2)
 
     same, effects = receive(server, append("1:1", "2:2", term=2))
@@ -452,7 +452,7 @@ def test_a_leader_that_contradicts_what_is_committed_here_stops_this_server() ->
     assert isinstance(effects[-1], Halt)
 
 
-def test_a_follower_that_halts_on_a_new_leaders_entries_still_answers_its_reads() -> None:
+def test_a_follower_replies_to_its_pending_reads_before_it_halts_on_a_conflict() -> None:
     server, _ = receive(follower("1:1", "2:1", term=2, commit=2), append("2:1", term=2))
     server, _ = take(server, ReadRequested((7,)))
 
@@ -462,7 +462,7 @@ def test_a_follower_that_halts_on_a_new_leaders_entries_still_answers_its_reads(
     assert isinstance(effects[-1], Halt)
 
 
-def test_a_turn_in_which_no_client_asked_changes_nothing() -> None:
+def test_an_empty_batch_of_client_requests_changes_nothing() -> None:
     server = leader(term=1)
 
     assert take(server, ClientRequested(())) == (server, ())

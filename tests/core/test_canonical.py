@@ -1,4 +1,4 @@
-"""Servers that differ only by how long they have run behave alike, and `canonical` says so."""
+"""Tests of `canonical`, which makes servers equal if they differ only in how long they have run."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from huffleraft.scripts.cluster import CoreCluster
 
 
 def long_run() -> CoreCluster:
-    """A cluster whose nodes have started again, and whose leader waits for two writes."""
+    """Return a cluster in which two nodes have restarted, and the leader has two pending writes."""
     cluster = CoreCluster(3)
     for node in ("n1", "n2"):
         cluster.crash(node)
@@ -39,17 +39,17 @@ def long_run() -> CoreCluster:
 
 
 def shifted(effects: tuple[object, ...], by: int) -> list[object]:
-    """*effects* with their write numbers lowered."""
-    told: list[object] = []
+    """Return *effects* with their write numbers lowered by *by*."""
+    result: list[object] = []
     for effect in effects:
         match effect:
             case Persist(write=write):
-                told.append(replace(effect, write=write - by))
+                result.append(replace(effect, write=write - by))
             case Send(after=after) if after is not None:
-                told.append(replace(effect, after=after - by))
+                result.append(replace(effect, after=after - by))
             case _:
-                told.append(effect)
-    return told
+                result.append(effect)
+    return result
 
 
 def test_a_server_and_its_canonical_form_take_the_same_steps() -> None:
@@ -78,7 +78,7 @@ def test_a_canonical_server_numbers_its_outstanding_writes_from_one() -> None:
     assert canonical(server) == server
 
 
-def test_w15_an_answer_to_a_former_boot_means_as_little_to_a_canonical_server() -> None:
+def test_w15_a_canonical_server_also_ignores_a_read_response_for_an_earlier_boot() -> None:
     cluster = long_run()
     cluster.event("n2", ReadRequested((9,)))
     server, leader = cluster["n2"], cluster["n1"]
@@ -91,7 +91,7 @@ def test_w15_an_answer_to_a_former_boot_means_as_little_to_a_canonical_server() 
             assert (ReadReady(9) in effects) is served, (boot, one.boot)
 
 
-def test_a_witness_that_became_durable_is_none() -> None:
+def test_the_canonical_form_drops_a_disk_witness_whose_write_is_durable() -> None:
     cluster = long_run()
     cluster.expire("n1", Timer.CHECK_QUORUM)
     witnessed: Server = cluster["n1"]

@@ -1,7 +1,7 @@
-"""What a step costs grows with what it changes, and not with what waits.
+"""The cost of a step depends on what it changes, not on the size of the backlog.
 
-Told by the memory that it takes: whoever copies, or looks through, all that waits has it in hand
-once.  Unlike seconds, that is the same on every machine.
+The tests measure peak memory, which grows if a step copies the backlog. Unlike time, that is the
+same on every machine.
 """
 
 from __future__ import annotations
@@ -19,50 +19,50 @@ MANY = 5000
 
 
 def offered(server: Server, *refs: int) -> Server:
-    """*server* after a step for each of these commands."""
+    """Return *server* after one step for each of these commands."""
     for ref in refs:
         server, _ = step(server, ClientRequested(((ref, b"x"),)))
     return server
 
 
 def in_office() -> Server:
-    """A leader whose peers hold all it holds."""
+    """Return a leader whose peers are up to date."""
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     return receive(server, appended("1:1", 2, term=2, source="n3"))[0]
 
 
 def unanswered(count: int) -> Server:
-    """A leader whose clients wait for so many answers."""
+    """Return a leader with *count* pending commands."""
     commands = tuple((ref, b"x") for ref in range(count))
     return durable(step(in_office(), ClientRequested(commands))[0])
 
 
 def unwritten(count: int) -> Server:
-    """A leader whose disk is so many writes behind."""
+    """Return a leader with *count* pending writes."""
     return offered(in_office(), *range(count))
 
 
 def lagging(count: int) -> Server:
-    """A leader whose peer n2 lacks so many entries that are committed, and has not answered."""
+    """Return a leader whose peer n2 has not responded, and lacks *count* committed entries."""
     server = unanswered(count)
     return receive(server, appended("2:2", server.log.last_index, term=2, source="n3"))[0]
 
 
 def leader_reading(count: int) -> Server:
-    """A leader of whom so many reads wait for the next round."""
+    """Return a leader with *count* reads that wait for the next round."""
     server, _ = step(in_office(), ReadRequested((-1,)))
     return step(server, ReadRequested(tuple(range(count))))[0]
 
 
 def follower_reading(count: int) -> Server:
-    """A follower with so many reads for its next question."""
+    """Return a follower with *count* reads that wait for its next read index request."""
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2, commit=1))
     server, _ = step(server, ReadRequested((-1,)))
     return step(server, ReadRequested(tuple(range(count))))[0]
 
 
 def least_memory(server: Server, event: Callable[[int], Event]) -> int:
-    """The bytes that a step takes at its greatest: the least of some, since lists grow in leaps."""
+    """Return a step's peak memory in bytes: the minimum of several, as lists grow in jumps."""
     peaks = []
     tracemalloc.start()
     for ref in range(MANY, MANY + 8):
@@ -78,7 +78,9 @@ def least_memory(server: Server, event: Callable[[int], Event]) -> int:
 
 
 @pytest.mark.parametrize("waiting", [unanswered, unwritten, lagging])
-def test_a_command_costs_the_same_whatever_waits(waiting: Callable[[int], Server]) -> None:
+def test_the_memory_used_by_a_command_does_not_grow_with_the_backlog(
+    waiting: Callable[[int], Server],
+) -> None:
     few, many = (
         least_memory(waiting(count), lambda ref: ClientRequested(((ref, b"x"),)))
         for count in (10, MANY)
@@ -88,7 +90,9 @@ def test_a_command_costs_the_same_whatever_waits(waiting: Callable[[int], Server
 
 
 @pytest.mark.parametrize("waiting", [leader_reading, follower_reading])
-def test_a_read_costs_the_same_whatever_waits(waiting: Callable[[int], Server]) -> None:
+def test_the_memory_used_by_a_read_does_not_grow_with_the_backlog(
+    waiting: Callable[[int], Server],
+) -> None:
     few, many = (
         least_memory(waiting(count), lambda ref: ReadRequested((ref,))) for count in (10, MANY)
     )

@@ -1,4 +1,4 @@
-"""The durability contract, rule by rule: what is written, and what waits for it.  §3.8, §10.2.1"""
+"""Tests of the durability contract: what is written, and what waits for a write. §3.8, §10.2.1"""
 
 from __future__ import annotations
 
@@ -53,11 +53,11 @@ from tests.core.building import (
 
 
 def sends(effects: tuple[object, ...], kind: type) -> list[Send]:
-    """The sends of messages of *kind* among *effects*."""
+    """Return the `Send` effects whose message is of type *kind*."""
     return [one for one in effects if isinstance(one, Send) and isinstance(one.message, kind)]
 
 
-def test_w1_a_granted_vote_waits_for_its_write() -> None:
+def test_w1_a_vote_is_sent_only_after_it_is_durable() -> None:
     server, effects = receive(follower("1:1", term=2), ask("1:1", term=2))
 
     assert persisted(effects) == Persist(1, vote=Vote(2, "n2"))
@@ -69,7 +69,7 @@ def test_w1_a_granted_vote_waits_for_its_write() -> None:
     )
 
 
-def test_w2_a_candidate_asks_only_once_its_own_vote_is_durable() -> None:
+def test_w2_a_candidate_requests_votes_only_after_its_own_vote_is_durable() -> None:
     server, _ = take(follower("1:1", term=2), TimerExpired(Timer.ELECTION))
 
     server, effects = receive(server, PreVoteResponse("n2", 2, vote_granted=True))
@@ -78,7 +78,7 @@ def test_w2_a_candidate_asks_only_once_its_own_vote_is_durable() -> None:
     assert [one.after for one in sends(effects, RequestVoteRequest)] == [1, 1]
 
 
-def test_w3_an_answer_waits_for_the_oldest_write_that_holds_what_it_claims() -> None:
+def test_w3_an_acknowledgement_waits_for_the_write_that_contains_its_entries() -> None:
     server, first = receive(follower("1:1", term=2), append("1:1", "2:2", term=2))
     server, second = receive(server, append("2:2", "3:2", term=2))
     server, repeated = receive(server, append("1:1", "2:2", term=2))
@@ -88,7 +88,7 @@ def test_w3_an_answer_waits_for_the_oldest_write_that_holds_what_it_claims() -> 
     assert [getattr(one.message, "match", None) for one in answers] == [2, 3, 2]
 
 
-def test_w3_an_answer_claims_no_more_than_its_request_showed() -> None:
+def test_w3_an_acknowledgement_covers_only_entries_that_the_request_matched() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     _, effects = receive(server, append("1:1", term=2))
@@ -97,7 +97,7 @@ def test_w3_an_answer_claims_no_more_than_its_request_showed() -> None:
     assert getattr(answer.message, "match", None) == 1
 
 
-def test_w4_an_append_waits_for_the_leaders_term_and_not_for_its_entries() -> None:
+def test_w4_a_leader_sends_appends_before_its_own_entries_are_durable() -> None:
     server, elected = receive(candidate("1:1", term=1), vote(term=2))
     server, offered = take(server, ClientRequested(((1, b"x"),)))
     server, fed = receive(server, appended("1:1", 2, term=2))
@@ -107,7 +107,7 @@ def test_w4_an_append_waits_for_the_leaders_term_and_not_for_its_entries() -> No
     assert [one.after for one in sends(fed, AppendEntriesRequest)] == [None]
 
 
-def test_w5_a_leader_counts_itself_up_to_its_own_durable_index() -> None:
+def test_w5_a_leader_counts_toward_a_quorum_only_up_to_its_durable_index() -> None:
     server, _ = receive(candidate("1:1", term=1), vote(term=2))
 
     server, acknowledged = receive(server, appended("1:1", 2, term=2))
@@ -118,7 +118,7 @@ def test_w5_a_leader_counts_itself_up_to_its_own_durable_index() -> None:
     assert server.commit_index == 2
 
 
-def test_w5_one_voter_is_no_special_case() -> None:
+def test_w5_a_single_voter_also_commits_only_after_its_write_is_durable() -> None:
     alone = replace(FIRST, payload=type(FIRST.payload).of({"n1": "n1:1"}))  # type: ignore[union-attr]
     server, _ = recover("n1", 1, follower().limits, Vote(1), None, at("0:0"), (alone,), 0)
 
@@ -134,7 +134,7 @@ def test_w5_one_voter_is_no_special_case() -> None:
     assert server.last_applied == 2
 
 
-def test_w6_truncation_lowers_what_is_durable_in_the_same_step() -> None:
+def test_w6_truncation_lowers_the_durable_index_in_the_same_step() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     server, effects = receive(server, append("1:1", "2:2", "3:2", term=2, commit=3))
@@ -142,10 +142,12 @@ def test_w6_truncation_lowers_what_is_durable_in_the_same_step() -> None:
     assert server.disk.last_index == 1
     assert server.commit_index == 3
     applied = [one.entries for one in effects if isinstance(one, Apply)]
-    assert applied == [entries("1:1")], "the new entries are not durable, whatever stood there"
+    assert applied == [entries("1:1")], (
+        "the new entries are not durable, although the old ones were"
+    )
 
 
-def test_w7_a_late_completion_does_not_speak_for_entries_that_replaced_its_own() -> None:
+def test_w7_a_completed_write_does_not_cover_entries_that_replaced_its_entries() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", "3:2", term=2))
     server, _ = receive(server, append("1:1", "2:3", "3:3", term=3, source="n3"))
 
@@ -156,7 +158,7 @@ def test_w7_a_late_completion_does_not_speak_for_entries_that_replaced_its_own()
     assert server.disk.last_index == 3
 
 
-def test_w7_a_completion_that_was_reported_before_says_nothing() -> None:
+def test_w7_a_duplicate_write_completion_is_ignored() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", term=2))
     server, _ = take(server, Persisted(1))
 
@@ -165,20 +167,20 @@ def test_w7_a_completion_that_was_reported_before_says_nothing() -> None:
     assert (again, effects) == (server, ())
 
 
-def test_w8_a_refusal_waits_for_the_term_it_reveals() -> None:
+def test_w8_a_rejection_waits_until_the_new_term_is_durable() -> None:
     _, effects = receive(follower("1:1", term=2), ask("0:0", term=5))
 
     assert persisted(effects) == Persist(1, vote=Vote(5, None))
     assert [one.after for one in sends(effects, RequestVoteResponse)] == [1]
 
 
-def test_w9_a_restart_knows_as_committed_what_the_machine_has_applied() -> None:
+def test_w9_after_a_restart_the_commit_index_starts_at_the_last_applied_index() -> None:
     server = follower("1:1", "2:1", "3:1", term=1, commit=2)
 
     assert (server.commit_index, server.last_applied) == (2, 2)
 
 
-def test_w10_what_is_committed_is_applied_once_it_is_durable_here() -> None:
+def test_w10_a_committed_entry_is_applied_only_after_it_is_locally_durable() -> None:
     server, effects = receive(follower("1:1", term=2), append("1:1", "2:2", term=2, commit=2))
     assert [one.entries for one in effects if isinstance(one, Apply)] == [entries("1:1")]
 
@@ -194,7 +196,7 @@ def test_w10_nothing_is_applied_until_the_term_is_durable() -> None:
     assert [one.entries for one in effects if isinstance(one, Apply)] == [entries("1:1", "2:2")]
 
 
-def test_w13_a_failed_write_answers_every_client_and_halts() -> None:
+def test_w13_a_failed_write_replies_to_every_client_and_halts_the_server() -> None:
     server, _ = take(leader(term=1), ClientRequested(((1, b"x"),)))
     server, _ = take(server, ReadRequested((2,)))
 
@@ -205,7 +207,7 @@ def test_w13_a_failed_write_answers_every_client_and_halts() -> None:
     assert effects[-1] == Halt("input/output error")
 
 
-def test_w13_a_leader_whose_disk_stands_still_steps_down_at_the_second_look() -> None:
+def test_w13_a_leader_with_a_stalled_disk_steps_down_at_the_second_quorum_check() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"x"),)))
 
@@ -218,7 +220,7 @@ def test_w13_a_leader_whose_disk_stands_still_steps_down_at_the_second_look() ->
     assert Reply(1, Unknown(None)) in effects
 
 
-def test_w14_leaving_office_makes_every_unfinished_proposal_unknown() -> None:
+def test_w14_stepping_down_reports_an_unknown_outcome_for_every_pending_proposal() -> None:
     server, _ = take(leader(term=1), ClientRequested(((1, b"x"), (2, b"y"))))
 
     server, effects = receive(server, append("1:1", term=3, source="n3"))
@@ -227,7 +229,7 @@ def test_w14_leaving_office_makes_every_unfinished_proposal_unknown() -> None:
     assert ResetTimer(Timer.ELECTION) in effects
 
 
-def test_w3_and_w8_an_answer_waits_for_its_entries_and_for_its_term() -> None:
+def test_w3_and_w8_an_acknowledgement_waits_for_both_its_entries_and_its_term() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", term=2))
 
     _, effects = receive(server, append("2:2", term=3, source="n3"))
@@ -237,7 +239,7 @@ def test_w3_and_w8_an_answer_waits_for_its_entries_and_for_its_term() -> None:
     assert answer.after == 2, "the entries come with write 1, the term with write 2"
 
 
-def test_w15_a_read_waits_for_a_round_begun_after_it_arrived() -> None:
+def test_w15_a_read_waits_for_a_round_that_started_after_it_arrived() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, begun = take(server, ReadRequested((1,)))
     server, later = take(server, ReadRequested((2,)))
@@ -257,14 +259,14 @@ def test_w15_a_read_waits_for_the_first_commit_of_the_leaders_own_term() -> None
     server, _ = take(leader("1:1", "2:1", term=1), ReadRequested((1,)))
 
     server, confirmed = receive(server, refused("2:1", "1:1", term=2, round_=1))
-    assert ReadReady(1) not in confirmed, "how far the predecessor committed is not known yet"
+    assert ReadReady(1) not in confirmed, "the previous leader's commit index is not known yet"
 
     server, committed = receive(server, appended("1:1", 3, term=2, round_=1))
     kinds = [type(one) for one in committed]
     assert kinds.index(Apply) < kinds.index(ReadReady)
 
 
-def test_writes_are_numbered_and_only_differences_are_written() -> None:
+def test_writes_are_numbered_and_contain_only_the_changes() -> None:
     server, effects = step(follower("1:1", "2:1", term=1), Received(append("2:1", term=1)))
     assert persisted(effects) is None
 

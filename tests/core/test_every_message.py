@@ -1,4 +1,7 @@
-"""Every message, in every role, in every relation of terms: nothing raises, all invariants hold."""
+"""Delivers every message to every role, from an earlier, the same and a later term.
+
+No step may raise, and a message that a correct peer could send may not violate an invariant.
+"""
 
 from __future__ import annotations
 
@@ -66,14 +69,14 @@ from tests.core.building import (
 LOG = ("1:1", "2:1", "3:2")
 REMOVED = Configuration.of({"n2": "n2:1", "n3": "n3:1"})
 JOINT = THREE.entering(REMOVED)
-"""n1, which all servers here are, is on its way out."""
+"""The joint configuration that removes n1. Every server in this file is n1."""
 
 TERM = 3
-"""The term every server here is in."""
+"""The current term of every server in this file."""
 
 
 def followers() -> list[Server]:
-    """Followers: of nobody, of n2, sticky or not, with and without a vote, a commit, a write."""
+    """Return followers with and without a leader, stickiness, a vote, a commit and a write."""
     heard, _ = take(follower(*LOG, term=TERM), Received(append("3:2", term=TERM)))
     compacted = follower(*LOG, term=TERM, commit=3, limits=Limits(trailing_entries=1))
     installing = follower(*LOG, term=TERM, commit=1)
@@ -96,7 +99,7 @@ def followers() -> list[Server]:
 
 
 def asking(server: Server) -> Server:
-    """*server* with a read that was answered and is not applied yet, one asked for, one to ask."""
+    """Give *server* three reads: one waits to be applied, one is in flight, and one is queued."""
     server, _ = take(server, ReadRequested((52,)))
     server, _ = take(server, Received(ReadIndexResponse("n2", TERM, 1, 1, 9)))
     server, _ = take(server, ReadRequested((53,)))
@@ -104,7 +107,7 @@ def asking(server: Server) -> Server:
 
 
 def campaigning() -> list[Server]:
-    """A pre-candidate, and a candidate with its write durable and not."""
+    """Return pre-candidates, and candidates before and after their vote is durable."""
     pre, _ = take(follower(*LOG, term=TERM), TimerExpired(Timer.ELECTION))
     early, _ = take(follower(*LOG, term=TERM - 1), TimerExpired(Timer.ELECTION))
     early, _ = take(early, Received(PreVoteResponse("n3", TERM - 1, vote_granted=True)))
@@ -117,7 +120,7 @@ def campaigning() -> list[Server]:
 def under(
     name: str, configuration: Configuration, term: Term, *, commit: LogIndex = 0
 ) -> AppendEntriesRequest:
-    """An append of *configuration* as the entry index:term, from n2."""
+    """Return an append from n2 that carries *configuration* as the entry *name*."""
     id_ = at(name)
     prev = at("3:2") if id_.index == 4 else at(f"{id_.index - 1}:{id_.term}")
     entry = Entry(id_.term, id_.index, configuration)
@@ -125,14 +128,12 @@ def under(
 
 
 def install(last: str, term: Term) -> InstallSnapshotRequest:
-    """A snapshot that ends in the entry named index:term, from n2."""
+    """Return a snapshot from n2 whose last entry is *last*."""
     return InstallSnapshotRequest("n2", term, Snapshot(at(last).index, at(last).term, THREE), 1)
 
 
 def leaders() -> list[Server]:
-    """A new leader, one with agreeing peers, a proposal and reads under way, one that sends n2 a
-    snapshot.
-    """
+    """Return leaders that are new, busy, compacted, sending a snapshot, or making a change."""
     new = leader(*LOG, term=TERM - 1)
     busy, _ = take(new, Received(AppendEntriesResponse("n3", TERM, at("3:2"), True, 4, None)))
     busy, _ = take(busy, ClientRequested(((1, b"x"), (2, b"y"))))
@@ -152,7 +153,7 @@ def leaders() -> list[Server]:
 
 
 def reading_leaders(busy: Server) -> list[Server]:
-    """Leaders that were asked by n2, and that hold a lease."""
+    """Return leaders with a read index request from n2, a pending lease, and a held lease."""
     asked, _ = take(busy, Received(ReadIndexRequest("n2", TERM, 1, 1)))
     leasing = leader(*LOG, term=TERM - 1, commit=3, limits=Limits(lease=True))
     leasing, _ = take(leasing, ReadRequested((61,), lease=True))
@@ -163,7 +164,7 @@ def reading_leaders(busy: Server) -> list[Server]:
 
 
 def changing_leaders(new: Server) -> list[Server]:
-    """Leaders with a learner, in a joint configuration, and on the way out, all by a request."""
+    """Return leaders with a new learner, in a joint configuration, and about to be removed."""
     server, _ = take(new, Received(AppendEntriesResponse("n3", TERM, at("3:2"), True, 4, None)))
     wanted = ConfigurationRequested(71, addressed(["n1", "n2", "n3"]), addressed(["n4"]))
     learning, _ = take(server, wanted)
@@ -177,7 +178,7 @@ def changing_leaders(new: Server) -> list[Server]:
 
 
 def transferring_leaders(new: Server) -> list[Server]:
-    """Leaders that hand over to n3: one that still owes an answer, one whose word is out."""
+    """Return leaders in a transfer to n3: one has sent TimeoutNow, one has a pending command."""
     ready, _ = take(new, Received(AppendEntriesResponse("n3", TERM, at("3:2"), True, 4, None)))
     told, _ = take(ready, TransferRequested(81, "n3"))
     owing, _ = take(ready, ClientRequested(((82, b"x"),)))
@@ -189,7 +190,7 @@ SERVERS = {Follower: followers, PreCandidate: campaigning, Candidate: campaignin
 
 
 def messages(term: Term) -> list[Message]:
-    """Messages of n2 in *term* with every relation of its log to ours."""
+    """Return messages from n2 in *term*, for every way in which its log can relate to ours."""
     ids = [at(name) for name in ("0:0", "2:1", "3:1", "3:2", "4:2", "9:2")]
     ids = [one for one in ids if one.term <= term]
     made: list[Message] = []
@@ -223,7 +224,7 @@ def messages(term: Term) -> list[Message]:
 def sane(server: Server, message: Message) -> bool:
     """Whether a correct peer could have sent *message*, given what *server* knows."""
     log = server.log
-    if _tells_of_another_cluster(server, message):
+    if _violates_log_matching(server, message):
         return False
     if isinstance(message, TimeoutNow):
         return message.term < server.current_term or server.leader in (None, message.source)
@@ -246,8 +247,8 @@ def sane(server: Server, message: Message) -> bool:
     return True
 
 
-def _tells_of_another_cluster(server: Server, message: Message) -> bool:
-    """Whether *message* shows another entry, or configuration, under an id that *server* holds."""
+def _violates_log_matching(server: Server, message: Message) -> bool:
+    """Whether *message* has a different entry or configuration under an id in *server*'s log."""
     log = server.log
     if isinstance(message, InstallSnapshotRequest):
         last, included = message.snapshot.id, server.snapshot
@@ -274,7 +275,7 @@ def _contradicts_committed(server: Server, message: AppendEntriesRequest) -> boo
 
 @pytest.mark.parametrize("relation", [-1, 0, 1], ids=["older", "same", "newer"])
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
-def test_every_message_is_borne_in_every_role(role: type[Role], relation: int) -> None:
+def test_every_message_is_handled_in_every_role(role: type[Role], relation: int) -> None:
     make: Callable[[], list[Server]] = SERVERS[role]
     servers = [server for server in make() if isinstance(server.role, role)]
     assert servers
@@ -282,12 +283,12 @@ def test_every_message_is_borne_in_every_role(role: type[Role], relation: int) -
         new, effects = step(server, Received(message))
         if sane(server, message):
             check_step(server, Received(message), new, effects)
-        if not _tells_of_another_cluster(server, message):
+        if not _violates_log_matching(server, message):
             recovered(new, new.last_applied)
 
 
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
-def test_every_other_event_is_borne_in_every_role(role: type[Role]) -> None:
+def test_every_other_event_is_handled_in_every_role(role: type[Role]) -> None:
     make: Callable[[], list[Server]] = SERVERS[role]
     events: list[Event] = [
         *(TimerExpired(timer) for timer in Timer),
@@ -309,14 +310,14 @@ def test_every_other_event_is_borne_in_every_role(role: type[Role]) -> None:
     events += [SnapshotTaken(server.last_applied) for server in make()]
     for server, event in itertools.product(make(), events):
         if isinstance(event, SnapshotTaken) and event.index > server.last_applied:
-            continue  # no embedder may say so
+            continue  # an embedder may not report this
         new, effects = step(server, event)
         check_step(server, event, new, effects)
         recovered(new, new.last_applied)
 
 
 def recovered(server: Server, last_applied: LogIndex) -> None:
-    """Any server can be started again from what its disk would hold."""
+    """Check that *server* can be recovered from what its disk would hold."""
     log = server.log
     again, _ = recover(
         server.id,
@@ -335,5 +336,5 @@ def recovered(server: Server, last_applied: LogIndex) -> None:
     )
 
 
-def test_the_entries_of_this_file_are_what_they_say() -> None:
+def test_the_shared_log_has_the_expected_entry_ids() -> None:
     assert [entry.id for entry in entries(*LOG)] == [at(name) for name in LOG]

@@ -1,8 +1,8 @@
-"""Each line of the dissertation's Figure 3.1, as a test named by it.
+"""Tests for each line of Figure 3.1 in the dissertation.
 
-The rule ids count the lines of the figure's boxes: RV RequestVote, AE AppendEntries, ALL all
-servers, F followers, C candidates, L leaders.  `patches.py` breaks each rule alone, and the
-test named by it must fail.
+A test's name starts with the id of its rule: RV is RequestVote, AE is AppendEntries, ALL is all
+servers, F is followers, C is candidates and L is leaders. `patches.py` breaks each rule on its own,
+and checks that its test fails.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ from tests.core.building import (
 # RequestVote RPC, receiver.
 
 
-def test_rv_1_a_candidate_from_the_past_is_refused() -> None:
+def test_rv_1_a_vote_request_from_an_earlier_term_is_rejected() -> None:
     server = follower("1:1", term=3)
 
     server, effects = receive(server, ask("9:2", term=2))
@@ -57,7 +57,7 @@ def test_rv_1_a_candidate_from_the_past_is_refused() -> None:
     assert server.vote == Vote(3, None)
 
 
-def test_rv_2_a_vote_goes_to_one_candidate_a_term() -> None:
+def test_rv_2_a_server_votes_for_only_one_candidate_per_term() -> None:
     server, first = receive(follower("1:1", term=2), ask("1:1", term=2, source="n2"))
 
     server, second = receive(server, ask("1:1", term=2, source="n3"))
@@ -65,11 +65,11 @@ def test_rv_2_a_vote_goes_to_one_candidate_a_term() -> None:
 
     assert sent(first) == [RequestVoteResponse("n1", 2, vote_granted=True)]
     assert sent(second) == [RequestVoteResponse("n1", 2, vote_granted=False)]
-    assert sent(again) == sent(first), "who has our vote may ask for it again"
+    assert sent(again) == sent(first), "the same candidate gets the vote again"
     assert server.vote == Vote(2, "n2")
 
 
-def test_rv_2_a_vote_goes_only_to_a_log_at_least_as_up_to_date() -> None:
+def test_rv_2_a_vote_requires_a_log_that_is_at_least_as_up_to_date() -> None:
     server = follower("1:1", "2:1", "3:3", term=3)
 
     for last, granted in [("9:2", False), ("2:3", False), ("3:3", True), ("2:4", True)]:
@@ -81,7 +81,7 @@ def test_rv_2_a_vote_goes_only_to_a_log_at_least_as_up_to_date() -> None:
 # AppendEntries RPC, receiver.
 
 
-def test_ae_1_a_leader_from_the_past_is_refused_and_learns_the_term() -> None:
+def test_ae_1_an_append_from_an_earlier_term_is_rejected_with_the_current_term() -> None:
     server = follower("1:1", term=3)
 
     server, effects = receive(server, append("1:1", "2:2", term=2))
@@ -91,7 +91,7 @@ def test_ae_1_a_leader_from_the_past_is_refused_and_learns_the_term() -> None:
     assert server.leader is None
 
 
-def test_ae_2_entries_are_refused_without_the_one_before_them() -> None:
+def test_ae_2_an_append_is_rejected_if_the_previous_entry_does_not_match() -> None:
     server = follower("1:1", "2:1", term=2)
 
     for prev, new in (("3:1", "4:2"), ("2:2", "3:2")):
@@ -103,7 +103,7 @@ def test_ae_2_entries_are_refused_without_the_one_before_them() -> None:
         assert same.log == server.log
 
 
-def test_ae_3_a_contradicting_entry_goes_and_all_after_it() -> None:
+def test_ae_3_a_conflicting_entry_and_all_later_entries_are_deleted() -> None:
     server = follower("1:1", "2:1", "3:2", "4:2", term=3)
 
     server, effects = receive(server, append("2:1", "3:3", term=3))
@@ -114,7 +114,7 @@ def test_ae_3_a_contradicting_entry_goes_and_all_after_it() -> None:
     assert (write.truncate_from, write.entries) == (3, entries("3:3"))
 
 
-def test_ae_3_a_stale_request_that_contradicts_nothing_truncates_nothing() -> None:
+def test_ae_3_a_stale_append_without_a_conflict_does_not_truncate_the_log() -> None:
     server = follower("1:1", "2:1", "3:1", term=1)
 
     server, effects = receive(server, append("1:1", "2:1", term=1))
@@ -123,7 +123,7 @@ def test_ae_3_a_stale_request_that_contradicts_nothing_truncates_nothing() -> No
     assert persisted(effects) is None
 
 
-def test_ae_4_what_is_not_held_is_appended() -> None:
+def test_ae_4_only_entries_missing_from_the_log_are_appended() -> None:
     server = follower("1:1", "2:1", term=2)
 
     server, effects = receive(server, append("1:1", "2:1", "3:2", "4:2", term=2))
@@ -131,21 +131,21 @@ def test_ae_4_what_is_not_held_is_appended() -> None:
     assert server.log.between(1, 9) == entries("1:1", "2:1", "3:2", "4:2")
     write = persisted(effects)
     assert write is not None
-    assert write.entries == entries("3:2", "4:2"), "what is held already is not written again"
+    assert write.entries == entries("3:2", "4:2"), "existing entries are not written again"
 
 
-def test_ae_5_the_commit_index_follows_the_leader_as_far_as_the_request_shows() -> None:
+def test_ae_5_the_commit_index_advances_no_further_than_the_last_new_entry() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     server, _ = receive(server, append("1:1", "2:1", term=2, commit=3))
 
-    assert server.commit_index == 2, "3:1 may contradict this leader, for all the request shows"
+    assert server.commit_index == 2, "the request does not show that 3:1 matches the leader's log"
 
 
 # All servers.
 
 
-def test_all_1_what_is_committed_is_applied_in_order() -> None:
+def test_all_1_committed_entries_are_applied_in_order() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     server, effects = receive(server, append("3:1", term=2, commit=2))
@@ -154,7 +154,7 @@ def test_all_1_what_is_committed_is_applied_in_order() -> None:
     assert server.last_applied == 2
 
 
-def test_all_2_a_later_term_makes_a_follower_of_anybody() -> None:
+def test_all_2_a_higher_term_turns_any_server_into_a_follower() -> None:
     for server in (follower(term=2), candidate(term=1), leader(term=1)):
         after, _ = receive(server, appended("1:1", 1, term=7))
 
@@ -166,7 +166,7 @@ def test_all_2_a_later_term_makes_a_follower_of_anybody() -> None:
 # Followers.
 
 
-def test_f_1_requests_of_leaders_and_candidates_are_answered() -> None:
+def test_f_1_a_follower_responds_to_leaders_and_candidates() -> None:
     server = follower("1:1", term=2)
 
     _, to_leader = receive(server, append("1:1", term=2))
@@ -178,7 +178,7 @@ def test_f_1_requests_of_leaders_and_candidates_are_answered() -> None:
     assert [type(one) for one in sent(to_pre_candidate)] == [PreVoteResponse]
 
 
-def test_f_2_silence_makes_a_candidate_and_a_word_or_a_vote_puts_it_off() -> None:
+def test_f_2_a_timeout_starts_a_campaign_and_an_append_or_granted_vote_resets_the_timer() -> None:
     server = follower("1:1", term=2)
 
     silent, _ = take(server, TimerExpired(Timer.ELECTION))
@@ -186,7 +186,7 @@ def test_f_2_silence_makes_a_candidate_and_a_word_or_a_vote_puts_it_off() -> Non
     _, voted = receive(server, ask("1:1", term=2))
     _, refusing = receive(server, ask("0:0", term=2))
 
-    assert isinstance(silent.role, PreCandidate), "it asks first whether it could win (§9.6)"
+    assert isinstance(silent.role, PreCandidate), "a campaign starts with PreVote (§9.6)"
     assert ResetTimer(Timer.ELECTION) in heard
     assert ResetTimer(Timer.ELECTION) in voted
     assert ResetTimer(Timer.ELECTION) not in refusing
@@ -195,7 +195,7 @@ def test_f_2_silence_makes_a_candidate_and_a_word_or_a_vote_puts_it_off() -> Non
 # Candidates.
 
 
-def test_c_1_a_candidate_enters_a_term_votes_for_itself_and_asks_all_others() -> None:
+def test_c_1_a_candidate_increments_its_term_votes_for_itself_and_requests_votes() -> None:
     server, _ = take(follower("1:1", "2:2", term=2), TimerExpired(Timer.ELECTION))
 
     server, effects = receive(server, PreVoteResponse("n3", 2, vote_granted=True))
@@ -207,7 +207,7 @@ def test_c_1_a_candidate_enters_a_term_votes_for_itself_and_asks_all_others() ->
     assert (sent(effects, "n2"), sent(effects, "n3")) == ([request], [request])
 
 
-def test_c_2_votes_of_a_majority_make_a_leader() -> None:
+def test_c_2_a_candidate_with_a_majority_of_votes_becomes_leader() -> None:
     server = candidate(term=1)
 
     refused_by_one, _ = receive(server, vote(term=2, granted=False, source="n3"))
@@ -218,13 +218,13 @@ def test_c_2_votes_of_a_majority_make_a_leader() -> None:
     assert elected.current_term == 2
 
 
-def test_c_3_a_candidate_that_hears_the_leader_of_its_term_follows() -> None:
+def test_c_3_a_candidate_becomes_a_follower_on_an_append_from_the_current_leader() -> None:
     server, _ = receive(candidate(term=1), append("1:1", term=2, source="n3"))
 
     assert server.role == Follower("n3", sticky=True)
 
 
-def test_c_4_a_candidate_whose_election_runs_out_campaigns_again() -> None:
+def test_c_4_a_candidate_campaigns_again_after_an_election_timeout() -> None:
     server, effects = take(candidate(term=1), TimerExpired(Timer.ELECTION))
 
     assert server.role == PreCandidate(frozenset({"n1"}))
@@ -235,7 +235,7 @@ def test_c_4_a_candidate_whose_election_runs_out_campaigns_again() -> None:
 # Leaders.
 
 
-def test_l_1_a_new_leader_speaks_at_once_and_at_every_heartbeat() -> None:
+def test_l_1_a_leader_sends_appends_when_elected_and_at_every_heartbeat() -> None:
     elected, effects = receive(candidate("1:1", term=1), vote(term=2))
 
     for peer in ("n2", "n3"):
@@ -247,11 +247,11 @@ def test_l_1_a_new_leader_speaks_at_once_and_at_every_heartbeat() -> None:
     for peer in ("n2", "n3"):
         server, _ = receive(server, appended("1:1", 2, term=2, source=peer))
     _, beat = take(server, TimerExpired(Timer.HEARTBEAT))
-    assert len(sent(beat, "n2")) == len(sent(beat, "n3")) == 1, "with nothing else to say"
+    assert len(sent(beat, "n2")) == len(sent(beat, "n3")) == 1, "even when the leader is idle"
     assert ResetTimer(Timer.HEARTBEAT) in beat
 
 
-def test_l_2_a_command_is_appended_and_answered_after_it_is_applied() -> None:
+def test_l_2_a_command_is_appended_and_its_reply_is_sent_after_it_is_applied() -> None:
     server, effects = take(leader(term=1), ClientRequested(((7, b"x"),)))
     assert [(entry.index, entry.payload) for entry in server.log.between(3, 9)] == [(3, b"x")]
     assert not any(isinstance(effect, Reply) for effect in effects)
@@ -263,7 +263,7 @@ def test_l_2_a_command_is_appended_and_answered_after_it_is_applied() -> None:
     assert kinds.index(Apply) < kinds.index(Reply)
 
 
-def test_l_3_a_peer_is_sent_what_it_lacks_and_its_answer_moves_its_marks() -> None:
+def test_l_3_a_successful_append_advances_match_index_and_next_index() -> None:
     server = leader("1:1", "2:1", term=1)
 
     server, effects = receive(server, appended("2:1", 3, term=2))
@@ -277,7 +277,7 @@ def test_l_3_a_peer_is_sent_what_it_lacks_and_its_answer_moves_its_marks() -> No
     assert (request.prev_log_id, [entry.index for entry in request.entries]) == (at("3:2"), [4])
 
 
-def test_l_3_a_refusal_is_answered_with_earlier_entries() -> None:
+def test_l_3_a_rejected_append_is_retried_with_earlier_entries() -> None:
     server = leader("1:1", "2:1", "3:1", term=1)
 
     server, effects = receive(server, refused("3:1", "1:1", term=2))
@@ -288,11 +288,11 @@ def test_l_3_a_refusal_is_answered_with_earlier_entries() -> None:
     assert [entry.index for entry in request.entries] == [2, 3, 4]
 
 
-def test_l_4_an_entry_of_this_term_on_a_majority_is_committed_and_all_before_it() -> None:
+def test_l_4_only_an_entry_of_the_current_term_is_committed_by_counting_replicas() -> None:
     server = leader("1:1", "2:1", "3:1", term=1)
 
     older, _ = receive(server, appended("2:1", 3, term=2))
-    assert older.commit_index == 0, "copies of an older term's entry commit nothing (§3.6.2)"
+    assert older.commit_index == 0, "replicas of an earlier term's entry commit nothing (§3.6.2)"
 
     own, _ = receive(older, appended("3:1", 4, term=2))
     assert own.commit_index == 4

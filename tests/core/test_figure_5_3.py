@@ -1,6 +1,6 @@
-"""Figure 5.3 and the durability of snapshots: what is taken, sent, installed and restored.
+"""Tests of Figure 5.3 and of how snapshots are taken, sent, installed and restored.
 
-IS.2 to IS.4 are about chunks, which are the transport's.
+IS.2 to IS.4 are about chunks, which the runtime and the store handle, and are tested there.
 """
 
 from __future__ import annotations
@@ -61,21 +61,21 @@ from tests.core.building import (
 )
 
 SHORT = Limits(trailing_entries=1)
-"""One entry stays behind a snapshot."""
+"""Compaction keeps one entry that the snapshot covers."""
 
 
 def snapshot(name: str, configuration: Configuration = THREE) -> Snapshot:
-    """The snapshot that ends in the entry named index:term."""
+    """Return a snapshot whose last entry is *name*, written as index:term."""
     return Snapshot(at(name).index, at(name).term, configuration)
 
 
 def install(name: str, *, term: Term, source: NodeId = "n2") -> InstallSnapshotRequest:
-    """A leader's snapshot, whole and durable here."""
+    """Return the request that a follower sees once it has stored a whole snapshot durably."""
     return InstallSnapshotRequest(source, term, snapshot(name))
 
 
 def answers(effects: tuple[object, ...]) -> list[Send]:
-    """The answers to installs among *effects*."""
+    """Return the `Send` effects that carry an InstallSnapshot response."""
     return [
         one
         for one in effects
@@ -83,19 +83,19 @@ def answers(effects: tuple[object, ...]) -> list[Send]:
     ]
 
 
-def knows(server: Server, peer: NodeId = "n2") -> Progress:
-    """What leader *server* knows of *peer*."""
+def progress_of(server: Server, peer: NodeId = "n2") -> Progress:
+    """Return the leader's progress record for *peer*."""
     assert isinstance(server.role, Leader)
     return dict(server.role.progress)[peer]
 
 
 def streams(effects: tuple[object, ...]) -> list[NodeId]:
-    """To whom a snapshot is streamed."""
+    """Return the peers to which *effects* send a snapshot."""
     return [one.to for one in effects if isinstance(one, SendSnapshot)]
 
 
 def compacted() -> Server:
-    """Leader n1 in term 2 whose log begins after 3:1; n3 agrees with all of it, n2 is unknown."""
+    """Return n1 leading term 2, compacted up to 3:1. n3 is up to date; n2 has not responded."""
     server = leader("1:1", "2:1", "3:1", "4:1", term=1, commit=1, limits=SHORT)
     server, _ = receive(server, appended("4:1", 5, term=2, source="n3"))
     assert (server.commit_index, server.last_applied) == (5, 5)
@@ -104,7 +104,7 @@ def compacted() -> Server:
 
 
 def appends(effects: tuple[object, ...], to: NodeId = "n2") -> list[AppendEntriesRequest]:
-    """The appends to one peer among *effects*."""
+    """Return the appends to one peer in *effects*."""
     return [
         one.message
         for one in effects
@@ -112,10 +112,10 @@ def appends(effects: tuple[object, ...], to: NodeId = "n2") -> list[AppendEntrie
     ]
 
 
-# Our own.
+# Taking a snapshot.
 
 
-def test_5_1_a_snapshot_keeps_some_entries_behind_it_and_goes_out_in_one_write() -> None:
+def test_5_1_compaction_keeps_trailing_entries_and_takes_one_write() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=4, limits=SHORT)
 
     server, effects = take(server, SnapshotTaken(4))
@@ -125,7 +125,7 @@ def test_5_1_a_snapshot_keeps_some_entries_behind_it_and_goes_out_in_one_write()
     assert server.log.last_index == 5
 
 
-def test_5_1_a_snapshot_keeps_fewer_entries_if_they_are_large() -> None:
+def test_5_1_compaction_keeps_fewer_trailing_entries_if_they_are_large() -> None:
     for most, base in ((0, "4:1"), (5, "3:1"), (6, "2:1"), (100, "1:1")):
         limits = Limits(trailing_entries=3, trailing_bytes=most)
         server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=4, limits=limits)
@@ -135,7 +135,7 @@ def test_5_1_a_snapshot_keeps_fewer_entries_if_they_are_large() -> None:
         assert server.log.base == at(base), "each entry has 3 bytes"
 
 
-def test_5_1_an_older_snapshot_that_ends_late_says_nothing() -> None:
+def test_5_1_an_older_snapshot_that_finishes_late_is_ignored() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=5, limits=SHORT)
     server, _ = take(server, SnapshotTaken(4))
 
@@ -143,7 +143,7 @@ def test_5_1_an_older_snapshot_that_ends_late_says_nothing() -> None:
         assert take(server, SnapshotTaken(index)) == (server, ())
 
 
-def test_5_1_a_snapshot_has_the_configuration_in_force_at_its_index() -> None:
+def test_5_1_a_snapshot_stores_the_configuration_as_of_its_last_index() -> None:
     later = Configuration.of({"n1": "n1:9", "n2": "n2:9", "n3": "n3:9"})
     *first, last = entries("1:1", "2:1", "3:1")
     log = (*first, type(last)(1, 3, later))
@@ -156,12 +156,12 @@ def test_5_1_a_snapshot_has_the_configuration_in_force_at_its_index() -> None:
     assert server.configuration == later
 
 
-def test_5_1_a_machine_cannot_be_ahead_of_what_it_was_given() -> None:
+def test_5_1_a_snapshot_cannot_include_unapplied_entries() -> None:
     with pytest.raises(AssertionError, match="unapplied"):
         take(follower("1:1", "2:1", commit=1), SnapshotTaken(2))
 
 
-def test_w11_the_prefix_goes_in_the_same_write_as_the_snapshots_record() -> None:
+def test_w11_one_write_both_records_the_snapshot_and_discards_the_log_prefix() -> None:
     server = follower("1:1", "2:1", "3:1", commit=3, limits=SHORT)
 
     _, effects = take(server, SnapshotTaken(3))
@@ -170,24 +170,24 @@ def test_w11_the_prefix_goes_in_the_same_write_as_the_snapshots_record() -> None
     assert (write.snapshot, write.base) == (snapshot("3:1"), at("2:1"))
 
 
-# At the peer.
+# Installing a snapshot.
 
 
-def test_is_1_a_leader_of_the_past_learns_our_term() -> None:
+def test_is_1_a_snapshot_from_an_earlier_term_is_rejected_with_the_current_term() -> None:
     server, effects = receive(follower("1:1", term=3), install("9:2", term=2))
 
     assert server.snapshot is None
     assert sent(effects) == [InstallSnapshotResponse("n1", 3, 0)]
 
 
-def test_is_1_a_later_term_is_entered_and_its_leader_obeyed() -> None:
+def test_is_1_a_snapshot_from_a_higher_term_turns_a_leader_into_a_follower() -> None:
     server, _ = receive(leader("1:1", term=1), install("9:2", term=3))
 
     assert server.current_term == 3
     assert server.role == Follower("n2", sticky=True)
 
 
-def test_is_5_a_snapshot_of_what_is_committed_here_takes_nothing_back() -> None:
+def test_is_5_a_snapshot_of_already_committed_entries_is_not_installed() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", commit=3)
 
     new, effects = receive(server, install("2:1", term=1))
@@ -196,17 +196,17 @@ def test_is_5_a_snapshot_of_what_is_committed_here_takes_nothing_back() -> None:
     assert sent(effects) == [InstallSnapshotResponse("n1", 1, 2)]
 
 
-def test_is_6_what_follows_the_last_included_entry_is_kept() -> None:
+def test_is_6_entries_after_a_matching_last_included_entry_are_kept() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=1)
 
     server, effects = receive(server, install("3:1", term=1))
 
     assert persisted(effects) == Persist(1, snapshot=snapshot("3:1"), base=at("3:1"))
     assert [entry.index for entry in server.log.between(1, 9)] == [4, 5]
-    assert server.disk.last_index == 5, "what is kept stays durable"
+    assert server.disk.last_index == 5, "the kept entries stay durable"
 
 
-def test_is_7_a_log_that_tells_of_another_past_goes_whole() -> None:
+def test_is_7_a_log_that_conflicts_with_the_snapshot_is_discarded() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", term=2, commit=1)
 
     server, effects = receive(server, install("3:2", term=2))
@@ -214,10 +214,10 @@ def test_is_7_a_log_that_tells_of_another_past_goes_whole() -> None:
     write = Persist(1, snapshot=snapshot("3:2"), base=at("3:2"), truncate_from=4)
     assert persisted(effects) == write
     assert (server.log.last_id, len(server.log)) == (at("3:2"), 0)
-    assert server.disk.last_index == 1, "only what was known to be committed stays true (W6)"
+    assert server.disk.last_index == 1, "only committed entries stay durable (W6)"
 
 
-def test_is_8_the_machine_is_replaced_and_goes_on_from_there() -> None:
+def test_is_8_the_state_machine_is_restored_before_later_entries_are_applied() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", commit=1)
     server, first = receive(server, install("3:1", term=1))
     server, _ = receive(server, append("3:1", "4:1", term=1, commit=4))
@@ -229,7 +229,7 @@ def test_is_8_the_machine_is_replaced_and_goes_on_from_there() -> None:
     assert server.last_applied == 4
 
 
-def test_is_8_the_last_configuration_comes_with_the_snapshot() -> None:
+def test_is_8_the_snapshots_configuration_is_adopted() -> None:
     other = Configuration.of({"n2": "n2:1", "n3": "n3:1", "n4": "n4:1"})
     request = InstallSnapshotRequest("n2", 1, snapshot("9:1", other))
 
@@ -240,7 +240,7 @@ def test_is_8_the_last_configuration_comes_with_the_snapshot() -> None:
     assert not may_campaign(server)
 
 
-def test_w11_restore_and_the_answer_wait_for_the_install() -> None:
+def test_w11_the_restore_and_the_response_wait_until_the_install_is_durable() -> None:
     server, effects = receive(follower("1:1", "2:1", commit=1), install("9:1", term=1))
 
     assert [one.after for one in answers(effects)] == [1]
@@ -249,7 +249,7 @@ def test_w11_restore_and_the_answer_wait_for_the_install() -> None:
     assert Restore(snapshot("9:1")) in effects
 
 
-def test_w11_recovery_asks_for_the_restore_that_a_crash_prevented() -> None:
+def test_w11_recovery_requests_a_restore_that_a_crash_prevented() -> None:
     _, behind = recover("n1", 2, SHORT, Vote(1), snapshot("9:1"), at("9:1"), (), 1)
     server, restored = recover("n1", 2, SHORT, Vote(1), snapshot("9:1"), at("9:1"), (), 9)
 
@@ -265,18 +265,18 @@ def test_w12_an_install_is_one_write_even_in_a_new_term() -> None:
     assert write == Persist(1, vote=Vote(2), snapshot=snapshot("9:2"), base=at("9:2"))
 
 
-def test_w6_an_install_cuts_what_older_writes_claim() -> None:
+def test_w6_an_install_invalidates_earlier_writes_of_the_discarded_entries() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", "3:2", term=2))
     server, _ = receive(server, install("3:3", term=3))
 
     server, effects = take(server, Persisted(1))
 
-    assert server.disk.last_index == 0, "what write 1 held is void"
+    assert server.disk.last_index == 0, "the entries of write 1 are discarded"
     assert not any(isinstance(one, Restore) for one in effects)
 
 
 @pytest.mark.parametrize("prev", ["0:0", "1:1", "2:1"])
-def test_ae_2_what_a_snapshot_stands_for_needs_no_proof(prev: str) -> None:
+def test_ae_2_a_previous_entry_inside_the_snapshot_counts_as_a_match(prev: str) -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", commit=4, limits=SHORT)
     server, _ = take(server, SnapshotTaken(4))
     index = at(prev).index
@@ -289,22 +289,22 @@ def test_ae_2_what_a_snapshot_stands_for_needs_no_proof(prev: str) -> None:
     assert getattr(answer, "match", None) == 5
 
 
-def test_an_install_from_a_second_leader_of_our_term_halts() -> None:
+def test_a_leader_halts_on_a_snapshot_from_another_leader_of_its_term() -> None:
     _, effects = receive(leader("1:1", term=1), install("9:1", term=2))
 
     assert isinstance(effects[-1], Halt)
 
 
-# On the leader.
+# Sending a snapshot.
 
 
-def test_5_1_a_peer_that_needs_what_is_gone_is_sent_a_snapshot_and_only_heartbeats() -> None:
+def test_5_1_a_peer_that_needs_compacted_entries_gets_a_snapshot_and_only_heartbeats() -> None:
     server, effects = receive(compacted(), refused("4:1", "1:1", term=2))
 
     assert [one.message for one in effects if isinstance(one, SendSnapshot)] == [
         InstallSnapshotRequest("n1", 2, snapshot("4:1"))
     ]
-    assert knows(server).mode == Installing(4)
+    assert progress_of(server).mode == Installing(4)
     server, silent = take(server, ClientRequested(((1, b"x"),)))
     assert not sent(silent, "n2")
     assert not streams(silent)
@@ -313,18 +313,18 @@ def test_5_1_a_peer_that_needs_what_is_gone_is_sent_a_snapshot_and_only_heartbea
     assert not streams(beat)
 
 
-def test_5_1_a_refused_heartbeat_shows_only_that_the_peer_lives() -> None:
+def test_5_1_a_rejected_heartbeat_during_an_install_only_marks_the_peer_as_active() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
-    before = knows(server)
+    before = progress_of(server)
 
     server, effects = receive(server, refused("3:1", "1:1", term=2))
 
-    assert knows(server).mode == before.mode
-    assert knows(server).recently_active
+    assert progress_of(server).mode == before.mode
+    assert progress_of(server).recently_active
     assert not streams(effects)
 
 
-def test_5_1_a_peer_must_hold_the_entry_before_the_next_one() -> None:
+def test_5_1_a_snapshot_is_sent_only_if_the_peer_lacks_the_last_compacted_entry() -> None:
     _, gone = receive(compacted(), refused("4:1", "2:1", term=2))
     _, there = receive(compacted(), refused("4:1", "3:1", term=2))
 
@@ -333,38 +333,38 @@ def test_5_1_a_peer_must_hold_the_entry_before_the_next_one() -> None:
 
 
 @pytest.mark.parametrize("match", [3, 4, 5])
-def test_5_1_an_answer_that_shows_the_logs_base_ends_the_wait(match: LogIndex) -> None:
+def test_5_1_replication_resumes_once_the_peer_has_all_compacted_entries(match: LogIndex) -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, effects = receive(server, InstallSnapshotResponse("n2", 2, match))
 
-    assert isinstance(knows(server).mode, Replicate)
-    assert knows(server).match_index == match
+    assert isinstance(progress_of(server).mode, Replicate)
+    assert progress_of(server).match_index == match
     expected = [f"{index}:{1 if index < 5 else 2}" for index in range(match + 1, 6)]
     fed = [[one.id for one in request.entries] for request in appends(effects) if request.entries]
     assert fed == ([[at(name) for name in expected]] if expected else [])
 
 
-def test_5_1_a_late_answer_from_before_the_base_does_not_end_the_wait() -> None:
+def test_5_1_a_stale_acknowledgement_does_not_end_the_wait_for_an_install() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, effects = receive(server, appended("1:1", 1, term=2))
 
-    assert knows(server).mode == Installing(4)
+    assert progress_of(server).mode == Installing(4)
     assert not streams(effects)
 
 
-def test_5_1_a_stream_that_arrived_is_asked_about_at_once() -> None:
+def test_5_1_a_peer_is_probed_as_soon_as_its_snapshot_has_been_sent() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, effects = take(server, SnapshotSent("n2", ok=True))
 
     (request,) = appends(effects)
     assert (request.prev_log_id, [one.id for one in request.entries]) == (at("4:1"), [at("5:2")])
-    assert knows(server).mode == Probe(waiting=True)
+    assert progress_of(server).mode == Probe(waiting=True)
 
 
-def test_5_1_a_stream_that_failed_is_tried_again_at_the_next_heartbeat() -> None:
+def test_5_1_a_snapshot_that_could_not_be_sent_is_retried_at_the_next_heartbeat() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, failed = take(server, SnapshotSent("n2", ok=False))
@@ -374,7 +374,7 @@ def test_5_1_a_stream_that_failed_is_tried_again_at_the_next_heartbeat() -> None
     assert streams(beat) == ["n2"]
 
 
-def test_5_1_who_is_silent_is_sent_no_copy_after_one_that_failed() -> None:
+def test_5_1_a_failed_snapshot_is_not_resent_to_a_silent_peer() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     for _ in range(2):
         server, _ = receive(server, appended("4:1", 5, term=2, source="n3"))
@@ -389,23 +389,23 @@ def test_5_1_who_is_silent_is_sent_no_copy_after_one_that_failed() -> None:
     assert streams(take(server, TimerExpired(Timer.HEARTBEAT))[1]) == ["n2"], "it is back"
 
 
-def test_5_1_the_end_of_one_stream_is_not_that_of_its_successor() -> None:
+def test_5_1_the_end_of_an_old_snapshot_stream_is_not_mistaken_for_the_current_one() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
-    server, _ = receive(server, append("4:1", term=3, source="n3"))  # it leads for a moment
+    server, _ = receive(server, append("4:1", term=3, source="n3"))  # n3 leads briefly
     server = _elected(server)
     server, effects = receive(server, refused("5:2", "1:1", term=4))
     assert streams(effects) == ["n2"]
 
     server, effects = take(server, SnapshotSent("n2", ok=True))
-    assert (knows(server).mode, effects) == (Installing(4), ())
+    assert (progress_of(server).mode, effects) == (Installing(4), ())
     server, effects = take(server, TimerExpired(Timer.HEARTBEAT))
     assert not streams(effects)
     _, effects = take(server, SnapshotSent("n2", ok=True))
-    assert len(appends(effects)) == 1, "that was the last one"
+    assert len(appends(effects)) == 1, "the current stream has ended"
 
 
 def _elected(server: Server) -> Server:
-    """*server* after the next election, which it wins by the vote of n3."""
+    """Return *server* after it has won the next election with n3's vote."""
     server, _ = take(server, TimerExpired(Timer.STICKINESS))
     server, _ = take(server, TimerExpired(Timer.ELECTION))
     term = server.current_term
@@ -414,11 +414,11 @@ def _elected(server: Server) -> Server:
     return durable(server)
 
 
-def test_5_1_a_later_copy_than_was_ordered_is_followed_by_no_other() -> None:
+def test_5_1_compaction_during_a_stream_leads_to_a_probe_before_another_snapshot() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     server, _ = take(server, ClientRequested(((1, b"x"), (2, b"y"))))
     server, _ = receive(durable(server), appended("5:2", 7, term=2, source="n3"))
-    server, _ = take(server, SnapshotTaken(7))  # which a store that keeps no copies sends now
+    server, _ = take(server, SnapshotTaken(7))  # the store may send this newer snapshot instead
 
     server, effects = take(durable(server), SnapshotSent("n2", ok=True))
 
@@ -426,10 +426,10 @@ def test_5_1_a_later_copy_than_was_ordered_is_followed_by_no_other() -> None:
     (request,) = appends(effects)
     assert request.prev_log_id == at("7:2")
     server, effects = receive(server, refused("7:2", "4:1", term=2))
-    assert streams(effects) == ["n2"], "it was the one that was ordered"
+    assert streams(effects) == ["n2"], "the peer got the older snapshot after all"
 
 
-def test_5_1_the_end_of_nobodys_stream_says_nothing() -> None:
+def test_5_1_the_end_of_an_unknown_snapshot_stream_is_ignored() -> None:
     server = compacted()
 
     for one in (server, follower()):

@@ -1,4 +1,4 @@
-"""Linearizable reads that a follower serves: its leader says what it must have applied.  §6.4"""
+"""Tests of linearizable reads on a follower, which asks its leader for the read index. §6.4"""
 
 from __future__ import annotations
 
@@ -46,38 +46,40 @@ from tests.core.building import (
 
 
 def following(*log: str) -> Server:
-    """n1 in term 2, of the leader n2, with *log* committed and applied."""
+    """Return n1 following n2 in term 2, with *log* committed and applied."""
     log = log or ("1:1", "2:2")
     server = follower(*log, term=2)
     return receive(server, append(log[-1], term=2, commit=len(log)))[0]
 
 
-def asked(number: int, *, source: NodeId = "n1", boot: int = 1, term: Term = 2) -> ReadIndexRequest:
-    """Question *number* of a boot."""
+def request(
+    number: int, *, source: NodeId = "n1", boot: int = 1, term: Term = 2
+) -> ReadIndexRequest:
+    """Return the read index request with this *number* and *boot*."""
     return ReadIndexRequest(source, term, boot, number)
 
 
-def answer(
+def response(
     number: int, index: int, *, source: NodeId = "n2", boot: int = 1, term: Term = 2
 ) -> ReadIndexResponse:
-    """The leader's answer to it."""
+    """Return the leader's response to a read index request."""
     return ReadIndexResponse(source, term, boot, number, index)
 
 
 # On the follower.
 
 
-def test_w15_a_follower_asks_its_leader_and_serves_from_its_own_machine() -> None:
+def test_w15_a_follower_requests_the_read_index_and_serves_the_read_itself() -> None:
     server, effects = take(following(), ReadRequested((1, 2)))
-    assert effects == (Send("n2", asked(1)),)
+    assert effects == (Send("n2", request(1)),)
 
-    server, effects = receive(server, answer(1, 2))
+    server, effects = receive(server, response(1, 2))
     assert effects == (ReadReady(1), ReadReady(2))
 
 
-def test_w15_a_follower_serves_once_it_has_applied_what_the_leader_said() -> None:
+def test_w15_a_follower_serves_a_read_only_after_applying_up_to_the_read_index() -> None:
     server, _ = take(following(), ReadRequested((1,)))
-    server, effects = receive(server, answer(1, 3))
+    server, effects = receive(server, response(1, 3))
     assert effects == ()
 
     server, _ = receive(server, append("2:2", "3:2", term=2, commit=3))
@@ -91,91 +93,93 @@ def test_w15_serving_one_read_keeps_a_read_with_a_later_index_waiting() -> None:
     reads = ((1, 3), (2, 4))
     for ref, index in reads:
         server, _ = take(server, ReadRequested((ref,)))
-        server, _ = receive(server, answer(ref, index))
+        server, _ = receive(server, response(ref, index))
 
     for ref, index in reads:
         server, effects = receive(server, append("4:2", term=2, commit=index))
         assert [one for one in effects if isinstance(one, ReadReady)] == [ReadReady(ref)]
 
 
-def test_w15_one_question_is_open_and_what_comes_meanwhile_waits_for_the_next() -> None:
+def test_w15_only_one_read_index_request_is_in_flight_and_later_reads_wait() -> None:
     server, _ = take(following(), ReadRequested((1,)))
     server, effects = take(server, ReadRequested((2,)))
     assert effects == ()
 
-    server, effects = receive(server, answer(1, 2))
-    assert effects == (ReadReady(1), Send("n2", asked(2)))
-    _, effects = receive(server, answer(2, 2))
+    server, effects = receive(server, response(1, 2))
+    assert effects == (ReadReady(1), Send("n2", request(2)))
+    _, effects = receive(server, response(2, 2))
     assert effects == (ReadReady(2),)
 
 
-def test_w15_a_question_is_asked_again_at_each_heartbeat_under_its_name() -> None:
+def test_w15_a_read_index_request_is_resent_with_the_same_number_at_each_heartbeat() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
     for _ in range(2):
         server, effects = receive(server, append("2:2", term=2, commit=2))
-        assert asked(1) in sent(effects, "n2")
+        assert request(1) in sent(effects, "n2")
     _, effects = receive(server, append("2:2", "3:2", term=2, commit=2))
-    assert asked(1) not in sent(effects), "entries come too often"
+    assert request(1) not in sent(effects), (
+        "appends with entries are too frequent to cause a resend"
+    )
 
 
-def test_w15_the_round_that_a_question_begins_is_no_reason_to_ask_again() -> None:
+def test_w15_the_first_append_of_a_new_read_round_does_not_cause_a_resend() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
     server, effects = receive(server, append("2:2", term=2, commit=2, round_=1))
-    assert asked(1) not in sent(effects, "n2")
+    assert request(1) not in sent(effects, "n2")
     server, effects = receive(server, append("2:2", term=2, commit=2, round_=1))
-    assert asked(1) in sent(effects, "n2"), "the heartbeat after it"
+    assert request(1) in sent(effects, "n2"), "the heartbeat after it"
 
 
-def test_w15_the_word_of_a_commit_is_no_reason_to_ask_again() -> None:
+def test_w15_an_append_that_advances_the_commit_index_does_not_cause_a_resend() -> None:
     server, _ = receive(following(), append("2:2", "3:2", term=2, commit=2))
     server, _ = take(server, ReadRequested((1,)))
 
     _, effects = receive(server, append("3:2", term=2, commit=3))
 
-    assert asked(1) not in sent(effects, "n2")
+    assert request(1) not in sent(effects, "n2")
 
 
-def test_w15_who_hears_its_leader_and_is_not_heard_refuses_reads_at_last() -> None:
-    server, refs, told = following(), count(1), []
+def test_w15_a_follower_eventually_rejects_reads_if_its_leader_never_responds() -> None:
+    server, refs, replies = following(), count(1), []
     for _ in range(10 * REPEATS):
         server, _ = take(server, ReadRequested((next(refs),)))
         server, effects = receive(server, append("2:2", term=2, commit=2))
-        told += [one for one in effects if isinstance(one, Reply)]
+        replies += [one for one in effects if isinstance(one, Reply)]
         assert isinstance(server.role, Follower)
         assert len(server.role.reads.refs()) <= REPEATS + 1
 
     refusal = Rejected(Reason.NOT_LEADER, "n2")
-    assert told == [Reply(ref, refusal) for ref in range(1, len(told) + 1)]
-    assert len(told) > 8 * REPEATS
+    assert replies == [Reply(ref, refusal) for ref in range(1, len(replies) + 1)]
+    assert len(replies) > 8 * REPEATS
 
 
-def test_w15_an_answer_to_another_question_serves_nothing() -> None:
+def test_w15_a_response_that_does_not_match_the_request_is_ignored() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
     for other in (
-        answer(2, 2),
-        answer(0, 2),
-        answer(1, 2, boot=2),
-        answer(1, 2, source="n3"),
-        answer(1, 2, term=1),
+        response(2, 2),
+        response(0, 2),
+        response(1, 2, boot=2),
+        response(1, 2, source="n3"),
+        response(1, 2, term=1),
     ):
         assert receive(server, other) == (server, ())
-    assert ReadReady(1) in receive(server, answer(1, 2))[1]
+    assert ReadReady(1) in receive(server, response(1, 2))[1]
 
 
-def test_w15_a_number_is_never_used_again_under_another_leader_either() -> None:
+def test_w15_request_numbers_are_not_reused_under_a_new_leader() -> None:
     server, _ = take(following(), ReadRequested((1,)))
     server, _ = receive(server, append("2:2", term=3, source="n3"))
 
     server, effects = take(server, ReadRequested((2,)))
 
-    assert asked(2, term=3) in sent(effects, "n3")
-    assert ReadReady(2) not in receive(server, answer(1, 2, source="n3", term=3))[1]
+    assert request(2, term=3) in sent(effects, "n3")
+    assert ReadReady(2) not in receive(server, response(1, 2, source="n3", term=3))[1]
 
 
-def test_w15_all_unanswered_reads_are_refused_when_the_leader_is_lost() -> None:
+def test_w15_all_pending_reads_are_rejected_when_the_leader_is_lost() -> None:
     def losses() -> Iterator[tuple[Event, Rejected]]:
         yield TimerExpired(Timer.ELECTION), Rejected(Reason.NOT_LEADER, None)
         another = append("2:2", term=3, source="n3")
@@ -184,21 +188,21 @@ def test_w15_all_unanswered_reads_are_refused_when_the_leader_is_lost() -> None:
         yield StorageFailed("no such disk"), Rejected(Reason.HALTED, None)
 
     waiting, _ = take(following(), ReadRequested((1,)))
-    waiting, _ = receive(waiting, answer(1, 9))  # which is not applied yet
+    waiting, _ = receive(waiting, response(1, 9))  # which is not applied yet
     waiting, _ = take(waiting, ReadRequested((2,)))
     waiting, _ = take(waiting, ReadRequested((3,)))
     for event, refusal in losses():
         _, effects = take(waiting, event)
-        told = [one for one in effects if isinstance(one, Reply)]
-        assert told == [Reply(ref, refusal) for ref in (1, 2, 3)]
+        replies = [one for one in effects if isinstance(one, Reply)]
+        assert replies == [Reply(ref, refusal) for ref in (1, 2, 3)]
         assert isinstance(effects[-1], Halt) == isinstance(event, StorageFailed)
 
 
-def test_w15_who_may_not_campaign_refuses_reads_too_when_its_leader_is_silent() -> None:
-    newcomer, _ = recover("n1", 1, Limits(), Vote(), None, ORIGIN, (), 0)
-    server, _ = receive(newcomer, append("0:0", term=2))
+def test_w15_a_non_voter_also_rejects_pending_reads_at_an_election_timeout() -> None:
+    joining, _ = recover("n1", 1, Limits(), Vote(), None, ORIGIN, (), 0)
+    server, _ = receive(joining, append("0:0", term=2))
     server, effects = take(server, ReadRequested((1,)))
-    assert sent(effects) == [asked(1)]
+    assert sent(effects) == [request(1)]
 
     server, effects = take(server, TimerExpired(Timer.ELECTION))
 
@@ -206,7 +210,7 @@ def test_w15_who_may_not_campaign_refuses_reads_too_when_its_leader_is_silent() 
     assert server.leader is None
 
 
-def test_w15_without_a_leader_a_read_is_refused() -> None:
+def test_w15_a_follower_without_a_leader_rejects_reads() -> None:
     _, effects = take(follower(term=2), ReadRequested((1,)))
     assert effects == (Reply(1, Rejected(Reason.NOT_LEADER, None)),)
 
@@ -214,56 +218,56 @@ def test_w15_without_a_leader_a_read_is_refused() -> None:
 # On the leader.
 
 
-def test_w15_a_question_is_answered_after_a_round_begun_since() -> None:
+def test_w15_the_leader_returns_a_read_index_only_after_a_new_round() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
-    server, effects = receive(server, asked(7, source="n3"))
+    server, effects = receive(server, request(7, source="n3"))
     assert effects == (), "it waits for the next round"
 
     server, effects = receive(server, appended("2:2", 2, term=2, round_=1))
     assert ReadReady(1) in effects
     assert not [one for one in sent(effects) if isinstance(one, ReadIndexResponse)]
     server, effects = receive(server, appended("2:2", 2, term=2, round_=2))
-    assert sent(effects, "n3") == [answer(7, 2, source="n1")]
+    assert sent(effects, "n3") == [response(7, 2, source="n1")]
 
 
-def test_w15_a_repeated_question_opens_no_other_round() -> None:
+def test_w15_a_duplicate_read_index_request_does_not_start_another_round() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
-    server, effects = receive(server, asked(7, source="n3"))
+    server, effects = receive(server, request(7, source="n3"))
     assert len(sent(effects)) == 2, "the round that it opens"
 
-    assert receive(server, asked(7, source="n3")) == (server, ())
-    server, _ = receive(server, asked(1, source="n2"))
-    assert receive(server, asked(1, source="n2")) == (server, ())
+    assert receive(server, request(7, source="n3")) == (server, ())
+    server, _ = receive(server, request(1, source="n2"))
+    assert receive(server, request(1, source="n2")) == (server, ())
 
 
-def test_w15_of_one_node_the_latest_question_waits() -> None:
+def test_w15_the_leader_keeps_only_the_latest_read_index_request_of_each_server() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
-    for late, boot in ((7, 1), (1, 2), (9, 1)):  # the last one is of a boot that is over
-        server, _ = receive(server, asked(late, source="n3", boot=boot))
+    for late, boot in ((7, 1), (1, 2), (9, 1)):  # the last one is from an earlier boot
+        server, _ = receive(server, request(late, source="n3", boot=boot))
 
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
     server, effects = receive(server, appended("2:2", 2, term=2, round_=2))
 
-    assert sent(effects, "n3") == [answer(1, 2, source="n1", boot=2)]
+    assert sent(effects, "n3") == [response(1, 2, source="n1", boot=2)]
 
 
-def test_w15_a_question_waits_for_the_first_commit_of_the_leaders_own_term() -> None:
-    server, _ = receive(leader("1:1", "2:1", term=1), asked(7, source="n3"))
+def test_w15_a_read_index_request_waits_for_the_first_commit_of_the_leaders_term() -> None:
+    server, _ = receive(leader("1:1", "2:1", term=1), request(7, source="n3"))
 
     server, effects = receive(server, refused("2:1", "1:1", term=2, round_=1))
     assert not [one for one in sent(effects) if isinstance(one, ReadIndexResponse)]
     _, effects = receive(server, appended("1:1", 3, term=2, round_=1))
-    assert answer(7, 3, source="n1") in sent(effects, "n3")
+    assert response(7, 3, source="n1") in sent(effects, "n3")
 
 
-def test_w15_who_does_not_lead_answers_no_question() -> None:
-    assert receive(following(), asked(7, source="n3"))[1] == ()
+def test_w15_a_follower_ignores_read_index_requests() -> None:
+    assert receive(following(), request(7, source="n3"))[1] == ()
 
 
-def test_w15_a_question_of_an_earlier_term_and_of_a_stranger_is_answered_like_any_other() -> None:
+def test_w15_a_read_index_request_from_a_non_member_in_an_earlier_term_is_answered() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
-    server, _ = receive(server, asked(7, source="n9", term=1))
+    server, _ = receive(server, request(7, source="n9", term=1))
     _, effects = receive(server, appended("2:2", 2, term=2, round_=1))
-    assert answer(7, 2, source="n1") in sent(effects, "n9")
+    assert response(7, 2, source="n1") in sent(effects, "n9")

@@ -1,6 +1,6 @@
-"""Every property of a step is seen to fail: a sound step, and a lie told about it.
+"""Shows that the invariants of a step can fail.
 
-The lies are small: one field of the value, or one effect, is not what it was.
+Each case takes a correct step, corrupts one field or effect, and expects a named violation.
 """
 
 from __future__ import annotations
@@ -74,13 +74,13 @@ from tests.core.building import (
 )
 
 SHORT = Limits(trailing_entries=1)
-"""One entry stays behind a snapshot."""
+"""Compaction keeps one entry that the snapshot covers."""
 
 Step: TypeAlias = tuple[Server, Event, Server, tuple[Effect, ...]]
 
 
 def of(server: Server, event: Event) -> Step:
-    """A sound step."""
+    """Take a correct step, and return its inputs and outputs."""
     return server, event, *step(server, event)
 
 
@@ -105,7 +105,7 @@ def reading() -> Step:
 
 
 def following() -> Step:
-    """A follower drops what contradicts its leader, appends, and learns of a commit."""
+    """A follower truncates conflicting entries, appends, and learns of a commit."""
     server = follower("1:1", "2:1", "3:1", term=2)
     return of(server, Received(append("1:1", "2:2", term=2, commit=1)))
 
@@ -126,7 +126,7 @@ def winning() -> Step:
 
 
 def leaving() -> Step:
-    """A leader that nobody answers steps down, with a command unfinished."""
+    """A leader without a quorum steps down, with a command pending."""
     server, _ = take(leader("1:1", term=1), ClientRequested(((1, b"x"),)))
     return of(server, TimerExpired(Timer.CHECK_QUORUM))
 
@@ -145,19 +145,19 @@ def taking() -> Step:
 
 
 def installing() -> Step:
-    """A follower installs a leader's snapshot in the place of its log."""
+    """A follower replaces its log with a leader's snapshot."""
     return of(follower("1:1", "2:1", commit=1), Received(_install("9:1")))
 
 
 def restoring() -> Step:
-    """An install becomes durable, and the machine follows it and goes on."""
+    """An install becomes durable. The state machine is restored, and applies a later entry."""
     server, _ = receive(follower("1:1", "2:1", commit=1), _install("3:1"))
     server, _ = receive(server, append("3:1", "4:1", term=1, commit=4))
     return of(server, Persisted(2))
 
 
 def sending() -> Step:
-    """A leader begins the stream of a snapshot."""
+    """A leader starts to send a snapshot."""
     server = leader("1:1", "2:1", "3:1", term=1, commit=3, limits=SHORT)
     server, _ = take(server, SnapshotTaken(3))
     return of(server, Received(refused("3:1", "1:1", term=2)))
@@ -177,13 +177,13 @@ def _ready() -> Server:
 
 
 def _removing(node: str) -> Server:
-    """A leader in the joint configuration without *node*; it alone holds that."""
+    """Return a leader that alone has the joint configuration that removes *node*."""
     server, _ = take(_ready(), _asking(" ".join({"n1", "n2", "n3"} - {node})))
     return durable(server)
 
 
 def admitting() -> Step:
-    """A leader takes in a learner."""
+    """A leader adds a learner."""
     return of(_ready(), _asking("n1 n2 n3", "n4"))
 
 
@@ -193,7 +193,7 @@ def changing() -> Step:
 
 
 def confirming() -> Step:
-    """A leader is asked for what is in force already."""
+    """A leader is asked for its current configuration."""
     return of(_ready(), _asking("n1 n2 n3"))
 
 
@@ -217,7 +217,7 @@ def retiring() -> Step:
 
 
 def asking() -> Step:
-    """A voter asks whether it could win."""
+    """A voter requests pre-votes."""
     return of(follower("1:1", term=1), TimerExpired(Timer.ELECTION))
 
 
@@ -226,23 +226,23 @@ def _install(last: str) -> InstallSnapshotRequest:
 
 
 def _snapshot(**changes: object) -> Callable[[Step], Step]:
-    """The snapshot, and its write, are other than they should be."""
+    """Corrupt the snapshot, both in the server and in its write."""
 
-    def change(told: Step) -> Step:
-        assert told[2].snapshot is not None
-        lie = replace(told[2].snapshot, **changes)  # type: ignore[arg-type]
-        written = _each(Persist, lambda one: replace(one, snapshot=lie))(told)
-        return _with(snapshot=lie)(written)
+    def change(taken: Step) -> Step:
+        assert taken[2].snapshot is not None
+        corrupted = replace(taken[2].snapshot, **changes)  # type: ignore[arg-type]
+        written = _each(Persist, lambda one: replace(one, snapshot=corrupted))(taken)
+        return _with(snapshot=corrupted)(written)
 
     return change
 
 
 def _with(**changes: object) -> Callable[[Step], Step]:
-    return lambda told: (told[0], told[1], replace(told[2], **changes), told[3])  # type: ignore[arg-type]
+    return lambda taken: (taken[0], taken[1], replace(taken[2], **changes), taken[3])  # type: ignore[arg-type]
 
 
 def _effects(change: Callable[[tuple[Effect, ...]], tuple[Effect, ...]]) -> Callable[[Step], Step]:
-    return lambda told: (*told[:3], change(told[3]))
+    return lambda taken: (*taken[:3], change(taken[3]))
 
 
 def _each(kind: type, change: Callable[..., Effect]) -> Callable[[Step], Step]:
@@ -259,105 +259,105 @@ def _answer(**changes: object) -> Callable[[Step], Step]:
     return _each(Send, change)
 
 
-def _told(outcome: Outcome) -> Callable[[Step], Step]:
+def _outcome(outcome: Outcome) -> Callable[[Step], Step]:
     return _each(Reply, lambda reply: replace(reply, outcome=outcome))
 
 
 def _role(**changes: object) -> Callable[[Step], Step]:
-    def change(told: Step) -> Step:
-        assert isinstance(told[2].role, Leader)
-        role = replace(told[2].role, **changes)  # type: ignore[arg-type]
-        return told[0], told[1], replace(told[2], role=role), told[3]
+    def change(taken: Step) -> Step:
+        assert isinstance(taken[2].role, Leader)
+        role = replace(taken[2].role, **changes)  # type: ignore[arg-type]
+        return taken[0], taken[1], replace(taken[2], role=role), taken[3]
 
     return change
 
 
-def _nobody_answered(told: Step) -> Step:
-    assert isinstance(told[2].role, Leader)
+def _nobody_answered(taken: Step) -> Step:
+    assert isinstance(taken[2].role, Leader)
     progress = tuple(
-        (peer, replace(one, match_index=0, read_round=0)) for peer, one in told[2].role.progress
+        (peer, replace(one, match_index=0, read_round=0)) for peer, one in taken[2].role.progress
     )
-    return _role(progress=progress)(told)
+    return _role(progress=progress)(taken)
 
 
 def _disk(**changes: object) -> Callable[[Step], Step]:
-    return lambda told: _with(disk=replace(told[2].disk, **changes))(told)  # type: ignore[arg-type]
+    return lambda taken: _with(disk=replace(taken[2].disk, **changes))(taken)  # type: ignore[arg-type]
 
 
-def _sticky_before(told: Step) -> Step:
-    return replace(told[0], role=Follower(sticky=True)), *told[1:]
+def _sticky_before(taken: Step) -> Step:
+    return replace(taken[0], role=Follower(sticky=True)), *taken[1:]
 
 
-def _led_before(told: Step) -> Step:
-    return replace(told[0], role=leader("1:1", term=1).role), *told[1:]
+def _led_before(taken: Step) -> Step:
+    return replace(taken[0], role=leader("1:1", term=1).role), *taken[1:]
 
 
-def _committed_before(told: Step) -> Step:
-    return replace(told[0], commit_index=2), told[1], replace(told[2], commit_index=2), told[3]
+def _committed_before(taken: Step) -> Step:
+    return replace(taken[0], commit_index=2), taken[1], replace(taken[2], commit_index=2), taken[3]
 
 
 def _by(event: Event) -> Callable[[Step], Step]:
-    return lambda told: (told[0], event, *told[2:])
+    return lambda taken: (taken[0], event, *taken[2:])
 
 
-def _silently_by_a_timer(told: Step) -> Step:
-    kept = tuple(effect for effect in told[3] if not isinstance(effect, Send))
-    return told[0], TimerExpired(Timer.STICKINESS), told[2], kept
+def _silently_by_a_timer(taken: Step) -> Step:
+    kept = tuple(effect for effect in taken[3] if not isinstance(effect, Send))
+    return taken[0], TimerExpired(Timer.STICKINESS), taken[2], kept
 
 
-def _later_index(told: Step) -> Step:
-    role = told[0].role
+def _later_index(taken: Step) -> Step:
+    role = taken[0].role
     assert isinstance(role, Leader)
     assert role.reads.open is not None
     reads = replace(role.reads, open=replace(role.reads.open, read_index=9))
-    return replace(told[0], role=replace(role, reads=reads)), *told[1:]
+    return replace(taken[0], role=replace(role, reads=reads)), *taken[1:]
 
 
-def _doubted(told: Step) -> Step:
-    return (*_role(proposals=())(told)[:3], (*told[3], Reply(1, Unknown(None))))
+def _reported_unknown(taken: Step) -> Step:
+    return (*_role(proposals=())(taken)[:3], (*taken[3], Reply(1, Unknown(None))))
 
 
-def _in_a_later_term(told: Step) -> Step:
-    kept = tuple(effect for effect in told[3] if not isinstance(effect, Send))
+def _in_a_later_term(taken: Step) -> Step:
+    kept = tuple(effect for effect in taken[3] if not isinstance(effect, Send))
     later = Vote(3, "n1")
-    old, new = (replace(one, vote=later, disk=replace(one.disk, vote=later)) for one in told[:3:2])
-    return old, told[1], new, kept
+    old, new = (replace(one, vote=later, disk=replace(one.disk, vote=later)) for one in taken[:3:2])
+    return old, taken[1], new, kept
 
 
-def _already_there(told: Step) -> Step:
-    unwritten = _each(Persist, lambda one: replace(one, snapshot=None))(told)
-    return replace(told[0], snapshot=told[2].snapshot), *unwritten[1:]
+def _already_there(taken: Step) -> Step:
+    unwritten = _each(Persist, lambda one: replace(one, snapshot=None))(taken)
+    return replace(taken[0], snapshot=taken[2].snapshot), *unwritten[1:]
 
 
-def _by_another_install(told: Step) -> Step:
-    kept = tuple(effect for effect in told[3] if not isinstance(effect, Send))
-    return told[0], Received(_install("8:1")), told[2], kept
+def _by_another_install(taken: Step) -> Step:
+    kept = tuple(effect for effect in taken[3] if not isinstance(effect, Send))
+    return taken[0], Received(_install("8:1")), taken[2], kept
 
 
 def _appends(configuration: Configuration) -> Callable[[Step], Step]:
-    """The step appends another *configuration* at the log's end."""
+    """Make the step append *configuration* instead of its last entry."""
 
-    def change(told: Step) -> Step:
-        old, event, new, effects = told
+    def change(taken: Step) -> Step:
+        old, event, new, effects = taken
         last = replace(new.log[new.log.last_index], payload=configuration)
         write = next(one for one in effects if isinstance(one, Persist))
-        lie = replace(
+        corrupted = replace(
             new,
             log=old.log.append((last,)),
             membership=Membership(configuration, last.index, new.membership.leaving),
         )
-        assert isinstance(lie.role, Leader)
-        known = dict(lie.role.progress)
-        fed = tuple((peer, known.get(peer, Progress(last.index))) for peer in lie.peers)
-        lie = replace(lie, role=replace(lie.role, progress=fed))
+        assert isinstance(corrupted.role, Leader)
+        known = dict(corrupted.role.progress)
+        fed = tuple((peer, known.get(peer, Progress(last.index))) for peer in corrupted.peers)
+        corrupted = replace(corrupted, role=replace(corrupted.role, progress=fed))
         rest = tuple(one for one in effects if one is not write and not isinstance(one, Send))
-        return old, event, lie, (replace(write, entries=(last,)), *rest)
+        return old, event, corrupted, (replace(write, entries=(last,)), *rest)
 
     return change
 
 
-def _uncommitted_before(told: Step) -> Step:
-    old, event, new, effects = told
+def _uncommitted_before(taken: Step) -> Step:
+    old, event, new, effects = taken
     return (
         replace(old, membership=replace(old.membership, index=old.commit_index + 1)),
         event,
@@ -366,43 +366,43 @@ def _uncommitted_before(told: Step) -> Step:
     )
 
 
-def _in_force_elsewhere(told: Step) -> Step:
+def _in_force_elsewhere(taken: Step) -> Step:
     return _each(Reply, lambda reply: replace(reply, outcome=Committed(2, 2)))(
-        _by(_asking("n1 n2"))(told)
+        _by(_asking("n1 n2"))(taken)
     )
 
 
-def _before_the_joint_one_commits(told: Step) -> Step:
-    old, event, new, effects = told
+def _before_the_joint_one_commits(taken: Step) -> Step:
+    old, event, new, effects = taken
     kept = tuple(one for one in effects if isinstance(one, Persist))
-    lie = replace(new, commit_index=old.commit_index, last_applied=old.last_applied)
-    return old, event, lie, kept
+    corrupted = replace(new, commit_index=old.commit_index, last_applied=old.last_applied)
+    return old, event, corrupted, kept
 
 
-def _knows_no_learner(told: Step) -> Step:
-    role = told[2].role
+def _knows_no_learner(taken: Step) -> Step:
+    role = taken[2].role
     assert isinstance(role, Leader)
-    return _role(progress=tuple(pair for pair in role.progress if pair[0] != "n4"))(told)
+    return _role(progress=tuple(pair for pair in role.progress if pair[0] != "n4"))(taken)
 
 
-def _leads_on(told: Step) -> Step:
-    kept = tuple(one for one in told[3] if not isinstance(one, CancelTimer))
-    role = told[0].role
+def _leads_on(taken: Step) -> Step:
+    kept = tuple(one for one in taken[3] if not isinstance(one, CancelTimer))
+    role = taken[0].role
     assert isinstance(role, Leader)
     fed = tuple((peer, replace(one, match_index=4)) for peer, one in role.progress)
-    return _with(role=replace(role, progress=fed, proposals=()))((*told[:3], kept))
+    return _with(role=replace(role, progress=fed, proposals=()))((*taken[:3], kept))
 
 
-def _learner_before(told: Step) -> Step:
-    lie = Entry(1, 1, _group("n2 n3", "n1"))
-    log = Log(entries=(lie,))
-    old = replace(told[0], log=log, membership=Membership(_group("n2 n3", "n1"), 1))
-    return old, told[1], replace(told[2], log=log, membership=old.membership), told[3]
+def _learner_before(taken: Step) -> Step:
+    corrupted = Entry(1, 1, _group("n2 n3", "n1"))
+    log = Log(entries=(corrupted,))
+    old = replace(taken[0], log=log, membership=Membership(_group("n2 n3", "n1"), 1))
+    return old, taken[1], replace(taken[2], log=log, membership=old.membership), taken[3]
 
 
-def _not_to_the_leaver(told: Step) -> Step:
-    kept = tuple(one for one in told[3] if not (isinstance(one, Send) and one.to == "n3"))
-    return (*told[:3], kept)
+def _not_to_the_leaver(taken: Step) -> Step:
+    kept = tuple(one for one in taken[3] if not (isinstance(one, Send) and one.to == "n3"))
+    return (*taken[:3], kept)
 
 
 def _of_another(sent: SendSnapshot) -> Effect:
@@ -434,7 +434,7 @@ def refusing_the_past() -> Step:
     return of(follower("1:1", term=2), Received(append("1:1", term=1)))
 
 
-LIES: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
+CORRUPTIONS: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
     ("TermMonotone", proposing, _with(vote=Vote(1, "n1"))),
     ("VoteOnce", proposing, _with(vote=Vote(2, "n2"))),
     ("CommitMonotone", committing, _with(commit_index=1)),
@@ -480,16 +480,16 @@ LIES: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
         committing,
         _each(Reply, lambda one: replace(one, outcome=Committed(2, 2))),
     ),
-    ("NeverRejectProposed", leaving, _told(Rejected(Reason.NOT_LEADER, None))),
+    ("NeverRejectProposed", leaving, _outcome(Rejected(Reason.NOT_LEADER, None))),
     ("ReadByQuorum", reading, _nobody_answered),
     (
         "ReadByLeadersWord",
         reading,
-        lambda told: (*told[:2], replace(told[2], role=Follower()), told[3]),
+        lambda taken: (*taken[:2], replace(taken[2], role=Follower()), taken[3]),
     ),
     ("ReadApplied", reading, _later_index),
     ("ReadInOwnTerm", reading, _role(term_start=3)),
-    ("UnknownWasProposed", proposing, _doubted),
+    ("UnknownWasProposed", proposing, _reported_unknown),
     ("SnapshotMonotone", taking, _with(snapshot=None)),
     ("SnapshotPrefix", taking, _snapshot(configuration=NOBODY)),
     ("SnapshotPrefix", taking, _snapshot(last_included_term=2)),
@@ -532,22 +532,22 @@ LIES: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
 ]
 
 
-@pytest.mark.parametrize("make", dict.fromkeys(make for _, make, _ in LIES))
-def test_a_sound_step_breaks_nothing(make: Callable[[], Step]) -> None:
+@pytest.mark.parametrize("make", dict.fromkeys(make for _, make, _ in CORRUPTIONS))
+def test_a_correct_step_violates_no_invariant(make: Callable[[], Step]) -> None:
     check_step(*make())
 
 
-@pytest.mark.parametrize("name,make,lie", LIES, ids=[name for name, _, _ in LIES])
-def test_a_lie_about_a_step_is_found_out(
-    name: str, make: Callable[[], Step], lie: Callable[[Step], Step]
+@pytest.mark.parametrize("name,make,corrupt", CORRUPTIONS, ids=[name for name, _, _ in CORRUPTIONS])
+def test_a_corrupted_step_violates_the_expected_invariant(
+    name: str, make: Callable[[], Step], corrupt: Callable[[Step], Step]
 ) -> None:
     with pytest.raises(InvariantViolation) as caught:
-        check_step(*lie(make()))
+        check_step(*corrupt(make()))
 
     assert caught.value.name == name
 
 
-def test_what_follows_an_installed_snapshot_followed_its_end_before() -> None:
+def test_keeping_entries_after_a_snapshot_that_does_not_match_the_log_is_a_violation() -> None:
     log = follower("1:1", "2:1", "3:1", "4:1", commit=1)
     kept = of(log, Received(_install("3:1")))
     check_step(*kept)
@@ -559,7 +559,7 @@ def test_what_follows_an_installed_snapshot_followed_its_end_before() -> None:
         check_snapshots(other, *kept[1:])
 
 
-def test_an_answer_of_an_earlier_term_is_not_to_be_heeded() -> None:
+def test_acting_on_a_response_from_an_earlier_term_is_a_violation() -> None:
     old, _, new, effects = winning()
     late = Received(vote(term=1))
     check_step(*of(old, late))

@@ -1,4 +1,4 @@
-"""Every property of a cluster is seen to fail: a sound cluster, and a lie told about it."""
+"""Shows that the invariants of a cluster can fail, by corrupting a correct cluster."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from tests.core.building import at
 
 Servers = dict[NodeId, Server]
 Disks = dict[NodeId, Image]
-Lie = Callable[[Servers, Disks], tuple[Message, ...]]
+Corruption = Callable[[Servers, Disks], tuple[Message, ...]]
 
 LAST = 3
-"""The index of the one command, which all hold and know to be committed."""
+"""The index of the only command, which every server has and knows to be committed."""
 
 
-def sound() -> tuple[Servers, Disks, History]:
-    """Three servers, led by n1 in term 2, and what their cluster has decided."""
+def correct_cluster() -> tuple[Servers, Disks, History]:
+    """Return three servers, led by n1 in term 2, with their disks and their history."""
     cluster = CoreCluster(3)
     for node in cluster.running:
         cluster.expire(node, Timer.STICKINESS)
@@ -55,7 +55,7 @@ def sound() -> tuple[Servers, Disks, History]:
 
 
 def with_last(log: Log, last: Entry) -> Log:
-    """*log* with *last* in the place of its last entry."""
+    """Return *log* with its last entry replaced by *last*."""
     return Log(log.base, (*log.between(1, LAST - 1), last))
 
 
@@ -78,7 +78,7 @@ def promised_and_not_written(servers: Servers, disks: Disks) -> tuple[Message, .
     return (RequestVoteResponse("n2", 2, True),)
 
 
-def elected_by_who_may_forget(servers: Servers, disks: Disks) -> tuple[Message, ...]:
+def elected_without_durable_votes(servers: Servers, disks: Disks) -> tuple[Message, ...]:
     servers["n1"] = replace(servers["n1"], commit_index=1)
     for node in ("n2", "n3"):
         disks[node] = replace(disks[node], vote=Vote(1))
@@ -137,13 +137,13 @@ def installed_on_the_way(servers: Servers, disks: Disks) -> tuple[Message, ...]:
     return (InstallSnapshotResponse("n2", 2, LAST + 1),)
 
 
-def of_what_nobody_committed(servers: Servers, disks: Disks) -> tuple[Message, ...]:
+def snapshot_of_uncommitted_entries(servers: Servers, disks: Disks) -> tuple[Message, ...]:
     snapshot = Snapshot(LAST + 1, 2, servers["n2"].configuration)
     servers["n2"] = replace(servers["n2"], snapshot=snapshot)
     return ()
 
 
-def with_two_changes_under_way(servers: Servers, disks: Disks) -> tuple[Message, ...]:
+def with_two_pending_changes(servers: Servers, disks: Disks) -> tuple[Message, ...]:
     leader = servers["n1"]
     changes = [
         Entry(2, LAST + 1, leader.configuration.entering(Configuration.of({"n1": "n1:1"}))),
@@ -158,12 +158,12 @@ def with_another_configuration(servers: Servers, disks: Disks) -> tuple[Message,
     return ()
 
 
-LIES: list[tuple[str, Lie]] = [
+CORRUPTIONS: list[tuple[str, Corruption]] = [
     ("ElectionSafety", two_lead),
     ("VoteOnce", voted_twice),
     ("VoteTruth", asks_before_it_voted),
     ("VoteTruth", promised_and_not_written),
-    ("OfficeDurable", elected_by_who_may_forget),
+    ("OfficeDurable", elected_without_durable_votes),
     ("LogMatching", another_command),
     ("StateMachineSafety", another_entry_committed),
     ("LeaderCompleteness", leads_without_it),
@@ -172,25 +172,27 @@ LIES: list[tuple[str, Lie]] = [
     ("MatchTruth", believed_of_a_peer),
     ("AckTruth", claimed_on_the_way),
     ("AckTruth", installed_on_the_way),
-    ("SnapshotPrefix", of_what_nobody_committed),
+    ("SnapshotPrefix", snapshot_of_uncommitted_entries),
     ("SnapshotPrefix", with_another_configuration),
-    ("OneUncommittedConfig", with_two_changes_under_way),
+    ("OneUncommittedConfig", with_two_pending_changes),
 ]
 
 
-@pytest.mark.parametrize("name,lie", LIES, ids=[name for name, _ in LIES])
-def test_a_lie_about_a_cluster_is_found_out(name: str, lie: Lie) -> None:
-    servers, disks, history = sound()
+@pytest.mark.parametrize("name,corrupt", CORRUPTIONS, ids=[name for name, _ in CORRUPTIONS])
+def test_a_corrupted_cluster_violates_the_expected_invariant(
+    name: str, corrupt: Corruption
+) -> None:
+    servers, disks, history = correct_cluster()
     check_cluster(Cluster(servers, disks), history)
 
-    messages = lie(servers, disks)
+    messages = corrupt(servers, disks)
 
     with pytest.raises(InvariantViolation) as caught:
         check_cluster(Cluster(servers, disks, messages), history)
     assert caught.value.name == name
 
 
-def test_a_server_that_forgot_what_its_disk_has_is_found_out() -> None:
+def test_a_server_whose_term_is_behind_its_disk_is_a_violation() -> None:
     cluster = CoreCluster(3)
     cluster.nodes["n2"].server = replace(cluster["n2"], vote=Vote(0))
 
@@ -198,7 +200,7 @@ def test_a_server_that_forgot_what_its_disk_has_is_found_out() -> None:
         cluster.check()
 
 
-def test_what_only_a_crashed_server_knew_to_be_committed_is_remembered() -> None:
+def test_the_history_remembers_a_commit_that_only_a_crashed_server_knew_of() -> None:
     cluster = CoreCluster(3)
     cluster.expire("n2", Timer.STICKINESS)
     cluster.campaign("n1")

@@ -1,4 +1,4 @@
-"""Every property of a step of a transfer (§3.10) is seen to fail by a small lie about it."""
+"""Shows that the invariants of a leadership transfer (§3.10) can fail, by corrupting a step."""
 
 from __future__ import annotations
 
@@ -41,38 +41,38 @@ from tests.core.building import append, at, durable, follower, receive, take
 from tests.core.test_membership import ready
 
 Step: TypeAlias = tuple[Server, Event, Server, tuple[Effect, ...]]
-Lie: TypeAlias = Callable[[Step], Step]
+Corruption: TypeAlias = Callable[[Step], Step]
 
 
 def of(server: Server, event: Event) -> Step:
-    """A sound step."""
+    """Take a correct step, and return its inputs and outputs."""
     return server, event, *step(server, event)
 
 
 def telling() -> Step:
-    """A leader tells n2 to campaign."""
+    """A leader sends TimeoutNow to n2."""
     return of(ready(), TransferRequested(1, "n2"))
 
 
 def proposing() -> Step:
-    """A leader that hands nothing over appends a command."""
+    """A leader without a pending transfer appends a command."""
     return of(ready(), ClientRequested(((2, b"x"),)))
 
 
 def handing_over() -> Step:
-    """A leader sees the term of the one it told."""
+    """A leader receives the vote request of its target."""
     server, _ = take(ready(), TransferRequested(1, "n2"))
     return of(server, Received(RequestVoteRequest("n2", 3, at("2:2"), leadership_transfer=True)))
 
 
 def expiring() -> Step:
-    """A transfer whose word is out expires."""
+    """A transfer expires after TimeoutNow was sent."""
     server, _ = take(ready(), TransferRequested(1, "n2"))
     return of(server, TimerExpired(Timer.TRANSFER))
 
 
 def giving_up() -> Step:
-    """A transfer whose target was not told yet expires."""
+    """A transfer expires before TimeoutNow was sent."""
     server, _ = take(ready(), ClientRequested(((2, b"x"),)))
     server, _ = take(durable(server), TransferRequested(1, "n2"))
     return of(server, TimerExpired(Timer.TRANSFER))
@@ -84,7 +84,7 @@ def refusing() -> Step:
 
 
 def campaigning() -> Step:
-    """A follower is told to campaign."""
+    """A follower receives TimeoutNow."""
     server, _ = receive(follower("1:1", term=1), append("1:1", "2:2", term=2))
     return of(durable(server), Received(TimeoutNow("n2", 2)))
 
@@ -94,69 +94,69 @@ def _leads(server: Server, **changes: object) -> Server:
     return replace(server, role=replace(server.role, **changes))  # type: ignore[arg-type]
 
 
-def _role(**changes: object) -> Lie:
-    return lambda told: (*told[:2], _leads(told[2], **changes), told[3])
+def _role(**changes: object) -> Corruption:
+    return lambda taken: (*taken[:2], _leads(taken[2], **changes), taken[3])
 
 
-def _role_before(**changes: object) -> Lie:
-    return lambda told: (_leads(told[0], **changes), *told[1:])
+def _role_before(**changes: object) -> Corruption:
+    return lambda taken: (_leads(taken[0], **changes), *taken[1:])
 
 
-def _by(event: Event) -> Lie:
-    return lambda told: (told[0], event, *told[2:])
+def _by(event: Event) -> Corruption:
+    return lambda taken: (taken[0], event, *taken[2:])
 
 
-def _told(outcome: Outcome) -> Lie:
-    def change(told: Step) -> Step:
+def _outcome(outcome: Outcome) -> Corruption:
+    def change(taken: Step) -> Step:
         effects = (
-            replace(one, outcome=outcome) if isinstance(one, Reply) else one for one in told[3]
+            replace(one, outcome=outcome) if isinstance(one, Reply) else one for one in taken[3]
         )
-        return (*told[:3], tuple(effects))
+        return (*taken[:3], tuple(effects))
 
     return change
 
 
-def _to_another(told: Step) -> Step:
-    effects = (replace(one, to="n3") if isinstance(one, Send) else one for one in told[3])
-    return (*told[:3], tuple(effects))
+def _to_another(taken: Step) -> Step:
+    effects = (replace(one, to="n3") if isinstance(one, Send) else one for one in taken[3])
+    return (*taken[:3], tuple(effects))
 
 
-def _unasked(told: Step) -> Step:
-    return told[0], TimerExpired(Timer.STICKINESS), _leads(told[2], transfer=None), told[3]
+def _unasked(taken: Step) -> Step:
+    return taken[0], TimerExpired(Timer.STICKINESS), _leads(taken[2], transfer=None), taken[3]
 
 
-def _to_a_learner(told: Step) -> Step:
+def _to_a_learner(taken: Step) -> Step:
     configuration = Configuration.of({"n1": "n1:1", "n3": "n3:1"}, {"n2": "n2:1"})
-    log = Log(entries=(Entry(1, 1, configuration), *told[2].log.between(2, 2)))
+    log = Log(entries=(Entry(1, 1, configuration), *taken[2].log.between(2, 2)))
     members = Membership(configuration, 1)
-    old, new = (replace(one, log=log, membership=members) for one in (told[0], told[2]))
-    return old, told[1], new, told[3]
+    old, new = (replace(one, log=log, membership=members) for one in (taken[0], taken[2]))
+    return old, taken[1], new, taken[3]
 
 
-def _behind(told: Step) -> Step:
+def _behind(taken: Step) -> Step:
     progress = (("n2", Progress(2, 1)), ("n3", Progress(3, 2)))
-    return _role(progress=progress)(told)
+    return _role(progress=progress)(taken)
 
 
-def _campaigns_like_anybody(told: Step) -> Step:
+def _campaigns_like_anybody(taken: Step) -> Step:
     def change(one: Effect) -> Effect:
         if isinstance(one, Send) and isinstance(one.message, RequestVoteRequest):
             return replace(one, message=replace(one.message, leadership_transfer=False))
         return one
 
-    return (*told[:3], tuple(change(one) for one in told[3]))
+    return (*taken[:3], tuple(change(one) for one in taken[3]))
 
 
-def _without_requests(told: Step) -> Step:
-    return (*told[:3], tuple(one for one in told[3] if not isinstance(one, Send)))
+def _without_requests(taken: Step) -> Step:
+    return (*taken[:3], tuple(one for one in taken[3] if not isinstance(one, Send)))
 
 
-def _unsaid(told: Step) -> Step:
-    """As if the transfer had been under way before, and its word unsaid still."""
-    return _role(transfer=Transfer(1, "n2"))(_role_before(transfer=Transfer(1, "n2"))(told))
+def _during_a_transfer(taken: Step) -> Step:
+    """Pretend that a transfer was already pending, and that TimeoutNow has not been sent."""
+    return _role(transfer=Transfer(1, "n2"))(_role_before(transfer=Transfer(1, "n2"))(taken))
 
 
-LIES: list[tuple[str, Callable[[], Step], Lie]] = [
+CORRUPTIONS: list[tuple[str, Callable[[], Step], Corruption]] = [
     ("AnswerOnce", telling, _role(transfer=None)),
     ("AnswerOnce", telling, _role(transfer=Transfer(7, "n2", told=True))),
     ("TransferIsAsked", telling, _unasked),
@@ -164,33 +164,35 @@ LIES: list[tuple[str, Callable[[], Step], Lie]] = [
     ("TimeoutNowOnce", telling, _role(transfer=Transfer(1, "n2"))),
     ("TransferToVoter", telling, _to_a_learner),
     ("TransferToCaughtUp", telling, _behind),
-    ("TransferStillsTheLog", proposing, _unsaid),
-    ("TransferAnswerIsTrue", handing_over, _told(HandedOver("n3"))),
-    ("TransferAnswerIsTrue", handing_over, _told(Rejected(Reason.NOT_LEADER, None))),
+    ("TransferStillsTheLog", proposing, _during_a_transfer),
+    ("TransferAnswerIsTrue", handing_over, _outcome(HandedOver("n3"))),
+    ("TransferAnswerIsTrue", handing_over, _outcome(Rejected(Reason.NOT_LEADER, None))),
     ("TransferAnswerIsTrue", handing_over, _role_before(transfer=Transfer(1, "n2"))),
-    ("TransferAnswerIsTrue", expiring, _told(HandedOver("n2"))),
-    ("TransferAnswerIsTrue", expiring, _told(Rejected(Reason.TARGET_BEHIND, "n1"))),
-    ("TransferAnswerIsTrue", giving_up, _told(Unknown("n1"))),
-    ("TransferAnswerIsTrue", refusing, _told(HandedOver("n2"))),
-    ("CommittedIsOwnEntry", refusing, _told(Committed(1, 1))),
+    ("TransferAnswerIsTrue", expiring, _outcome(HandedOver("n2"))),
+    ("TransferAnswerIsTrue", expiring, _outcome(Rejected(Reason.TARGET_BEHIND, "n1"))),
+    ("TransferAnswerIsTrue", giving_up, _outcome(Unknown("n1"))),
+    ("TransferAnswerIsTrue", refusing, _outcome(HandedOver("n2"))),
+    ("CommittedIsOwnEntry", refusing, _outcome(Committed(1, 1))),
     ("LoyaltyIsWaivedByTheLeader", campaigning, _campaigns_like_anybody),
     ("LoyaltyIsWaivedByTheLeader", campaigning, _by(Received(TimeoutNow("n2", 1)))),
     (
         "PreVoteFirst",
         campaigning,
-        lambda told: _by(TimerExpired(Timer.ELECTION))(_without_requests(told)),
+        lambda taken: _by(TimerExpired(Timer.ELECTION))(_without_requests(taken)),
     ),
 ]
 
 
-@pytest.mark.parametrize("make", dict.fromkeys(make for _, make, _ in LIES))
-def test_a_sound_step_of_a_transfer_breaks_nothing(make: Callable[[], Step]) -> None:
+@pytest.mark.parametrize("make", dict.fromkeys(make for _, make, _ in CORRUPTIONS))
+def test_a_correct_transfer_step_violates_no_invariant(make: Callable[[], Step]) -> None:
     check_step(*make())
 
 
-@pytest.mark.parametrize("name,make,lie", LIES, ids=[name for name, _, _ in LIES])
-def test_a_lie_about_a_transfer_is_found_out(name: str, make: Callable[[], Step], lie: Lie) -> None:
+@pytest.mark.parametrize("name,make,corrupt", CORRUPTIONS, ids=[name for name, _, _ in CORRUPTIONS])
+def test_a_corrupted_transfer_step_violates_the_expected_invariant(
+    name: str, make: Callable[[], Step], corrupt: Corruption
+) -> None:
     with pytest.raises(InvariantViolation) as caught:
-        check_step(*lie(make()))
+        check_step(*corrupt(make()))
 
     assert caught.value.name == name

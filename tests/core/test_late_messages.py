@@ -1,6 +1,6 @@
-"""What comes late, twice, or in the wrong order says nothing; each time another thing would break.
+"""Tests of messages that arrive late, twice or out of order.
 
-Named by the section that asks for it.
+A test's name starts with the section or rule that it checks.
 """
 
 from __future__ import annotations
@@ -49,12 +49,12 @@ from tests.core.building import (
 
 
 def progress_of(server: Server, peer: str) -> Progress:
-    """What the leader *server* knows of *peer*."""
+    """Return the leader's progress record for *peer*."""
     assert isinstance(server.role, Leader)
     return dict(server.role.progress)[peer]
 
 
-def test_9_6_a_promise_of_an_earlier_term_is_not_counted() -> None:
+def test_9_6_a_pre_vote_from_an_earlier_term_is_not_counted() -> None:
     server, _ = take(follower("1:1", term=3), TimerExpired(Timer.ELECTION))
 
     server, effects = receive(server, PreVoteResponse("n2", 2, vote_granted=True))
@@ -62,7 +62,7 @@ def test_9_6_a_promise_of_an_earlier_term_is_not_counted() -> None:
     assert (server.role, effects) == (PreCandidate(frozenset({"n1"})), ())
 
 
-def test_9_6_a_late_promise_is_no_vote_and_begins_no_other_campaign() -> None:
+def test_9_6_a_candidate_ignores_a_late_pre_vote() -> None:
     server = candidate("1:1", term=1)
 
     server, effects = receive(server, PreVoteResponse("n3", 2, vote_granted=True))
@@ -71,7 +71,7 @@ def test_9_6_a_late_promise_is_no_vote_and_begins_no_other_campaign() -> None:
     assert server.current_term == 2
 
 
-def test_3_5_an_answer_of_an_earlier_term_is_not_counted() -> None:
+def test_3_5_an_append_response_from_an_earlier_term_is_ignored() -> None:
     server = leader("1:1", "2:1", "3:1", term=3)
 
     same, effects = receive(server, appended("2:1", 3, term=2))
@@ -79,7 +79,7 @@ def test_3_5_an_answer_of_an_earlier_term_is_not_counted() -> None:
     assert (same, effects) == (server, ())
 
 
-def test_3_5_a_refusal_of_another_guess_than_the_one_under_way_changes_nothing() -> None:
+def test_3_5_the_rejection_of_an_earlier_probe_is_ignored() -> None:
     server = leader("1:1", "2:1", "3:1", term=3)
     server, _ = receive(server, refused("3:1", "2:1", term=4))
     assert progress_of(server, "n2").next_index == 3
@@ -91,7 +91,7 @@ def test_3_5_a_refusal_of_another_guess_than_the_one_under_way_changes_nothing()
     assert not effects
 
 
-def test_3_5_a_refusal_built_before_the_peer_agreed_leads_back_no_further_than_it_agreed() -> None:
+def test_3_5_a_stale_rejection_does_not_back_up_past_the_match_index() -> None:
     server, _ = receive(leader("1:1", "2:1", term=1), appended("2:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"x"),)))
 
@@ -101,14 +101,14 @@ def test_3_5_a_refusal_built_before_the_peer_agreed_leads_back_no_further_than_i
     assert getattr(request, "prev_log_id", None) == at("2:1")
 
 
-def test_3_5_a_refusal_always_leads_back_even_without_a_hint() -> None:
+def test_3_5_a_rejection_without_a_hint_still_lowers_next_index() -> None:
     log = leader("1:1", "2:1", "3:1", term=1).log
     refusal = replace(refused("3:1", "0:0", term=2), conflict=None)
 
     assert after_refusal(Progress(next_index=4), refusal, log).next_index == 3
 
 
-def test_6_4_a_late_answer_of_an_earlier_round_takes_nothing_back() -> None:
+def test_6_4_a_late_response_does_not_lower_a_peers_read_round() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2, round_=0))
     server, _ = take(server, ReadRequested((1,)))
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
@@ -119,7 +119,7 @@ def test_6_4_a_late_answer_of_an_earlier_round_takes_nothing_back() -> None:
     assert progress_of(server, "n2").read_round == 1
 
 
-def test_6_4_a_refusal_confirms_the_leader_as_well_as_an_agreement() -> None:
+def test_6_4_a_rejected_append_also_confirms_leadership_for_a_read() -> None:
     theirs = follower("1:1", term=2)
     _, effects = receive(theirs, append("7:2", term=2, round_=5))
     assert [getattr(one, "read_round", 0) for one in sent(effects)] == [5]
@@ -130,7 +130,7 @@ def test_6_4_a_refusal_confirms_the_leader_as_well_as_an_agreement() -> None:
     assert ReadReady(1) in effects
 
 
-def test_a_second_leader_of_a_term_stops_the_first() -> None:
+def test_a_leader_halts_on_an_append_from_another_leader_of_its_term() -> None:
     server, _ = take(leader("1:1", term=1), ClientRequested(((1, b"x"),)))
 
     _, effects = receive(server, append("1:1", term=2, source="n3"))
@@ -139,7 +139,7 @@ def test_a_second_leader_of_a_term_stops_the_first() -> None:
     assert effects[-1] == Halt("n3 is also the leader of term 2")
 
 
-def test_w14_a_deposed_leader_names_its_successor_where_it_knows() -> None:
+def test_w14_a_deposed_leader_names_the_new_leader_if_it_is_known() -> None:
     server, _ = take(leader("1:1", term=1), ReadRequested((1,)))
 
     deposed, effects = receive(server, append("1:1", term=3, source="n3"))
@@ -152,7 +152,7 @@ def test_w14_a_deposed_leader_names_its_successor_where_it_knows() -> None:
     assert deposed.leader is None
 
 
-def test_w15_an_answer_to_a_round_that_never_began_confirms_none_that_follows() -> None:
+def test_w15_a_response_for_a_round_that_has_not_started_is_ignored() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     forged = (
         appended("2:2", 2, term=2, round_=7),

@@ -1,4 +1,4 @@
-"""Leases: for a while after its quorum answered, a leader needs no round to serve a read.  W16"""
+"""Tests of leases: after a quorum has responded, a leader serves reads without a round. W16"""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ LEASES = Limits(lease=True)
 
 
 def reading(ref: int) -> ReadRequested:
-    """A read that a lease may confirm."""
+    """Return a read that may be served under a lease."""
     return ReadRequested((ref,), lease=True)
 
 
 def holding() -> Server:
-    """n1 leading term 2, its no-op committed, with a lease by round 1."""
+    """Return n1 leading term 2, with its no-op committed and a lease from round 1."""
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
     server, _ = take(server, reading(100))
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
@@ -53,13 +53,13 @@ def holding() -> Server:
 
 
 def lease(server: Server) -> Lease | None:
-    """What *server*, which leads, has."""
+    """Return the leader's lease."""
     assert isinstance(server.role, Leader)
     return server.role.lease
 
 
 def timers(effects: Iterable[Effect]) -> list[Effect]:
-    """What becomes of the lease's timer."""
+    """Return the effects on the lease timer."""
     return [one for one in effects if one in (ResetTimer(Timer.LEASE), CancelTimer(Timer.LEASE))]
 
 
@@ -70,7 +70,7 @@ def test_6_4_1_a_leader_that_holds_a_lease_serves_without_a_round() -> None:
     assert server == holding()
 
 
-def test_6_4_1_reads_by_round_and_by_lease_wait_for_the_same_entry() -> None:
+def test_6_4_1_lease_reads_also_wait_for_the_first_commit_of_the_leaders_term() -> None:
     server, _ = take(leader(term=1, limits=LEASES), reading(1))
     server, _ = receive(server, appended("1:1", 1, term=2, round_=1))
     assert lease(server) == Lease(1, held=True)
@@ -83,14 +83,14 @@ def test_6_4_1_reads_by_round_and_by_lease_wait_for_the_same_entry() -> None:
     assert [one for one in effects if isinstance(one, ReadReady)] == [ReadReady(1), ReadReady(2)]
 
 
-def test_6_4_1_who_wants_no_lease_waits_for_a_round_all_the_same() -> None:
+def test_6_4_1_a_read_that_does_not_allow_a_lease_still_waits_for_a_round() -> None:
     _, effects = take(holding(), ReadRequested((1,)))
 
     assert ReadReady(1) not in effects
     assert len(sent(effects)) == 2
 
 
-def test_w16_its_timer_starts_before_the_round_leaves() -> None:
+def test_w16_the_lease_timer_starts_before_the_round_is_sent() -> None:
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
 
     server, effects = take(server, reading(1))
@@ -100,19 +100,19 @@ def test_w16_its_timer_starts_before_the_round_leaves() -> None:
     assert lease(server) == Lease(1)
 
 
-def test_w16_it_is_held_once_a_quorum_has_answered_that_round_or_a_later_one() -> None:
+def test_w16_a_lease_is_held_once_a_quorum_has_acknowledged_its_round() -> None:
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
     server, _ = receive(server, appended("2:2", 2, term=2))
-    assert lease(server) == Lease(1), "that answers no round"
+    assert lease(server) == Lease(1), "this response confirms no round"
 
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1, source="n9"))
-    assert lease(server) == Lease(1), "nobody counts n9"
+    assert lease(server) == Lease(1), "n9 is not a voter"
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
     assert lease(server) == Lease(1, held=True)
 
 
-def test_w16_its_timer_is_never_started_afresh() -> None:
+def test_w16_later_rounds_do_not_restart_the_lease_timer() -> None:
     server, effects = take(holding(), ReadRequested((1,)))
     assert timers(effects) == []
     server, effects = receive(server, appended("2:2", 2, term=2, round_=2))
@@ -120,7 +120,7 @@ def test_w16_its_timer_is_never_started_afresh() -> None:
     assert lease(server) == Lease(1, held=True)
 
 
-def test_w16_when_it_is_over_a_read_waits_for_a_round_which_seeks_the_next() -> None:
+def test_w16_after_a_lease_expires_the_next_read_starts_a_round_and_a_new_lease() -> None:
     server, effects = take(holding(), TimerExpired(Timer.LEASE))
     assert (lease(server), effects) == (None, ())
 
@@ -132,7 +132,7 @@ def test_w16_when_it_is_over_a_read_waits_for_a_round_which_seeks_the_next() -> 
     assert lease(server) == Lease(2, held=True)
 
 
-def test_w16_it_ends_with_every_configuration() -> None:
+def test_w16_a_configuration_change_cancels_the_lease() -> None:
     wanted = ConfigurationRequested(1, addressed(["n1", "n2", "n3"]), addressed(["n4"]))
 
     server, effects = take(holding(), wanted)
@@ -143,7 +143,7 @@ def test_w16_it_ends_with_every_configuration() -> None:
     assert ReadReady(2) not in effects
 
 
-def test_w16_once_anybody_was_told_to_campaign_there_is_none_for_the_rest_of_the_term() -> None:
+def test_w16_sending_timeout_now_disables_leases_for_the_rest_of_the_term() -> None:
     server, effects = take(holding(), TransferRequested(1, "n2"))
     assert TimeoutNow("n1", 2) in sent(effects)
     assert timers(effects) == [CancelTimer(Timer.LEASE)]
@@ -156,7 +156,7 @@ def test_w16_once_anybody_was_told_to_campaign_there_is_none_for_the_rest_of_the
     assert lease(server) is None
 
 
-def test_w16_it_serves_nothing_before_an_entry_of_this_term_is_committed() -> None:
+def test_w16_no_lease_read_is_served_before_an_entry_of_this_term_is_committed() -> None:
     server, _ = take(leader("1:1", "2:1", term=1, limits=LEASES), reading(1))
     server, effects = receive(server, refused("2:1", "1:1", term=2, round_=1))
     assert lease(server) == Lease(1, held=True)
@@ -167,13 +167,13 @@ def test_w16_it_serves_nothing_before_an_entry_of_this_term_is_committed() -> No
     assert effects[-2:] == (ReadReady(1), ReadReady(2))
 
 
-def test_w16_who_leaves_office_keeps_no_timer() -> None:
+def test_w16_stepping_down_cancels_the_lease_timer() -> None:
     server, effects = receive(holding(), append("2:2", term=3, source="n3"))
     assert timers(effects) == [CancelTimer(Timer.LEASE)]
     assert take(server, TimerExpired(Timer.LEASE)) == (server, ())
 
 
-def test_w16_without_the_limit_there_is_none() -> None:
+def test_w16_no_lease_is_acquired_if_leases_are_disabled() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, effects = take(server, reading(1))
     assert timers(effects) == []
@@ -182,7 +182,7 @@ def test_w16_without_the_limit_there_is_none() -> None:
     assert ReadReady(2) not in take(server, reading(2))[1]
 
 
-def test_w16_and_o5_who_starts_is_loyal_to_a_leader_it_does_not_remember() -> None:
+def test_w16_and_o5_a_restarted_server_starts_with_leader_stickiness() -> None:
     log = follower("1:1", "2:1", term=2).log
     entries = log.between(1, 2)
     server, effects = recover("n1", 2, LEASES, follower(term=2).vote, None, log.base, entries, 0)
@@ -191,8 +191,8 @@ def test_w16_and_o5_who_starts_is_loyal_to_a_leader_it_does_not_remember() -> No
     assert ResetTimer(Timer.STICKINESS) in effects
 
 
-def test_o5_alone_a_leader_holds_its_lease_at_once() -> None:
-    """Nobody else could be elected, however long it takes."""
+def test_o5_a_single_voter_acquires_its_lease_immediately() -> None:
+    """No other server can be elected, so timing does not matter."""
     only, _ = take(holding(), ConfigurationRequested(1, addressed(["n1"]), force=True))
     server = durable(only)
     for prev, match in (("2:2", 3), ("3:2", 4)):

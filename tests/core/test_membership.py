@@ -1,6 +1,6 @@
-"""Chapter 4: how the members of a cluster change, rule by rule, named by section.
+"""Tests of membership changes (chapter 4). A test's name starts with its section.
 
-n1 leads n1, n2 and n3 in term 2; entry 2:2 is its no-op.
+n1 leads n1, n2 and n3 in term 2. Entry 2:2 is its no-op.
 """
 
 from __future__ import annotations
@@ -67,12 +67,12 @@ def group(voters: str, learners: str = "") -> Configuration:
 
 
 def ask_for(ref: int, voters: str, learners: str = "") -> ConfigurationRequested:
-    """Somebody wants these voters and learners."""
+    """Return a request to change to these voters and learners."""
     return ConfigurationRequested(ref, addressed(voters.split()), addressed(learners.split()))
 
 
 def acked(server: Server, match: int, *peers: NodeId) -> tuple[Server, tuple[Effect, ...]]:
-    """*server* once these peers, one after the other, hold its log up to *match*; the effects."""
+    """Let each of *peers* acknowledge the log up to *match*. Return the server and all effects."""
     effects: tuple[Effect, ...] = ()
     for peer in peers:
         answer = appended("1:1", match, term=server.current_term, source=peer)
@@ -82,25 +82,25 @@ def acked(server: Server, match: int, *peers: NodeId) -> tuple[Server, tuple[Eff
 
 
 def ready(limits: Limits | None = None) -> Server:
-    """n1, which has committed its no-op; all hold it."""
+    """Return n1 after all servers have acknowledged its no-op."""
     return acked(leader("1:1", term=1, limits=limits), 2, "n2", "n3")[0]
 
 
 def with_learner(limits: Limits | None = None) -> Server:
-    """n1, with n4 as a learner since entry 3; all but n4 hold that."""
+    """Return n1 after entry 3 has added the learner n4. Only n4 lacks that entry."""
     server, _ = take(ready(limits), ask_for(1, "n1 n2 n3", "n4"))
     return acked(durable(server), 3, "n2", "n3")[0]
 
 
 def joint(voters: str) -> Server:
-    """n1 in the joint configuration to these of n1 to n4, at entry 4, which it alone holds."""
+    """Return n1 in a joint change to *voters*, out of n1 to n4. Only n1 has that entry, at 4."""
     server, _ = acked(with_learner(), 3, "n4")
     server, _ = take(server, ask_for(2, voters))
     return durable(server)
 
 
 def refusals(effects: tuple[Effect, ...]) -> list[Reason]:
-    """Why requests were refused."""
+    """Return the reasons of all rejections in *effects*."""
     return [
         effect.outcome.reason
         for effect in effects
@@ -109,13 +109,13 @@ def refusals(effects: tuple[Effect, ...]) -> list[Reason]:
 
 
 def restarted(*log: Entry, term: int = 2, applied: int = 0, node: NodeId = "n1") -> Server:
-    """*node*, started from a disk that holds *log*, loyal to nobody."""
+    """Return *node*, recovered from *log*, after its stickiness has expired."""
     server, _ = recover(node, 2, Limits(), Vote(term), None, at("0:0"), log, applied)
     return take(server, TimerExpired(Timer.STICKINESS))[0]
 
 
 def elected(server: Server, *voters: NodeId) -> Server:
-    """*server* after a campaign in which these voted for it; its writes are durable."""
+    """Return *server* after a campaign in which *voters* voted for it. Its writes are durable."""
     server, _ = take(server, TimerExpired(Timer.ELECTION))
     for voter in voters:
         server, _ = receive(server, PreVoteResponse(voter, server.current_term, vote_granted=True))
@@ -136,7 +136,7 @@ def test_4_1_a_change_waits_for_an_entry_of_this_term_to_commit() -> None:
     assert server.configuration == THREE
 
 
-def test_4_1_one_change_at_a_time() -> None:
+def test_4_1_a_second_change_is_rejected_while_one_is_pending() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     _, effects = take(durable(server), ask_for(2, "n1 n2 n3", "n5"))
@@ -146,14 +146,14 @@ def test_4_1_one_change_at_a_time() -> None:
 
 
 def silent_since_the_last_check(server: Server, *speaking: NodeId) -> Server:
-    """n1 after two looks at its quorum between which only these answered."""
+    """Return n1 after two quorum checks, between which only the peers in *speaking* responded."""
     for _ in range(2):
         server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
         server, _ = acked(server, 2, *speaking)
     return server
 
 
-def test_4_2_2_a_change_that_loses_the_quorum_at_once_is_refused_unless_forced() -> None:
+def test_4_2_2_a_change_that_would_lose_the_quorum_is_rejected_unless_forced() -> None:
     server = silent_since_the_last_check(ready(), "n2")  # n3 is down
 
     _, effects = take(server, ask_for(1, "n1 n3"))
@@ -164,22 +164,22 @@ def test_4_2_2_a_change_that_loses_the_quorum_at_once_is_refused_unless_forced()
     assert forced.configuration.is_joint
 
 
-def test_4_2_2_whoever_is_down_may_be_removed() -> None:
+def test_4_2_2_an_unreachable_voter_can_be_removed() -> None:
     server, effects = take(silent_since_the_last_check(ready(), "n2"), ask_for(1, "n1 n2"))
 
     assert not refusals(effects)
     assert server.configuration.is_joint
 
 
-def test_4_2_2_who_has_not_had_time_to_answer_is_not_held_to_be_down() -> None:
+def test_4_2_2_a_peer_that_has_not_had_time_to_respond_is_not_considered_down() -> None:
     just_looked, _ = take(ready(), TimerExpired(Timer.CHECK_QUORUM))
 
     for server in (ready(), just_looked):
         assert not refusals(take(server, ask_for(1, "n1 n3"))[1])
 
 
-def test_4_2_2_a_new_leader_takes_nobody_for_alive_of_whom_it_heard_nothing() -> None:
-    server, _ = acked(leader("1:1", term=1), 2, "n2")  # who voted too; n3 led, and has died
+def test_4_2_2_a_new_leader_does_not_count_on_a_peer_that_it_has_not_heard_from() -> None:
+    server, _ = acked(leader("1:1", term=1), 2, "n2")  # n2 also voted; n3 is down
 
     refused, effects = take(server, ask_for(1, "n1 n3"))
     assert refusals(effects) == [Reason.NOT_READY], "it may be about to answer"
@@ -189,26 +189,26 @@ def test_4_2_2_a_new_leader_takes_nobody_for_alive_of_whom_it_heard_nothing() ->
     assert refusals(take(server, ask_for(2, "n1 n3"))[1]) == [Reason.QUORUM_AT_RISK]
 
 
-def test_4_2_2_who_voted_for_a_new_leader_is_alive() -> None:
+def test_4_2_2_a_peer_that_voted_for_a_new_leader_is_considered_alive() -> None:
     server, _ = acked(leader("1:1", term=1), 2, "n3")  # n2 voted, and has not answered since
 
     assert not refusals(take(server, ask_for(1, "n1 n2"))[1])
 
 
-def test_4_2_2_an_address_or_a_learner_puts_no_quorum_at_risk() -> None:
+def test_4_2_2_adding_a_learner_does_not_put_the_quorum_at_risk() -> None:
     server, _ = take(ready(), TimerExpired(Timer.CHECK_QUORUM))
 
     assert not refusals(take(server, ask_for(1, "n1 n2 n3", "n4"))[1])
 
 
-def test_4_1_only_a_leader_changes_the_members() -> None:
+def test_4_1_only_a_leader_accepts_a_membership_change() -> None:
     server, effects = take(restarted(*entries("1:1", "2:2")), ask_for(1, "n1 n2"))
 
     assert effects == (Reply(1, Rejected(Reason.NOT_LEADER, None)),)
     assert server.configuration == THREE
 
 
-def test_4_1_a_configuration_has_voters_and_names_each_once() -> None:
+def test_4_1_a_configuration_without_voters_or_with_a_duplicate_member_is_rejected() -> None:
     one, other, learner = ("n1", "a"), ("n1", "b"), ("n4", "d")
     for wanted in (
         ConfigurationRequested(1, (), (learner,)),
@@ -220,7 +220,7 @@ def test_4_1_a_configuration_has_voters_and_names_each_once() -> None:
         assert effects == (Reply(1, Rejected(Reason.CONFIGURATION_INVALID, "n1")),)
 
 
-def test_4_1_a_configuration_is_in_force_at_its_leader_from_its_append() -> None:
+def test_4_1_a_leader_uses_a_configuration_as_soon_as_it_is_appended() -> None:
     server, effects = take(ready(), ask_for(1, "n1"))
 
     assert server.configuration == THREE.entering(group("n1"))
@@ -231,7 +231,7 @@ def test_4_1_a_configuration_is_in_force_at_its_leader_from_its_append() -> None
     assert [one.payload for one in write.entries] == [server.configuration]
 
 
-def test_4_1_a_truncated_configuration_is_rolled_back_at_who_led_then() -> None:
+def test_4_1_a_former_leader_rolls_back_a_truncated_configuration() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     server, effects = receive(durable(server), append("2:2", "3:3", term=3))
@@ -241,7 +241,7 @@ def test_4_1_a_truncated_configuration_is_rolled_back_at_who_led_then() -> None:
     assert Reply(1, Unknown("n2")) in effects
 
 
-def test_4_1_what_is_in_force_needs_no_entry() -> None:
+def test_4_1_requesting_the_current_configuration_succeeds_without_a_new_entry() -> None:
     server, _ = acked(ready(), 2, "n2", "n3")
 
     again, effects = take(server, ask_for(7, "n1 n2 n3"))
@@ -250,7 +250,7 @@ def test_4_1_what_is_in_force_needs_no_entry() -> None:
     assert again.log == server.log
 
 
-def test_4_1_what_is_in_force_is_known_though_its_entry_is_compacted_away() -> None:
+def test_4_1_requesting_the_current_configuration_succeeds_after_it_is_compacted() -> None:
     server, _ = take(ready(Limits(trailing_entries=0)), SnapshotTaken(2))
 
     _, effects = take(server, ask_for(7, "n1 n2 n3"))
@@ -258,7 +258,7 @@ def test_4_1_what_is_in_force_is_known_though_its_entry_is_compacted_away() -> N
     assert effects == (Reply(7, Committed(2, 2)),)
 
 
-def test_4_1_what_is_on_its_way_is_no_less_pending_for_being_the_same() -> None:
+def test_4_1_repeating_a_pending_change_is_rejected() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     _, effects = take(durable(server), ask_for(2, "n1 n2 n3", "n4"))
@@ -266,7 +266,7 @@ def test_4_1_what_is_on_its_way_is_no_less_pending_for_being_the_same() -> None:
     assert refusals(effects) == [Reason.CHANGE_PENDING]
 
 
-def test_4_1_learners_and_addresses_change_in_one_entry() -> None:
+def test_4_1_learners_and_addresses_change_without_joint_consensus() -> None:
     moved = ConfigurationRequested(1, (("n1", "n1:1"), ("n2", "elsewhere:9"), ("n3", "n3:1")))
 
     server, _ = take(ready(), moved)
@@ -280,7 +280,7 @@ def test_4_1_learners_and_addresses_change_in_one_entry() -> None:
     assert server.configuration.learners == ("n4",)
 
 
-def test_4_1_a_level_is_raised_in_one_entry_and_never_falls() -> None:
+def test_4_1_the_cluster_version_is_raised_in_one_entry_and_never_decreases() -> None:
     server = ready()
     named = replace(server.configuration, machine="Counter")
     server = replace(server, membership=replace(server.membership, configuration=named))
@@ -293,14 +293,14 @@ def test_4_1_a_level_is_raised_in_one_entry_and_never_falls() -> None:
     assert effects == (Reply(2, Committed(3, 2)),)
 
 
-def test_4_3_the_level_goes_through_a_joint_configuration() -> None:
+def test_4_3_the_cluster_version_is_preserved_through_a_joint_configuration() -> None:
     old = replace(THREE, level=2, machine="Counter")
     joint = old.entering(replace(group("n1 n2 n4"), level=2, machine="Counter"))
     assert (joint.level, joint.leaving().level) == (2, 2)
     assert (joint.machine, joint.leaving().machine) == ("Counter", "Counter")
 
 
-def test_4_1_who_is_not_named_is_answered_like_any_other() -> None:
+def test_4_1_requests_from_a_server_outside_the_configuration_are_processed() -> None:
     server = restarted(*entries("1:1", "2:2"))
 
     _, effects = receive(server, RequestVoteRequest("n9", 3, at("2:2")))
@@ -312,7 +312,7 @@ def test_4_1_who_is_not_named_is_answered_like_any_other() -> None:
 # §4.2.1: catching up new servers.
 
 
-def test_4_2_1_a_learner_is_sent_the_log_from_the_entry_that_names_it() -> None:
+def test_4_2_1_replication_to_a_learner_starts_with_the_entry_that_adds_it() -> None:
     server, effects = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     (request,) = sent(effects, "n4")
@@ -323,7 +323,7 @@ def test_4_2_1_a_learner_is_sent_the_log_from_the_entry_that_names_it() -> None:
     assert dict(server.role.progress)["n4"].match_index == 0
 
 
-def test_4_2_1_a_learner_never_counts() -> None:
+def test_4_2_1_a_learner_does_not_count_toward_commits_or_reads() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4 n5"))
     server, _ = acked(durable(server), 3, "n4", "n5")
     assert server.commit_index == 2
@@ -335,7 +335,7 @@ def test_4_2_1_a_learner_never_counts() -> None:
         assert ReadReady(6) not in effects
 
 
-def test_4_2_1_a_learner_does_not_campaign_and_is_asked_for_no_vote() -> None:
+def test_4_2_1_a_learner_does_not_campaign_and_is_not_asked_for_votes() -> None:
     log = (*entries("1:1", "2:2"), Entry(2, 3, group("n1 n2 n3", "n4")))
 
     learner, _ = take(restarted(*log, node="n4"), TimerExpired(Timer.ELECTION))
@@ -345,7 +345,7 @@ def test_4_2_1_a_learner_does_not_campaign_and_is_asked_for_no_vote() -> None:
     assert {one.to for one in effects if isinstance(one, Send)} == {"n2", "n3"}
 
 
-def test_4_2_1_a_promoted_learner_votes_though_it_does_not_know_yet() -> None:
+def test_4_2_1_a_learner_votes_even_before_it_knows_of_its_promotion() -> None:
     learner = restarted(*entries("1:1", "2:2"), Entry(2, 3, group("n1 n2 n3", "n4")), node="n4")
 
     _, effects = receive(learner, RequestVoteRequest("n1", 3, at("4:2")))
@@ -353,7 +353,7 @@ def test_4_2_1_a_promoted_learner_votes_though_it_does_not_know_yet() -> None:
     assert sent(effects) == [RequestVoteResponse("n4", 3, vote_granted=True)]
 
 
-def test_4_2_1_a_voter_must_have_been_a_learner() -> None:
+def test_4_2_1_a_new_voter_must_first_catch_up_as_a_learner() -> None:
     server, effects = take(ready(), ask_for(1, "n1 n2 n3 n4"))
     assert refusals(effects) == [Reason.VOTER_BEHIND]
 
@@ -365,7 +365,7 @@ def test_4_2_1_a_voter_must_have_been_a_learner() -> None:
     assert server.configuration == group("n1 n2 n3", "n4").entering(group("n1 n2 n3 n4"))
 
 
-def test_4_2_1_a_new_voter_may_be_a_few_entries_behind_and_no_more() -> None:
+def test_4_2_1_a_learner_is_promoted_only_if_its_lag_is_within_the_limit() -> None:
     for lag, reasons in ((2, [Reason.VOTER_BEHIND]), (3, [])):
         server, _ = acked(with_learner(Limits(promotion_lag=lag)), 3, "n4")
         server, _ = take(server, ClientRequested(((5, b"x"), (6, b"y"), (7, b"z"))))
@@ -377,7 +377,7 @@ def test_4_2_1_a_new_voter_may_be_a_few_entries_behind_and_no_more() -> None:
         assert refusals(effects) == reasons
 
 
-def test_4_2_1_a_snapshot_forbids_no_promotion() -> None:
+def test_4_2_1_taking_a_snapshot_does_not_block_a_promotion() -> None:
     server, _ = acked(with_learner(), 3, "n4")
     server, _ = take(server, ClientRequested(((5, b"x"),)))
     server, _ = acked(durable(server), 4, "n2", "n3")
@@ -390,7 +390,7 @@ def test_4_2_1_a_snapshot_forbids_no_promotion() -> None:
 # §4.3: joint consensus.
 
 
-def test_4_3_a_joint_configuration_names_both_sets_and_leaves_for_the_new_one() -> None:
+def test_4_3_a_joint_configuration_contains_the_old_and_the_new_voters() -> None:
     old, new = group("n1 n2 n3", "n5"), group("n2 n4", "n3 n6")
 
     between = old.entering(new)
@@ -402,7 +402,7 @@ def test_4_3_a_joint_configuration_names_both_sets_and_leaves_for_the_new_one() 
     assert between.leaving() == new
 
 
-def test_4_3_a_joint_configuration_commits_by_both_majorities() -> None:
+def test_4_3_a_joint_configuration_needs_both_majorities_to_commit() -> None:
     server, _ = acked(joint("n1 n4"), 4, "n2", "n3")
     assert server.commit_index == 3, "the old voters alone do not decide"
 
@@ -413,14 +413,14 @@ def test_4_3_a_joint_configuration_commits_by_both_majorities() -> None:
     assert server.commit_index == 4
 
 
-def test_4_3_a_majority_of_all_together_is_none() -> None:
+def test_4_3_a_majority_of_the_combined_voters_is_not_a_quorum() -> None:
     server, _ = acked(joint("n4"), 4, "n2", "n3")
 
     assert server.commit_index == 3
 
 
 def campaigning() -> Server:
-    """n1, which asks for votes in a joint configuration from n1 n2 n3 to n1 n4 n5."""
+    """Return n1 as a pre-candidate in a joint configuration from n1 n2 n3 to n1 n4 n5."""
     change = THREE.entering(group("n1 n4 n5"))
     server = restarted(*entries("1:1", "2:2"), Entry(2, 3, change))
     server, effects = take(server, TimerExpired(Timer.ELECTION))
@@ -428,7 +428,7 @@ def campaigning() -> Server:
     return server
 
 
-def test_4_3_one_majority_elects_nobody() -> None:
+def test_4_3_one_of_the_two_majorities_cannot_elect_a_leader() -> None:
     for voters in (("n2", "n3"), ("n4", "n5")):
         server = campaigning()
         for voter in voters:
@@ -444,7 +444,7 @@ def test_4_3_one_majority_elects_nobody() -> None:
         assert isinstance(server.role, Candidate)
 
 
-def test_4_3_reads_and_leadership_are_confirmed_by_both_majorities() -> None:
+def test_4_3_reads_and_quorum_checks_need_both_majorities() -> None:
     for peers, last in ((("n2", "n3"), "n4"), (("n4",), "n2")):
         server, _ = take(joint("n4"), ReadRequested((9,)))
         for peer in peers:
@@ -459,7 +459,7 @@ def test_4_3_reads_and_leadership_are_confirmed_by_both_majorities() -> None:
     assert isinstance(server.role, Follower)
 
 
-def test_4_3_the_final_configuration_follows_when_the_joint_one_is_committed() -> None:
+def test_4_3_the_final_configuration_is_appended_when_the_joint_one_commits() -> None:
     server, effects = acked(joint("n1 n4"), 4, "n2")
     assert server.configuration.is_joint
     assert persisted(effects) is None
@@ -473,7 +473,7 @@ def test_4_3_the_final_configuration_follows_when_the_joint_one_is_committed() -
     assert write.entries == (Entry(2, 5, group("n1 n4")),)
 
 
-def test_4_3_the_answer_comes_when_the_final_configuration_is_applied() -> None:
+def test_4_3_the_client_gets_its_reply_when_the_final_configuration_is_applied() -> None:
     server, effects = acked(joint("n1 n4"), 4, "n2", "n4")
     assert not any(isinstance(one, Reply) for one in effects)
 
@@ -483,13 +483,13 @@ def test_4_3_the_answer_comes_when_the_final_configuration_is_applied() -> None:
     assert kinds == [Apply((Entry(2, 5, group("n1 n4")),)), Reply(2, Committed(5, 2))]
 
 
-def test_4_3_who_asked_is_told_unknown_when_the_leader_leaves_office() -> None:
+def test_4_3_a_pending_change_has_an_unknown_outcome_if_the_leader_steps_down() -> None:
     _, effects = receive(joint("n1 n4"), append("3:2", term=3, source="n3"))
 
     assert Reply(2, Unknown("n3")) in effects
 
 
-def test_4_3_whoever_leads_when_the_joint_configuration_is_committed_leaves_it() -> None:
+def test_4_3_a_new_leader_completes_a_change_once_the_joint_configuration_commits() -> None:
     change = THREE.entering(group("n1 n4"))
     server = elected(restarted(*entries("1:1", "2:2"), Entry(2, 3, change)), "n2", "n4")
     assert server.configuration == change
@@ -499,7 +499,7 @@ def test_4_3_whoever_leads_when_the_joint_configuration_is_committed_leaves_it()
     assert server.configuration == group("n1 n4")
 
 
-def test_4_3_a_new_leader_that_knows_the_joint_one_is_committed_leaves_it_at_once() -> None:
+def test_4_3_a_new_leader_leaves_a_committed_joint_configuration_immediately() -> None:
     change = THREE.entering(group("n1 n4"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change))
 
@@ -508,7 +508,7 @@ def test_4_3_a_new_leader_that_knows_the_joint_one_is_committed_leaves_it_at_onc
     assert [one.payload for one in server.log.between(4, 9)] == [None, group("n1 n4")]
 
 
-def test_4_3_a_snapshot_carries_the_joint_configuration_in_force_at_its_index() -> None:
+def test_4_3_a_snapshot_taken_during_a_change_stores_the_joint_configuration() -> None:
     server, _ = acked(joint("n1 n4"), 4, "n2", "n4")
     assert server.configuration == group("n1 n4")
 
@@ -523,7 +523,7 @@ def test_4_3_a_snapshot_carries_the_joint_configuration_in_force_at_its_index() 
 # §4.2.2: removing servers, the leader among them.
 
 
-def test_4_2_2_a_leader_that_leaves_does_not_count_itself() -> None:
+def test_4_2_2_a_leader_that_is_being_removed_does_not_count_itself() -> None:
     server, _ = acked(joint("n2 n3 n4"), 4, "n2", "n3")
     assert server.configuration == group("n2 n3 n4")
 
@@ -532,13 +532,13 @@ def test_4_2_2_a_leader_that_leaves_does_not_count_itself() -> None:
 
 
 def retiring() -> tuple[Server, tuple[Effect, ...]]:
-    """n1 as the configuration without it is committed, with a command after it under way."""
+    """Return n1 just as its own removal commits, with a later command still pending."""
     server, _ = acked(joint("n2 n3"), 4, "n2", "n3")
     server, _ = take(durable(server), ClientRequested(((8, b"x"),)))
     return acked(durable(server), 5, "n2", "n3")
 
 
-def test_4_2_2_a_leader_that_left_retires_when_that_is_committed() -> None:
+def test_4_2_2_a_removed_leader_steps_down_when_its_removal_is_committed() -> None:
     server, effects = retiring()
 
     assert server.role == Follower()
@@ -547,7 +547,7 @@ def test_4_2_2_a_leader_that_left_retires_when_that_is_committed() -> None:
     assert server.membership.leaving == ()
 
 
-def test_4_2_2_a_leader_that_left_retires_only_when_it_has_applied_that() -> None:
+def test_4_2_2_a_removed_leader_keeps_leading_until_it_has_applied_its_removal() -> None:
     server, _ = acked(joint("n2 n3"), 4, "n2", "n3")
 
     server, _ = acked(server, 5, "n2", "n3")
@@ -557,14 +557,14 @@ def test_4_2_2_a_leader_that_left_retires_only_when_it_has_applied_that() -> Non
     assert durable(server).role == Follower()
 
 
-def test_4_2_2_who_left_campaigns_no_more() -> None:
+def test_4_2_2_a_removed_server_does_not_campaign() -> None:
     server, effects = take(retiring()[0], TimerExpired(Timer.ELECTION))
 
     assert server.role == Follower()
     assert sent(effects) == []
 
 
-def test_4_2_2_who_leaves_may_have_to_win_the_final_configuration_through() -> None:
+def test_4_2_2_a_server_may_campaign_until_its_removal_is_committed() -> None:
     change = THREE.entering(group("n2 n3"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change), Entry(2, 4, group("n2 n3")))
 
@@ -578,7 +578,7 @@ def test_4_2_2_who_leaves_may_have_to_win_the_final_configuration_through() -> N
     assert server.role == Follower()
 
 
-def test_4_2_2_its_own_vote_does_not_help_who_leaves() -> None:
+def test_4_2_2_a_candidate_that_is_being_removed_does_not_count_its_own_vote() -> None:
     change = THREE.entering(group("n2 n3"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change), Entry(2, 4, group("n2 n3")))
 
@@ -588,12 +588,12 @@ def test_4_2_2_its_own_vote_does_not_help_who_leaves() -> None:
 
 
 def leaving() -> tuple[Server, tuple[Effect, ...]]:
-    """n1 as it learns that the configuration without n3 is committed, which n3 does not hold."""
+    """Return n1 just as the removal of n3 commits. n3 does not have that entry yet."""
     server, _ = acked(joint("n1 n2 n4"), 4, "n2", "n4")
     return acked(durable(server), 5, "n2")
 
 
-def test_4_2_2_who_leaves_is_sent_the_configuration_without_it_and_its_commit() -> None:
+def test_4_2_2_a_removed_server_is_notified_that_its_removal_is_committed() -> None:
     server, effects = leaving()
 
     assert server.configuration == group("n1 n2 n4")
@@ -604,7 +604,7 @@ def test_4_2_2_who_leaves_is_sent_the_configuration_without_it_and_its_commit() 
     assert "n3" in dict(server.role.progress)
 
 
-def test_4_2_2_who_left_is_spoken_to_until_it_holds_that_or_is_silent() -> None:
+def test_4_2_2_replication_to_a_removed_server_stops_once_it_has_the_final_entry() -> None:
     server, _ = leaving()
     server, _ = acked(server, 4, "n3")
 
@@ -619,7 +619,7 @@ def test_4_2_2_who_left_is_spoken_to_until_it_holds_that_or_is_silent() -> None:
     assert [peer for peer, _ in told.role.progress] == ["n2", "n4"]
 
 
-def test_4_2_2_who_left_and_is_silent_is_let_go() -> None:
+def test_4_2_2_the_leader_drops_a_removed_server_that_is_silent() -> None:
     server, _ = leaving()
     server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
     server, _ = acked(server, 5, "n2")
@@ -629,7 +629,7 @@ def test_4_2_2_who_left_and_is_silent_is_let_go() -> None:
     assert server.peers == ("n2", "n4")
 
 
-def test_4_2_2_nobody_is_let_go_before_the_commit() -> None:
+def test_4_2_2_the_leader_keeps_a_departing_server_until_its_removal_is_committed() -> None:
     server, _ = acked(joint("n1 n2 n4"), 4, "n2", "n4")
     server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
     server, _ = acked(durable(server), 4, "n2")
@@ -639,14 +639,14 @@ def test_4_2_2_nobody_is_let_go_before_the_commit() -> None:
     assert server.peers == ("n2", "n3", "n4")
 
 
-def test_4_2_2_an_answer_of_who_leaves_is_never_counted() -> None:
+def test_4_2_2_acknowledgements_from_a_departing_server_are_not_counted() -> None:
     server, _ = acked(joint("n1 n4"), 4, "n2", "n4")
     server, _ = acked(durable(server), 5, "n2", "n3")
 
     assert server.commit_index == 4
 
 
-def test_4_2_2_a_new_leader_speaks_to_those_who_are_leaving() -> None:
+def test_4_2_2_a_new_leader_replicates_to_departing_servers() -> None:
     change = THREE.entering(group("n1 n2"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change), Entry(2, 4, group("n1 n2")))
 
@@ -657,7 +657,7 @@ def test_4_2_2_a_new_leader_speaks_to_those_who_are_leaving() -> None:
     assert [peer for peer, _ in server.role.progress] == ["n2", "n3"]
 
 
-def test_4_2_2_who_follows_forgets_those_who_left_with_the_commit() -> None:
+def test_4_2_2_a_follower_forgets_departing_servers_when_their_removal_commits() -> None:
     change = THREE.entering(group("n1 n2"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change))
     server = restarted(*log)

@@ -28,7 +28,7 @@ def test_every_patch_is_killed_by_the_test_named_after_its_rule() -> None:
     ],
     ids=["breaks-the-program", "does-not-parse", "is-out-of-date", "breaks-nothing"],
 )
-def test_a_patch_that_breaks_no_rule_does_not_count(old: str, new: str) -> None:
+def test_an_invalid_or_harmless_patch_is_not_reported_as_killed(old: str, new: str) -> None:
     patch = f"Patch('huffleraft.core.election', {old!r}, {new!r})"
     program = f"from tests.core.patches import *; print(verdict('figure_3_1', 'rv_2', ({patch},)))"
 

@@ -1,4 +1,4 @@
-"""Who can be missed, whatever configuration may yet be in force."""
+"""Tests of `who_may_be_missed`, which must consider every configuration that may still apply."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from tests.core.quorums import who_may_be_missed
 
 
-def test_a_configuration_that_only_a_message_holds_counts() -> None:
+def test_a_configuration_that_exists_only_in_a_message_is_taken_into_account() -> None:
     cluster = CoreCluster(3)
     cluster.expire("n2", Timer.STICKINESS)
     cluster.campaign("n1")

@@ -1,4 +1,4 @@
-"""Servers and logs are values: compared, hashed, kept, sent, and never changed."""
+"""Servers and logs are immutable values that can be compared, hashed and pickled."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from huffleraft.core.types import replace
 from tests.core.building import at, entries, leader
 
 
-def test_a_server_is_a_value() -> None:
+def test_equal_servers_hash_alike_and_survive_pickling() -> None:
     one, other = leader("1:1", "2:1", term=1), leader("1:1", "2:1", term=1)
 
     assert one == other
@@ -22,7 +22,7 @@ def test_a_server_is_a_value() -> None:
     assert pickle.loads(pickle.dumps(one)) == one
 
 
-def test_replacing_fields_of_a_value_is_what_dataclasses_do() -> None:
+def test_the_cores_replace_matches_dataclasses_replace() -> None:
     server = leader("1:1", "2:1", term=1)
 
     ours = replace(server, role=Follower("n2"), commit_index=1)
@@ -32,7 +32,7 @@ def test_replacing_fields_of_a_value_is_what_dataclasses_do() -> None:
     assert hash(ours) == hash(pickle.loads(pickle.dumps(ours)))
 
 
-def test_a_branch_of_a_log_disturbs_no_other() -> None:
+def test_appending_to_a_log_does_not_affect_other_logs_with_the_same_prefix() -> None:
     log = Log(entries=entries("1:1", "2:1"))
 
     one, other = log.append(entries("3:1")), log.append(entries("3:2"))
@@ -41,7 +41,7 @@ def test_a_branch_of_a_log_disturbs_no_other() -> None:
     assert one.truncated(3) == log == other.truncated(3)
 
 
-def test_logs_that_end_alike_are_equal_only_if_all_their_entries_are() -> None:
+def test_logs_with_the_same_last_entry_are_equal_only_if_all_entries_are() -> None:
     one, other = (
         Log(entries=entries("1:1", "2:1", "3:2")),
         Log(entries=entries("1:1", "2:2", "3:2")),
@@ -52,7 +52,7 @@ def test_logs_that_end_alike_are_equal_only_if_all_their_entries_are() -> None:
     assert one != one.truncated(3)
 
 
-def test_a_log_carries_no_more_than_it_holds() -> None:
+def test_a_pickled_log_does_not_include_truncated_entries() -> None:
     log = Log(entries=entries("1:1", "2:1", "3:2"))
 
     again = pickle.loads(pickle.dumps(log.truncated(3)))
@@ -62,7 +62,7 @@ def test_a_log_carries_no_more_than_it_holds() -> None:
     assert len(pickle.dumps(log.truncated(2))) < len(pickle.dumps(log))
 
 
-def test_a_log_is_extended_in_place_at_its_tip_and_copied_elsewhere() -> None:
+def test_a_log_shares_its_storage_with_the_first_append_and_copies_it_for_a_second() -> None:
     log = Log(entries=entries("1:1", "2:1"))
 
     tip = log.append(entries("3:1"))
@@ -72,12 +72,12 @@ def test_a_log_is_extended_in_place_at_its_tip_and_copied_elsewhere() -> None:
     assert branch._entries is not log._entries
 
 
-def test_a_log_begins_in_term_1() -> None:
+def test_a_log_rejects_an_entry_of_term_0() -> None:
     with pytest.raises(ValueError, match="entry 1:0 does not follow 0:0"):
         Log(entries=[Entry(0, 1, None)])
 
 
-def test_limits_that_could_never_be_kept_are_refused() -> None:
+def test_inconsistent_limits_are_rejected() -> None:
     with pytest.raises(ValueError, match="at least 1"):
         Limits(appends_in_flight=0)
     with pytest.raises(ValueError, match="the largest command never fits"):
@@ -86,14 +86,14 @@ def test_limits_that_could_never_be_kept_are_refused() -> None:
         Limits(entries_per_append=9, catch_up_entries=8)
 
 
-def test_a_configuration_is_decided_by_somebody_and_names_nobody_twice() -> None:
+def test_a_configuration_needs_a_voter_and_no_member_can_have_two_roles() -> None:
     with pytest.raises(ValueError, match="at least one voter"):
         Configuration.of({}, {"n1": "n1:1"})
     with pytest.raises(ValueError, match="n1 cannot be both a voter and a learner"):
         Configuration.of({"n1": "n1:1"}, {"n1": "n1:1", "n2": "n2:1"})
 
 
-def test_a_log_is_no_list_of_entries_and_says_which_it_holds() -> None:
+def test_a_log_is_indexed_by_log_index_and_is_not_equal_to_a_tuple() -> None:
     log = Log(at("2:1"), entries("3:1", "4:1"))
 
     assert log != entries("3:1", "4:1")
@@ -103,7 +103,7 @@ def test_a_log_is_no_list_of_entries_and_says_which_it_holds() -> None:
             log[outside]
 
 
-def test_a_queue_is_a_tuple_to_whoever_looks_at_it() -> None:
+def test_a_queue_behaves_like_a_tuple() -> None:
     queue: Any = Queue((1, 2)) + tuple(range(3, 5))
 
     assert (queue, (1, 2, 3, 4)) == ((1, 2, 3, 4), queue)
@@ -117,7 +117,7 @@ def test_a_queue_is_a_tuple_to_whoever_looks_at_it() -> None:
         queue[2:][2]
 
 
-def test_a_branch_of_a_queue_disturbs_no_other() -> None:
+def test_appending_to_a_queue_does_not_affect_other_queues_with_the_same_prefix() -> None:
     queue: Any = Queue(range(4))[1:]
     four, five = (4,), (5,)
 

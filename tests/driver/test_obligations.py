@@ -59,7 +59,7 @@ def test_o1_a_step_inside_a_step_is_refused():
         driver.tick(1)
 
 
-def test_o1_results_stay_in_order_when_a_callback_takes_more_of_them():
+def test_o1_results_stay_in_order_when_they_are_consumed_reentrantly():
     replica, _ = sole_leader()
     applied = []
 
@@ -78,7 +78,7 @@ def test_o1_results_stay_in_order_when_a_callback_takes_more_of_them():
     assert applied == [b"a", b"b", b"c"]
 
 
-def test_o1_a_snapshot_cannot_include_a_command_that_the_host_has_not_taken():
+def test_o1_a_snapshot_cannot_include_a_command_that_the_embedder_has_not_applied():
     replica, _ = sole_leader()
     replica.propose(b"a", 0)
     flush(replica)
@@ -93,7 +93,7 @@ def test_o1_a_snapshot_cannot_include_a_command_that_the_host_has_not_taken():
     assert replica.server.snapshot.last_included_index == 3
 
 
-def test_o2_only_one_batch_is_in_flight_and_the_next_gathers_behind_it():
+def test_o2_only_one_batch_is_in_flight_and_later_writes_form_the_next_batch():
     driver = follower()
     driver.handle(VOTE_REQUEST, 0.7)
     first = driver.next_batch()
@@ -126,7 +126,7 @@ def test_o3_a_vote_is_sent_only_when_it_is_durable():
     assert driver.deadline <= 0.7
 
 
-def test_o3_messages_beyond_the_limit_are_dropped():
+def test_o3_held_messages_beyond_the_limit_are_dropped():
     driver = follower(max_held=2)
     for _ in range(5):
         driver.handle(VOTE_REQUEST, 0.7)
@@ -170,7 +170,7 @@ def test_o5_stickiness_ends_early_only_if_the_lost_leader_holds_no_lease(may_hol
     assert driver.deadline == pytest.approx(deadline)
 
 
-def test_o6_a_ref_is_refused_while_its_request_is_outstanding():
+def test_o6_a_ref_cannot_be_reused_while_its_request_is_outstanding():
     driver = Driver(DiskImage.new("n1", {"n1": "a"}).next_boot(), 0)
     driver.tick(0)
     driver.written(driver.next_batch())
@@ -226,7 +226,7 @@ def test_a_driver_stops_like_a_replica():
     assert driver.timeout(0) == 1
 
 
-def test_o7_nothing_leaves_a_driver_after_halt():
+def test_o7_a_halted_driver_sends_no_messages_and_starts_no_writes():
     driver = follower()
     driver.handle(VOTE_REQUEST, 0.7)
     batch = driver.next_batch()

@@ -31,7 +31,7 @@ def test_o4_a_timer_that_is_reset_or_cancelled_loses_its_old_deadline():
     assert timers.earliest == 20.4
 
 
-def test_o5_election_timeouts_are_random_and_stickiness_is_the_shortest_of_them():
+def test_o5_election_timeouts_are_random_and_stickiness_lasts_for_their_minimum():
     timing = Timing(election_min=0.5, election_max=0.7, clock_drift=0.2)
     assert {one: timing.duration(one, lambda low, high: (low + high) / 2) for one in Timer} == {
         Timer.ELECTION: 0.6,
@@ -44,7 +44,7 @@ def test_o5_election_timeouts_are_random_and_stickiness_is_the_shortest_of_them(
 
 
 @pytest.mark.parametrize("wrong", [{"heartbeat": 1}, {"election_max": 0.5}, {"clock_drift": 0}])
-def test_o5_a_timing_that_cannot_work_is_refused(wrong):
+def test_o5_invalid_timing_settings_are_rejected(wrong):
     with pytest.raises(ValueError, match="O5"):
         Timing(**wrong)
 

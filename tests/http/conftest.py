@@ -1,4 +1,4 @@
-"""What tests of HTTP are given: each parser in turn, and a node to ask."""
+"""Fixtures for the HTTP tests: each parser in turn, and a node to send requests to."""
 
 import pytest
 

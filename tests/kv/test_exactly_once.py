@@ -25,7 +25,7 @@ def begun() -> tuple[State, int]:
 
 
 @given(st.lists(st.integers(1, WRITES), max_size=30))
-def test_6_3_each_write_runs_at_most_once_in_whatever_order_copies_arrive(
+def test_6_3_each_write_runs_at_most_once_despite_duplicates_and_reordering(
     arrivals: list[int],
 ) -> None:
     state, session = begun()
@@ -47,10 +47,10 @@ def test_6_3_each_write_runs_at_most_once_in_whatever_order_copies_arrive(
 
 
 @given(st.lists(st.lists(st.integers(0, WRITES), max_size=4), min_size=1, max_size=WRITES))
-def test_6_3_each_write_of_a_client_that_waits_for_answers_runs_exactly_once(
+def test_6_3_each_write_of_a_sequential_client_runs_exactly_once(
     late: list[list[int]],
 ) -> None:
-    """Before each new write, copies of earlier ones arrive, those of the last one included."""
+    """Duplicates of earlier writes, including the latest, arrive before each new write."""
     state, session = begun()
     for sequence, copies in enumerate(late, start=1):
         for copy in copies:

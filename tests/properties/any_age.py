@@ -1,8 +1,8 @@
-"""Any schedule in which the past comes back: old messages arrive once more.
+"""Schedules in which old messages are delivered again.
 
-A network may keep a copy of a message for as long as it likes.  One of an earlier term says
-something to whoever campaigns or leads again, and does the most harm if it is heard first.
-So does a server whose own past is longer than what the others have done since.
+A network may keep a duplicate for any length of time. A message from an earlier term is most
+dangerous if it is the first to reach a server that campaigns or leads again. These schedules also
+bring back a server whose stale log is longer than the others'.
 """
 
 from __future__ import annotations
@@ -32,8 +32,7 @@ _ELECTION = (PreVoteRequest, PreVoteResponse, RequestVoteRequest, RequestVoteRes
 _ANSWERS = (AppendEntriesResponse, PreVoteResponse, RequestVoteResponse)
 _RECALLED = 8
 TURN = st.tuples(NODE, NODE, st.integers(2, 5), st.integers(-2, 2))
-"""Who is elected, on which side, and how many commands it takes then; below 0, so many whose
-arrival it does not hear of."""
+"""A candidate, its side, and its number of commands, negative if their responses are held back."""
 KIND = st.sampled_from([
     AppendEntriesRequest, AppendEntriesRequest, AppendEntriesResponse, AppendEntriesResponse,
     RequestVoteResponse, RequestVoteResponse, RequestVoteRequest, PreVoteResponse,
@@ -41,10 +40,13 @@ KIND = st.sampled_from([
 
 
 class AnyAge(AnySchedule):
-    """A cluster whose network forgets nothing."""
+    """A cluster whose network can redeliver any message."""
 
     def past(self, kind: type[Message], *, earlier: bool) -> list[Packet]:
-        """Old messages of a *kind* to nodes that run, heartbeats apart; of *earlier* terms."""
+        """Return old messages of *kind* to running nodes, except heartbeats.
+
+        With *earlier*, return only those from before the receiver's term.
+        """
         running = {node: self.cluster[node].current_term for node in self.cluster.running}
         return [
             one
@@ -58,14 +60,14 @@ class AnyAge(AnySchedule):
     @precondition(lambda self: self.cluster.gone)
     @rule(kind=KIND, earlier=st.booleans(), picks=st.lists(SOME, min_size=1, max_size=4))
     def hear_the_past(self, kind: type[Message], earlier: bool, picks: list[int]) -> None:
-        """Some old messages arrive again, perhaps of earlier terms alone."""
+        """Some old messages are delivered again, possibly only those of earlier terms."""
         for pick in picks:
             if past := self.past(kind, earlier=earlier):
                 self.cluster.repeat(past[-1 - pick % len(past)])
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), count=st.integers(1, 3))
     def work(self, pick: int, start: int, length: int, count: int) -> None:
-        """A leader takes some commands, each of which settles on one side of a partition."""
+        """A leader accepts some commands, each of which settles on one side of a partition."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -75,7 +77,7 @@ class AnyAge(AnySchedule):
 
     @rule(pick=NODE, count=st.integers(2, 4), lost=SOME)
     def skip(self, pick: int, count: int, lost: int) -> None:
-        """Of a leader's commands one gets lost; the others arrive, and no disk has them yet."""
+        """One of a leader's appends is lost. The others arrive, but are not durable yet."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -91,9 +93,9 @@ class AnyAge(AnySchedule):
 
     @rule(turns=st.lists(TURN, min_size=1, max_size=4))
     def rise(self, turns: list[tuple[int, int, int, int]]) -> None:
-        """Nodes are elected one after the other, each by its side of a partition, and do some work.
+        """Nodes are elected in turn, each by its side of a partition, and accept some commands.
 
-        At each moment who campaigns hears old answers first, and perhaps a client asks it to read.
+        At each stage the candidate first receives old responses, and possibly a read.
         """
         for pick, start, length, work in turns:
             node = self.node(pick)
@@ -107,11 +109,11 @@ class AnyAge(AnySchedule):
                     self.pass_on(side, AppendEntriesRequest)
 
     def elect_slowly(self, node: NodeId, side: set[NodeId], *, read: bool) -> None:
-        """*node* campaigns on its *side*, letter by letter."""
+        """Let *node* campaign on its *side*, one exchange of messages at a time."""
         for one in sorted(side):
             self.cluster.expire(one, Timer.STICKINESS)
         self.cluster.campaign(node)
-        for _ in range(5):  # requests, promises, requests, votes, and as leader
+        for _ in range(5):  # two exchanges for PreVote, two for the vote, and one as leader
             self.recall(node)
             if read:
                 ref = self.cluster.new_ref()
@@ -120,16 +122,16 @@ class AnyAge(AnySchedule):
             self.pass_on(side, *_ELECTION)
 
     def pass_on(self, side: set[NodeId], *kinds: type[Message]) -> None:
-        """What is under way on one *side* arrives, as far as it is of these *kinds*."""
+        """Deliver the messages of these *kinds* that are in flight within *side*."""
         for one in sorted(side):
             self.cluster.flush(one)
         for packet in list(self.cluster.network):
             if {packet.source, packet.to} <= side and isinstance(packet.message, kinds):
                 self.cluster.deliver(packet)
-        self.cluster_is_safe()  # now, while answers are on their way and writes are not done
+        self.cluster_is_safe()  # while responses are in flight and writes are pending
 
     def recall(self, node: NodeId) -> None:
-        """*node* hears the last old answers to it of earlier terms."""
+        """Redeliver the latest responses to *node* from earlier terms."""
         for kind in _ANSWERS:
             for packet in self.past(kind, earlier=True)[-_RECALLED:]:
                 if packet.to == node:
@@ -174,13 +176,13 @@ class AnyOldRequests(AnyAge):
 
 
 class AnyReturn(AnySnapshots):
-    """A cluster in which servers return from a past of their own."""
+    """A cluster in which partitioned servers return with a divergent log."""
 
     @rule(pick=NODE, more=st.integers(1, 6), fewer=st.integers(1, 3))
     def linger(self, pick: int, more: int, fewer: int) -> None:
-        """A leader that nobody hears takes *more* commands than its successor, which drops its own.
+        """An isolated leader accepts *more* commands; its successor accepts *fewer* and compacts.
 
-        Then it is heard again, and sent a snapshot that ends before its log does.
+        The old leader then reconnects, and is sent a snapshot that may end before its log does.
         """
         leader = self.some_leader(pick)
         if leader is None:
@@ -201,11 +203,11 @@ class AnyReturn(AnySnapshots):
             for packet in [one for one in self.cluster.network if one.to == leader]:
                 self.cluster.lose(packet)
             self.cluster.expire(node, Timer.HEARTBEAT)
-        for _ in range(5):  # what is asked, a refusal, the snapshot, its answer, what follows it
+        for _ in range(5):  # an append, its rejection, the snapshot, its response, an append
             self.pass_all()
 
     def pass_all(self) -> None:
-        """All that is under way arrives, and nothing yet that follows from it."""
+        """Deliver the messages that are in flight, but not those that they cause."""
         for node in self.cluster.running:
             self.cluster.flush(node)
         for packet in list(self.cluster.network):
@@ -214,6 +216,6 @@ class AnyReturn(AnySnapshots):
 
 
 def propose_to(cluster: CoreCluster, node: NodeId) -> None:
-    """A client offers *node* a command."""
+    """Send *node* a client's command."""
     ref = cluster.new_ref()
     cluster.event(node, ClientRequested(((ref, b"%d" % ref),)))

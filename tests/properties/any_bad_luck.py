@@ -1,8 +1,8 @@
-"""Any schedule in which disks are late, or fail, and what matters most is not heard.
+"""Schedules with slow or failing disks, in which the most important messages are lost.
 
-Elsewhere all on one side of a partition goes well.  Here the others go on while one disk stands
-still, a candidate enters a term that nobody hears of, two leaders go separate ways, and work
-arrives without its sender's learning so.  At the end a leader that has become deaf steps down.
+In the other machines, one side of a partition works well. Here one disk stalls, a candidate enters
+a term that no other server learns of, two leaders diverge, and responses are lost. At the end, a
+leader that receives nothing must step down.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ _ROUNDS = 12
 
 
 class AnyBadLuck(AnySnapshots):
-    """A cluster that is never quite well."""
+    """A cluster that is never entirely healthy."""
 
     def settle_but(self, idle: NodeId, side: set[NodeId]) -> None:
-        """What can pass between *side* passes, while the disk of *idle* does nothing."""
+        """Let the nodes of *side* exchange messages, while the disk of *idle* is stalled."""
         for _ in range(_ROUNDS):
             for node in sorted(side.intersection(self.cluster.running) - {idle}):
                 self.cluster.flush(node)
@@ -41,7 +41,7 @@ class AnyBadLuck(AnySnapshots):
                     self.cluster.deliver(packet)
 
     def ask(self, node: NodeId) -> None:
-        """Clients ask *node* to write, and to read."""
+        """Send *node* a write and a read."""
         ref, other = self.cluster.new_ref(), self.cluster.new_ref()
         self.cluster.event(node, ClientRequested(((ref, b"%d" % ref),)))
         self.asked[other] = (node, self.acknowledged())
@@ -49,7 +49,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, late=st.none() | NODE, start=NODE, length=st.integers(2, 5))
     def wait_for_a_disk(self, pick: int, late: int | None, start: int, length: int) -> None:
-        """A leader works while a disk, often its own, does nothing."""
+        """A leader serves requests while a disk, often its own, is stalled."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -60,17 +60,17 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE)
     def break_a_disk(self, pick: int) -> None:
-        """A write fails, and with it all that were to follow; the node starts on what there is."""
+        """A write fails, with all later ones. The node restarts from what is on its disk."""
         node = self.node(pick)
         self.cluster.event(node, StorageFailed("it is full of holes"))
         if self.cluster.halted.pop(node, None):
             self.cluster.restart(node)
-        else:  # it takes no notice, and the writes are gone
+        else:  # the node ignored the failure, but the writes are lost
             self.cluster.nodes[node].unfinished.clear()
 
     @rule(pick=NODE, crash=st.booleans())
     def save(self, pick: int, crash: bool) -> None:
-        """What a machine holds becomes durable; perhaps power fails then."""
+        """A node's state machine becomes durable, and power may then fail."""
         node = self.node(pick)
         if self.restored(node):
             self.cluster.save_machine(node)
@@ -80,14 +80,14 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), hears=st.booleans())
     def stand_in_vain(self, pick: int, start: int, length: int, hears: bool) -> None:
-        """A node enters a new term, and the others never hear of it, or it never of their votes."""
+        """A node enters a new term, but its vote requests or the responses are lost."""
         node = self.node(pick)
         side = {node, *self.side(start, length)}
         for one in sorted(side):
             self.cluster.expire(one, Timer.STICKINESS)
         self.cluster.campaign(node)
         lost = RequestVoteRequest if hears else RequestVoteResponse
-        for _ in range(4):  # requests, promises, requests, votes
+        for _ in range(4):  # requests and responses, for PreVote and for the vote
             for one in sorted(side):
                 self.cluster.flush(one)
             for packet in list(self.cluster.network):
@@ -98,7 +98,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, count=st.integers(1, 9), heard=st.integers(0, 3))
     def lose_answers(self, pick: int, count: int, heard: int) -> None:
-        """A leader's commands arrive everywhere, and it hears only the last few answers."""
+        """A leader's commands reach all peers, but only the last few responses arrive."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -117,7 +117,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, more=st.integers(1, 5), fewer=st.integers(0, 2), commits=st.booleans())
     def go_separate_ways(self, pick: int, more: int, fewer: int, commits: bool) -> None:
-        """A leader that nobody hears does *more* than its successor, and wants to lead again."""
+        """An isolated leader accepts *more* commands, its successor *fewer*; then it campaigns."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -140,15 +140,15 @@ class AnyBadLuck(AnySnapshots):
         self.cluster.campaign(leader)
 
     def work(self, node: NodeId, count: int) -> None:
-        """Clients offer *node* so many commands at once."""
+        """Send *node* *count* commands at once."""
         refs = [self.cluster.new_ref() for _ in range(count)]
         if refs:
             self.cluster.event(node, ClientRequested(tuple((ref, b"%d" % ref) for ref in refs)))
 
     def finish(self) -> None:
-        """Heal; then the leader is heard, and hears nobody.
+        """Heal the cluster, then drop all messages to the leader.
 
-        All are loyal to it as long as it speaks, so it has to see for itself that it cannot lead.
+        Its heartbeats keep the followers sticky, so it must step down on its own.
         """
         super().finish()
         deaf = next(node for node in self.cluster.running if self.leads(node))
@@ -165,6 +165,6 @@ class AnyBadLuck(AnySnapshots):
 
 
 class AnyBadLuckOfBatches(AnyBadLuck):
-    """The same, with several requests under way and few bytes in them."""
+    """The same, with several appends in flight and small byte limits."""
 
     limits = AnyScheduleOfBatches.limits

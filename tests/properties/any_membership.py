@@ -1,9 +1,8 @@
-"""Any schedule in which the members change too.
+"""Schedules with membership changes.
 
-Founders and spare nodes, which begin with nothing.  Besides what happens in any schedule,
-somebody asks a leader to take a node in as a learner, to promote its learners, to remove or
-demote a voter, or to replace all its voters at once; or all of that settles on one side of a
-partition.  At the end a healed cluster has left every joint configuration behind.
+The cluster has initial members and empty spare nodes. A leader is asked to add a learner, to
+promote its learners, to remove or demote a voter, or to replace all voters at once, possibly on one
+side of a partition. At the end, the healed cluster must have left every joint configuration.
 """
 
 from __future__ import annotations
@@ -30,26 +29,26 @@ from tests.properties.any_snapshots import AnySnapshots
 SPARES = 2
 
 CHANGE = st.sampled_from(["learn", "learn", "promote", "promote", "remove", "demote", "replace"])
-"""What is asked for, given the configuration in force."""
+"""The kind of change, relative to the current configuration."""
 
 
 def forced(change: str) -> bool:
-    """Whether it is to happen whatever becomes of the quorum: else the best changes are refused."""
+    """Whether to force *change*, since the most interesting changes put the quorum at risk."""
     return change != "demote"
 
 
 class AnyMembership(AnySnapshots):
-    """A cluster whose members come and go."""
+    """A cluster whose members change."""
 
     @initialize(size=st.sampled_from([1, 2, 3, 3]), trailing=st.sampled_from([0, 1]))
     def found(self, size: int, trailing: int) -> None:
-        """Begin with a few founders and two nodes that belong to nothing yet."""
+        """Start with up to three members and two spare nodes."""
         limits = replace(self.limits, trailing_entries=trailing)
         self.start_cluster(size, limits, SPARES)
 
     @rule(pick=NODE, change=CHANGE, which=NODE, crash=CRASH)
     def configure(self, pick: int, change: str, which: int, crash: int | None) -> None:
-        """Somebody asks a leader, or anybody, for a change of members."""
+        """A leader, or any node if there is none, is asked for a membership change."""
         node = self.some_leader(pick) or self.node(pick)
         voters, learners = self.changed(node, change, self.node(which))
         self.cluster.configure(node, voters, learners, force=forced(change), crash_after=crash)
@@ -75,7 +74,7 @@ class AnyMembership(AnySnapshots):
         for one in sorted(side):
             self.cluster.expire(one, Timer.STICKINESS)
         self.cluster.campaign(node)
-        for _ in range(5):  # requests, promises, requests, votes
+        for _ in range(5):  # requests and responses, for PreVote and for the vote
             for one in sorted(side.intersection(self.cluster.running)):
                 self.cluster.flush(one)
             asked = (PreVoteRequest, RequestVoteRequest, PreVoteResponse, RequestVoteResponse)
@@ -89,7 +88,7 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, change=CHANGE, which=NODE, survive=st.integers(0, 2))
     def change_alone(self, pick: int, change: str, which: int, survive: int) -> None:
-        """A leader's power fails before anybody hears of a change; it may be on its disk."""
+        """A leader loses power before a change reaches any peer. It may be on the disk."""
         leader = self.some_leader(pick)
         if leader is None or (change == "promote" and not self.teach(leader)):
             return
@@ -102,9 +101,9 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, kept=st.none() | NODE, start=NODE, length=st.integers(2, 5))
     def replace_most(self, pick: int, kept: int | None, start: int, length: int) -> None:
-        """Those who have learned take the places of all who vote, but for one perhaps.
+        """The learners replace all voters, except possibly one.
 
-        Only then may a majority of the new voters lack one of the old ones.
+        Only then can a majority of the new voters be disjoint from a majority of the old ones.
         """
         leader = self.some_leader(pick)
         if leader is None or not (others := self.teach(leader)):
@@ -114,7 +113,7 @@ class AnyMembership(AnySnapshots):
         self.cluster.stabilize({leader, *self.side(start, length)})
 
     def teach(self, leader: NodeId) -> set[NodeId]:
-        """All who have no vote learn from *leader*: who they are, if it still leads then."""
+        """Add all non-voters as learners, and return them if *leader* still leads."""
         voters = set(self.cluster[leader].configuration.voters)
         others = set(self.cluster.nodes) - voters
         if others:
@@ -124,7 +123,7 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, which=NODE)
     def admit(self, pick: int, which: int) -> None:
-        """A node joins, learns, and is promoted, while the whole cluster is well."""
+        """A node joins as a learner and is promoted, while the cluster is healthy."""
         leader, newcomer = self.some_leader(pick), self.node(which)
         if leader is None:
             return
@@ -154,7 +153,7 @@ class AnyMembership(AnySnapshots):
                 return voters - {other}, learners - {other}
 
     def finish(self) -> None:
-        """Heal; then the leader itself can go, and leaves only when that is committed."""
+        """Heal the cluster, then check that the leader can remove itself and steps down."""
         super().finish()
         leader = next(node for node in self.cluster.running if self.leads(node))
         configuration = self.cluster[leader].configuration

@@ -1,9 +1,8 @@
-"""Any schedule in which clients read everywhere, by rounds and by leases.
+"""Schedules in which clients read from every node, with rounds and with leases.
 
-Leaders keep leases.  A read is asked of a leader, a follower, or whoever leads no more without
-knowing; meanwhile leadership moves, and so do the members.  Clocks keep to what O5 asks of them,
-and so does `CoreCluster`.  At the end every read that no crash has made its node forget has its
-answer.
+A read goes to a leader, a follower, or a deposed leader that does not know it yet, while leadership
+and membership change. `CoreCluster` keeps to the clock assumptions of O5. At the end, every read
+must have a reply, unless its node has crashed since.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ LEASE = st.booleans()
 
 
 class AnyReads(AnySchedule):
-    """A cluster that is read from everywhere."""
+    """A cluster in which every node serves reads."""
 
     limits: ClassVar[Limits] = replace(ONE_AT_A_TIME, lease=True)
 
@@ -44,11 +43,11 @@ class AnyReads(AnySchedule):
 
     @initialize(size=st.sampled_from([1, 2, 3, 3, 4, 5]))
     def found(self, size: int) -> None:
-        """Begin with up to five nodes."""
+        """Start with up to five nodes."""
         super().found(size)
 
     def ask_to_read(self, node: NodeId, *, lease: bool, crash: int | None = None) -> None:
-        """A client asks *node* to read."""
+        """Send *node* a read."""
         if node not in self.cluster.running:
             return
         ref = self.cluster.new_ref()
@@ -58,19 +57,19 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE, lease=LEASE, crash=CRASH)
     def read_anywhere(self, pick: int, lease: bool, crash: int | None) -> None:
-        """A client asks any node."""
+        """A client reads from any node."""
         self.ask_to_read(self.node(pick), lease=lease, crash=crash)
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), lease=LEASE)
     def read_here(self, pick: int, start: int, length: int, lease: bool) -> None:
-        """A client asks a node, and what follows settles on one side of a partition."""
+        """A client reads from a node, and one side of a partition then settles."""
         node = self.node(pick)
         self.ask_to_read(node, lease=lease)
         self.cluster.stabilize({node, *self.side(start, length)})
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), lease=LEASE)
     def read_from_the_past(self, pick: int, start: int, length: int, lease: bool) -> None:
-        """One side elects another leader, which commits; then the first is asked to read."""
+        """One side elects a new leader, which commits. Then a client reads from the old one."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -88,11 +87,11 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE)
     def hear_it_twice(self, pick: int) -> None:
-        """A node reads, and questions and answers will come again; a write commits; it reads."""
+        """A node reads, a write commits, and it reads again, with duplicated read messages."""
         node, leader = self.node(pick), self.some_leader(pick)
         for _ in range(2):
             self.ask_to_read(node, lease=False)
-            for _ in range(5):  # the question, the round, its answers, the answer
+            for _ in range(5):  # the request, the round, its responses, the response
                 self.pass_all_and_keep_words()
             if leader is not None and self.leads(leader):
                 ref = self.cluster.new_ref()
@@ -100,7 +99,7 @@ class AnyReads(AnySchedule):
                 self.cluster.stabilize(set(self.cluster.running) - {node})
 
     def pass_all_and_keep_words(self) -> None:
-        """Everything on its way arrives; of questions and answers a copy stays, and comes again."""
+        """Deliver all messages in flight, and keep a duplicate of each read index message."""
         words = (ReadIndexRequest, ReadIndexResponse)
         for node in self.cluster.running:
             self.cluster.flush(node)
@@ -111,12 +110,12 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE)
     def lease_expires(self, pick: int) -> None:
-        """A lease is over."""
+        """A lease expires."""
         self.cluster.expire(self.node(pick), Timer.LEASE)
 
     @rule(pick=NODE, to=NODE, start=NODE, length=st.integers(2, 5))
     def go_while_read(self, pick: int, to: int, start: int, length: int) -> None:
-        """A leader hands over to a node, on one side of a partition."""
+        """A leader transfers leadership, on one side of a partition."""
         leader = self.some_leader(pick)
         if leader is not None:
             self.cluster.event(leader, TransferRequested(self.cluster.new_ref(), self.node(to)))
@@ -125,7 +124,7 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE, gone=NODE, start=NODE, length=st.integers(2, 5))
     def change_voters(self, pick: int, gone: int, start: int, length: int) -> None:
-        """A voter becomes a learner, or all vote again, and that settles on one side."""
+        """A voter is demoted, or all nodes become voters again, on one side of a partition."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -136,9 +135,9 @@ class AnyReads(AnySchedule):
             self.cluster.stabilize({leader, *self.side(start, length)})
 
     def finish(self) -> None:
-        """Every read that its node remembers is answered, under one leader and after a healing.
+        """Check that every pending read gets a reply, under a stable leader and after healing.
 
-        So is one of each node whose question is lost at first.
+        That includes a new read on each node, whose first request is lost.
         """
         self.cluster.stabilize()
         for node in self.cluster.running:
@@ -156,14 +155,14 @@ class AnyReads(AnySchedule):
         self.require_answers()
 
     def forget_leaders_of_the_past(self) -> None:
-        """Whoever is no member any more has heard nobody, and its election timeout is over."""
+        """Expire the election timers of nodes in earlier terms, such as removed members."""
         newest = max(self.cluster[node].current_term for node in self.cluster.running)
         for node in self.cluster.running:
             if self.cluster[node].current_term < newest:
                 self.cluster.expire(node, Timer.ELECTION)
 
     def leader_of_all(self) -> NodeId | None:
-        """Whom all nodes follow, if there is such a one, and it speaks to each of them."""
+        """Return the leader, if all running nodes follow it and are its members."""
         led = {self.cluster[node].leader for node in self.cluster.running}
         leader = led.pop() if len(led) == 1 else None
         if leader is None or leader not in self.cluster.running:
@@ -173,7 +172,7 @@ class AnyReads(AnySchedule):
         return leader if others and others.issubset(members) else None
 
     def require_answers(self) -> None:
-        """Nobody waits that its node has not forgotten."""
+        """Check that every read has a reply, unless its node has restarted since."""
         waiting = {
             ref: node
             for ref, (node, boot) in self.readers.items()

@@ -1,14 +1,14 @@
-"""Any schedule: Hypothesis tells stories, in the words people use for them.
+"""A Hypothesis state machine that generates schedules for a cluster of cores.
 
-Uniformly random steps hardly ever reach what breaks Raft.  So the rules are the sentences of a
-scenario: a node campaigns, proposes, one side of a partition settles, a message arrives and a
-copy of it stays, power fails after the k-th effect.  Requests carry one entry each, as in
-raft.tla: with wide batches the rule of §3.6.2 never matters.  But one entry always fills such a
-request, so a second machine has requests of three, which gather.
+Uniformly random steps rarely reach the states that break Raft. So each rule is a step of a
+scenario: a node campaigns or proposes, one side of a partition settles, a message is duplicated, or
+power fails after the k-th effect. An append carries one entry, as in raft.tla, because large
+batches hide the rule of §3.6.2. A second machine uses batches of three, to test batches that are
+not full.
 
-What is checked: every step (`check_step` and the monitor), every moment (`check_cluster`), every
-read against what had been acknowledged when it was asked, and at the end that a healed cluster
-makes progress, that nobody waits for an answer, and that what clients were told is linearizable.
+The machine checks every step (`check_step` and the monitor), every state (`check_cluster`), and
+every read against the writes acknowledged before it. At the end, the healed cluster must make
+progress, every request must have a reply, and the clients' history must be linearizable.
 """
 
 from __future__ import annotations
@@ -49,24 +49,24 @@ from tests.tools.diagram.counterexample import describe
 from tests.tools.monitor.monitor import Monitor
 
 CRASH = st.none() | st.none() | st.none() | st.integers(0, 4)
-"""Mostly nothing; else power fails after so many effects of the step."""
+"""Usually None. Otherwise, the number of the step's effects after which power fails."""
 
 NODE = st.integers(0, 4)
-"""Picks a node of any cluster: taken modulo its size."""
+"""Picks a node, modulo the size of the cluster."""
 
 SOME = st.integers(0, 30)
-"""Picks one of what there is, the newest first: taken modulo how many there are."""
+"""Picks an item, counted from the newest, modulo the number of items."""
 
 
 class AnySchedule(RuleBasedStateMachine):
-    """A cluster of cores, and what Hypothesis lets happen to it."""
+    """A cluster of cores, and the events that Hypothesis can apply to it."""
 
     check_steps: ClassVar[bool] = True
-    """Off, only what is visible between servers is checked."""
+    """If false, the invariants of single steps are skipped."""
     monitored: ClassVar[bool] = True
     """Whether the monitor checks that the run is a run of the proved protocol."""
     limits: ClassVar[Limits] = ONE_AT_A_TIME
-    """How much a request carries, and how many are under way."""
+    """The limits on the size of an append, and on the appends in flight."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -76,7 +76,7 @@ class AnySchedule(RuleBasedStateMachine):
 
     @initialize(size=st.sampled_from([3, 3, 5]))
     def found(self, size: int) -> None:
-        """Begin with a cluster of three, or of five."""
+        """Start with three or five nodes."""
         self.start_cluster(size, self.limits)
 
     def start_cluster(self, size: int, limits: Limits, spares: int = 0) -> None:
@@ -87,42 +87,42 @@ class AnySchedule(RuleBasedStateMachine):
         if self.monitored:
             self.cluster.observe(Monitor())
 
-    # Who is meant.
+    # Selecting nodes and packets.
 
     def node(self, pick: int) -> NodeId:
-        """The node that *pick* means."""
+        """Return the node that *pick* selects."""
         ids = sorted(self.cluster.nodes)
         return ids[pick % len(ids)]
 
     def side(self, start: int, length: int) -> list[NodeId]:
-        """Some neighbours on the ring of all nodes: at least two."""
+        """Return one side of a partition: neighbours on the ring of all nodes, at least two."""
         size = len(self.cluster.nodes)
         return [self.node(start + step) for step in range(max(2, length % (size + 1)))]
 
     def packet(self, pick: int) -> Packet:
-        """The packet that *pick* means, the newest first."""
+        """Return the packet that *pick* selects, counted from the newest."""
         network = self.cluster.network
         return network[-1 - pick % len(network)]
 
     def some_leader(self, pick: int) -> NodeId | None:
-        """One of the nodes that believe they lead."""
+        """Return one of the nodes that consider themselves leader, or None."""
         leaders = [n for n in sorted(self.cluster.nodes) if self.leads(n)]
         return leaders[pick % len(leaders)] if leaders else None
 
     def leads(self, node: NodeId) -> bool:
-        """Whether *node* runs and believes it leads."""
+        """Whether *node* is running and considers itself leader."""
         return node in self.cluster.running and isinstance(self.cluster[node].role, Leader)
 
-    # What happens.
+    # Events.
 
     @rule(pick=NODE, crash=CRASH)
     def campaign(self, pick: int, crash: int | None) -> None:
-        """A node hears nobody, and campaigns."""
+        """A node's election timer expires, and it campaigns."""
         self.cluster.campaign(self.node(pick), crash_after=crash)
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5))
     def elect(self, pick: int, start: int, length: int) -> None:
-        """A node campaigns while one side of a partition, its own, hears nobody else."""
+        """A node campaigns on its side of a partition."""
         chosen = self.node(pick)
         side = sorted({chosen, *self.side(start, length)})
         others = [node for node in side if node != chosen]
@@ -134,14 +134,14 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(pick=NODE, crash=CRASH)
     def propose(self, pick: int, crash: int | None) -> None:
-        """A client offers a command to a leader, or to anybody."""
+        """A client sends a command to a leader, or to any node if there is none."""
         ref = self.cluster.new_ref()
         node = self.some_leader(pick) or self.node(pick)
         self.cluster.event(node, ClientRequested(((ref, b"%d" % ref),)), crash_after=crash)
 
     @rule(pick=NODE)
     def read(self, pick: int) -> None:
-        """A client asks a leader, or anybody, to read."""
+        """A client reads from a leader, or from any node if there is none."""
         ref = self.cluster.new_ref()
         node = self.some_leader(pick) or self.node(pick)
         self.asked[ref] = (node, self.acknowledged())
@@ -149,13 +149,13 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(start=NODE, length=st.integers(2, 5))
     def stabilize(self, start: int, length: int) -> None:
-        """All that can pass between the nodes on one side of a partition passes."""
+        """The nodes on one side of a partition exchange messages until none is left."""
         self.cluster.stabilize(self.side(start, length))
 
     @precondition(lambda self: self.cluster.network)
     @rule(pick=SOME, keep=st.booleans(), crash=CRASH)
     def deliver(self, pick: int, keep: bool, crash: int | None) -> None:
-        """One message arrives, and perhaps a copy of it stays and arrives again."""
+        """One message is delivered, and a duplicate may stay in the network."""
         self.cluster.deliver(self.packet(pick), keep=keep, crash_after=crash)
 
     @precondition(lambda self: self.cluster.network)
@@ -172,7 +172,7 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(pick=NODE, survive=st.integers(0, 3))
     def crash(self, pick: int, survive: int) -> None:
-        """A node loses power, and some of its unfinished writes, and starts again."""
+        """A node loses power and some of its pending writes, and restarts."""
         self.cluster.crash(self.node(pick), survive)
         self.cluster.restart(self.node(pick))
 
@@ -183,20 +183,20 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(pick=NODE)
     def check_quorum(self, pick: int) -> None:
-        """A leader looks whether a quorum still answers."""
+        """A leader checks whether a quorum still responds."""
         self.cluster.expire(self.node(pick), Timer.CHECK_QUORUM)
 
-    # What must hold.
+    # Invariants.
 
     @invariant()
     def cluster_is_safe(self) -> None:
-        """Nothing between servers, disks and messages is wrong."""
+        """The invariants between servers, disks and messages hold."""
         require(not self.cluster.halted, "NobodyHalts", "{}", self.cluster.halted)
         self.cluster.check()
 
     @invariant()
     def reads_see_what_was_acknowledged(self) -> None:
-        """A read served now sees every write acknowledged before it was asked."""
+        """A read sees every write that was acknowledged before the read started."""
         for ref, (node, acknowledged) in list(self.asked.items()):
             if isinstance(self.cluster.replies.get(ref), ReadReady):
                 applied = self.cluster.read_at[ref]
@@ -212,7 +212,7 @@ class AnySchedule(RuleBasedStateMachine):
                 del self.asked[ref]
 
     def acknowledged(self) -> LogIndex:
-        """The highest index that any client was told is committed."""
+        """Return the highest index that was reported to a client as committed."""
         committed = (
             reply.outcome.index
             for reply in self.cluster.replies.values()
@@ -233,7 +233,7 @@ class AnySchedule(RuleBasedStateMachine):
                 note(describe(self.cluster, broken))
 
     def finish(self) -> None:
-        """Heal everything: then somebody leads, a proposal commits, and nobody waits."""
+        """Heal the cluster, and check its progress, its acknowledged writes and its history."""
         acknowledged = self.acknowledged()
         leader = heal(self.cluster)
         require(
@@ -247,10 +247,10 @@ class AnySchedule(RuleBasedStateMachine):
 
 
 class AnyScheduleOfBatches(AnySchedule):
-    """The same, where a request that is not full waits for the answer under way.
+    """The same with batches, where one that is not full waits for the append in flight.
 
-    A command has a byte or two: so bytes bind before requests do, and more fits where a peer lacks
-    what is committed.
+    A command has one or two bytes, so the byte limits are reached before the limit on appends. A
+    peer that lacks committed entries gets larger batches.
     """
 
     limits: ClassVar[Limits] = Limits(
@@ -265,7 +265,7 @@ class AnyScheduleOfBatches(AnySchedule):
 
     @rule(pick=NODE, count=st.integers(2, 7))
     def propose_many(self, pick: int, count: int) -> None:
-        """Clients offer several commands at once."""
+        """Clients send several commands at once."""
         node = self.some_leader(pick) or self.node(pick)
         refs = [self.cluster.new_ref() for _ in range(count)]
         self.cluster.event(node, ClientRequested(tuple((ref, b"%d" % ref) for ref in refs)))

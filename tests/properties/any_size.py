@@ -1,8 +1,8 @@
-"""Any schedule of everything at once, in clusters of any size.
+"""Schedules that combine all features, in clusters of one to seven nodes.
 
-One to seven nodes, some of which may begin with nothing; what happens with snapshots, members and
-transfers, and reads of every kind, under leases or not.  Each of the other machines finds its own
-bugs sooner; this one finds what needs two of them, or more nodes.
+They include empty nodes, snapshots, membership changes, transfers, and reads with and without
+leases. The other machines find their own bugs sooner. This one finds bugs that need two features,
+or more nodes.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.properties.any_transfers import AnyTransfers
 
 
 class AnySize(AnyTransfers, AnyReads):
-    """A cluster of any size, to which anything may happen."""
+    """A cluster of any size, with the events of snapshots, members, transfers and reads."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -31,15 +31,15 @@ class AnySize(AnyTransfers, AnyReads):
         lease=st.booleans(),
     )
     def found(self, size: int, spares: int, trailing: int, lease: bool) -> None:
-        """Begin with up to seven nodes, some of which may belong to nothing yet."""
+        """Start with up to seven nodes, some of which may not be members yet."""
         limits = replace(self.limits, trailing_entries=trailing, lease=lease)
         self.start_cluster(size, limits, min(spares, 7 - size))
 
     @rule(first=st.integers(0, 6))
     def turn(self, first: int) -> None:
-        """From now on other nodes are meant: of seven the other rules name five."""
+        """Shift the nodes that picks select, since the other rules reach only five of the seven."""
         self.first = first
 
     def node(self, pick: int) -> NodeId:
-        """The node that *pick* means."""
+        """Return the node that *pick* selects."""
         return super().node(self.first + pick)

@@ -1,7 +1,7 @@
-"""Any schedule in which snapshots are taken, sent, and installed.
+"""Schedules in which snapshots are taken, sent and installed.
 
-A schedule of its own, and not part of any: what it adds makes the other stories rarer, and those
-are what finds the other bugs.
+This is a separate machine because its rules make the other scenarios rarer, and those find other
+bugs.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from tests.properties.any_schedule import NODE, SOME, AnySchedule
 from tests.properties.healing import catch_up_idly
 
 SURVIVE = st.none() | st.integers(0, 2)
-"""No power failure, or one that so many unfinished writes survive."""
+"""None for no power loss, or the number of pending writes that survive one."""
 
 
 class AnySnapshots(AnySchedule):
-    """A cluster whose logs lose their beginnings."""
+    """A cluster whose logs are compacted."""
 
     @initialize(size=st.sampled_from([3, 3, 5]), trailing=st.sampled_from([0, 1]))
     def found(self, size: int, trailing: int) -> None:
-        """Begin with three nodes, or five, that keep no entry behind a snapshot, or one."""
+        """Start with three or five nodes, which keep at most one entry that a snapshot covers."""
         limits = replace(self.limits, trailing_entries=trailing)
         self.start_cluster(size, limits)
 
@@ -40,9 +40,9 @@ class AnySnapshots(AnySchedule):
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), count=st.integers(1, 3))
     def leave_behind(self, pick: int, start: int, length: int, count: int) -> None:
-        """A leader and its side of a partition go on, and drop what led there from their logs.
+        """A leader and its side of a partition commit commands and compact their logs.
 
-        Whoever was on the other side needs a snapshot when it is heard again.
+        The nodes on the other side need a snapshot when they reconnect.
         """
         leader = self.some_leader(pick)
         if leader is None:
@@ -61,7 +61,7 @@ class AnySnapshots(AnySchedule):
 
     @rule(pick=NODE)
     def speak(self, pick: int) -> None:
-        """A leader's heartbeats are heard and answered by all, and streams begin or are cut."""
+        """All snapshot streams are cut, and a leader exchanges heartbeats with every node."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -75,15 +75,15 @@ class AnySnapshots(AnySchedule):
                 self.cluster.deliver(packet)
 
     def streams(self) -> list[Packet]:
-        """The snapshots on their way."""
+        """Return the snapshots in flight."""
         return [one for one in self.cluster.network if one.snapshot_entries]
 
     @precondition(lambda self: self.streams())
     @rule(pick=SOME, arrives=st.sampled_from([0, 1, 1, 2]), survive=SURVIVE)
     def install(self, pick: int, arrives: int, survive: int | None) -> None:
-        """A stream is cut; or it arrives whole, and perhaps power fails, with some writes done.
+        """A stream is cut, or it arrives and power may then fail, with some writes completed.
 
-        What has arrived may do so again later.
+        A snapshot that has arrived may arrive again later.
         """
         packet = self.streams()[pick % len(self.streams())]
         if not arrives:
@@ -97,12 +97,12 @@ class AnySnapshots(AnySchedule):
     @precondition(lambda self: self.streams())
     @rule()
     def cut(self) -> None:
-        """Every stream is cut, and nobody asks for another until a leader's next heartbeat."""
+        """Every stream is cut. None is retried before a leader's next heartbeat."""
         for packet in self.streams():
             self.cluster.lose(packet)
 
     def finish(self) -> None:
-        """Heal; then a quorum works alone, and forgets how it came so far."""
+        """Heal the cluster. Then a quorum commits and compacts, and the rest must catch up."""
         super().finish()
         leader = next(node for node in self.cluster.running if self.leads(node))
         away = who_may_be_missed(self.cluster, len(self.cluster.effects)) - {leader}
@@ -118,5 +118,5 @@ class AnySnapshots(AnySchedule):
         catch_up_idly(self.cluster)
 
     def restored(self, node: NodeId) -> bool:
-        """Whether the machine of *node* stands where its server believes it does."""
+        """Whether the state machine of *node* is at its server's last applied index."""
         return len(self.cluster.applied[node]) == self.cluster[node].last_applied

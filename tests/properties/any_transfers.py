@@ -1,9 +1,9 @@
-"""Any schedule in which leaders transfer leadership, while members change and logs are cut.
+"""Schedules with leadership transfers, membership changes and compaction.
 
-Somebody asks a leader to hand over to a node, or to any; that settles on one side of a partition,
-or with a client's command under way, or expires while its word is still on the network.  At the
-end every request for a transfer that no crash has made its node forget has its one answer, and in
-a healed cluster one more transfer succeeds.
+A leader is asked to transfer to a given node or to any. The transfer settles on one side of a
+partition, overlaps a command, or expires while TimeoutNow is in flight. At the end, every transfer
+must have one reply, unless its node has crashed since, and one more transfer must succeed in the
+healed cluster.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ from tests.properties.any_schedule import CRASH, NODE
 from tests.properties.healing import heal
 
 TO = st.none() | NODE
-"""To whom: whoever is best able to lead, or a node."""
+"""The target of a transfer: a node, or None to let the leader choose."""
 
 
 class AnyTransfers(AnyMembership):
-    """A cluster whose leaders go of themselves."""
+    """A cluster whose leaders transfer leadership."""
 
     def __init__(self) -> None:
         super().__init__()
         self.wished: dict[Ref, tuple[NodeId, int]] = {}
 
     def ask(self, node: NodeId, to: int | None, crash: int | None = None) -> None:
-        """Ask *node* to hand over to the node that *to* means."""
+        """Ask *node* to transfer leadership to the node that *to* selects."""
         ref = self.cluster.new_ref()
         self.wished[ref] = (node, self.cluster.nodes[node].boot)
         wish = TransferRequested(ref, None if to is None else self.node(to))
@@ -46,12 +46,12 @@ class AnyTransfers(AnyMembership):
 
     @rule(pick=NODE, to=TO, crash=CRASH)
     def transfer(self, pick: int, to: int | None, crash: int | None) -> None:
-        """A leader, or anybody, is asked to transfer leadership."""
+        """A leader, or any node if there is none, is asked to transfer leadership."""
         self.ask(self.some_leader(pick) or self.node(pick), to, crash)
 
     @rule(pick=NODE, to=TO, start=NODE, length=st.integers(2, 5))
     def hand_over(self, pick: int, to: int | None, start: int, length: int) -> None:
-        """A leader that owes a client an answer hands over, on one side of a partition."""
+        """A leader with a pending command transfers leadership, on one side of a partition."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -62,7 +62,7 @@ class AnyTransfers(AnyMembership):
 
     @rule(pick=NODE, to=NODE)
     def think_better_of_it(self, pick: int, to: int) -> None:
-        """A leader's word to its successor is late: that one has lost its vote meanwhile."""
+        """TimeoutNow is delayed until its target has been demoted to a learner."""
         leader, successor = self.some_leader(pick), self.node(to)
         if leader is None or leader == successor:
             return
@@ -76,16 +76,16 @@ class AnyTransfers(AnyMembership):
             for packet in list(self.cluster.network):
                 if successor in {packet.source, packet.to} and packet not in words:
                     self.cluster.deliver(packet)
-        for word in [one for one in words if one in self.cluster.network]:  # or a copy of the past
+        for word in [one for one in words if one in self.cluster.network]:  # or an old duplicate
             self.cluster.deliver(word)
 
     @rule(pick=NODE)
     def transfer_expires(self, pick: int) -> None:
-        """A leader waits no longer for the node it transfers leadership to."""
+        """A leader's transfer timer expires."""
         self.cluster.expire(self.node(pick), Timer.TRANSFER)
 
     def finish(self) -> None:
-        """Expire what is under way: nobody waits for it then.  Heal: then a transfer succeeds."""
+        """Expire all transfers, and check their replies. Then heal, and transfer once more."""
         for node in self.cluster.running:
             self.cluster.expire(node, Timer.TRANSFER)
         waiting = {
@@ -101,10 +101,10 @@ class AnyTransfers(AnyMembership):
             self.hand_over_at_last(leader, others[-1])
 
     def hand_over_at_last(self, leader: NodeId, successor: NodeId) -> None:
-        """In a cluster that is well, all obey their leader, and its wish about its successor.
+        """Check that a transfer to *successor* succeeds in a healthy cluster.
 
-        That is so although the *successor* hears late of the last command, and first of what was
-        said last.
+        It must succeed although *successor* gets the last command late, and its messages in reverse
+        order.
         """
         other, ref = self.cluster.new_ref(), self.cluster.new_ref()
         self.cluster.event(leader, ClientRequested(((other, b"%d" % other),)))

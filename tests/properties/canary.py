@@ -18,7 +18,7 @@ from tests.tools.known_bugs.catalogue import BUGS
 
 
 def main() -> int:
-    """Plant the bug, run the machine, and say what it found."""
+    """Plant the bug, run the machine, and print the result."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bug", choices=[*BUGS, "none"], metavar="BUG", help="a name, or none")
     parser.add_argument(
@@ -42,7 +42,7 @@ def main() -> int:
 
 
 def _run(arguments: argparse.Namespace) -> str | None:
-    """The name of the property that the planted core broke; None if none."""
+    """Return the name of the invariant that the patched core violated, or None."""
     # Imported only now: the bug has to be planted before the core is.
     from huffleraft.core.invariants import InvariantViolation
     from tests.properties.any_bad_luck import AnyBadLuck

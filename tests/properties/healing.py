@@ -1,7 +1,7 @@
-"""How a schedule ends: everything heals, and then the cluster must get on.
+"""Ends a schedule: all faults stop, and the cluster must then make progress.
 
-Every other schedule heals in two steps: at first only so many come back that they are a quorum,
-perhaps after power has failed everywhere.  That has to be enough.
+About half of the schedules heal in two stages. At first only a quorum runs, possibly after all
+nodes have lost power. That quorum must make progress on its own.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from tests.core.quorums import who_may_be_missed
 
 
 def heal(cluster: CoreCluster) -> NodeId:
-    """Restart what is down, and see that the cluster gets on; who leads then."""
-    if len(cluster.effects) % 2:  # as good as drawn
+    """Restart all crashed nodes, check that the cluster makes progress, and return the leader."""
+    if len(cluster.effects) % 2:  # effectively random
         away = who_may_be_missed(cluster, len(cluster.effects) // 4)
         all_fail = len(cluster.effects) // 2 % 2
         for node in cluster.running if all_fail else away.intersection(cluster.running):
             cluster.crash(node)
         _restart(cluster, set(cluster.nodes) - away)
-        _get_on(cluster)
+        _make_progress(cluster)
     _restart(cluster, set(cluster.nodes))
-    return _get_on(cluster)
+    return _make_progress(cluster)
 
 
 def _restart(cluster: CoreCluster, nodes: set[NodeId]) -> None:
@@ -39,17 +39,17 @@ def _restart(cluster: CoreCluster, nodes: set[NodeId]) -> None:
         cluster.restart(node)
 
 
-def _get_on(cluster: CoreCluster) -> NodeId:
-    """Let all settle, elect somebody, and commit a command; who leads then.
+def _make_progress(cluster: CoreCluster) -> NodeId:
+    """Deliver all messages, elect a leader, commit a command, and return the leader.
 
-    Those who may campaign try in turn, the longest log first.  When one has led a command through,
-    every member has all that is committed, and no change of members is left half done.  Whoever
-    leads still gets as far before anybody campaigns: an election would begin anew what it believes
-    of its peers, and so hide that it was stuck.
+    Servers that may campaign try in turn, the most up-to-date log first. After the commit, every
+    member must have all committed entries, and no membership change may be pending. An existing
+    leader is checked first, because an election would reset its record of its peers and hide that
+    it was stuck.
     """
     cluster.stabilize()
     catch_up_idly(cluster)
-    if (in_office := _who_commits(cluster)) is not None:
+    if (in_office := _commit_a_command(cluster)) is not None:
         _require_all_done(cluster, cluster[in_office])
     for turn in range(len(cluster.nodes) + 1):
         for node in cluster.running:
@@ -62,7 +62,7 @@ def _get_on(cluster: CoreCluster) -> NodeId:
         if not isinstance(cluster[candidate].role, Leader):
             cluster.campaign(candidate)
         cluster.stabilize()
-        if (leader := _who_commits(cluster)) is not None:
+        if (leader := _commit_a_command(cluster)) is not None:
             _require_all_done(cluster, cluster[leader])
             return leader
     message = "a healed cluster makes no progress"
@@ -70,7 +70,7 @@ def _get_on(cluster: CoreCluster) -> NodeId:
 
 
 def catch_up_idly(cluster: CoreCluster) -> None:
-    """Whoever leads brings everybody up to date by heartbeats, though no client wants anything."""
+    """Check that a leader brings all members up to date with heartbeats alone."""
     for _ in range(3):
         for node in _leaders(cluster):
             cluster.expire(node, Timer.HEARTBEAT)
@@ -83,10 +83,10 @@ def _leaders(cluster: CoreCluster) -> list[NodeId]:
     return [node for node in cluster.running if isinstance(cluster[node].role, Leader)]
 
 
-def _who_commits(cluster: CoreCluster) -> NodeId | None:
+def _commit_a_command(cluster: CoreCluster) -> NodeId | None:
     for node in _leaders(cluster):
         if not isinstance(cluster[node].role, Leader):
-            continue  # it has heard of a later one since
+            continue  # it has seen a higher term in the meantime
         ref = cluster.new_ref()
         cluster.expire(node, Timer.HEARTBEAT)
         cluster.event(node, ClientRequested(((ref, b"%d" % ref),)))

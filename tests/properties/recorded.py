@@ -1,9 +1,8 @@
-"""A cluster that writes down what its clients ask and are told, for the judge of histories.
+"""A cluster that records its clients' history for the linearizability checker.
 
-Each command sets the one register that all clients share, to a value of its own; a read sees the
-last command that the machine of its node has applied.  A later command buries an earlier one, so
-each is a write of a key of its own besides, which nobody reads before the end: what was
-acknowledged has to be there then, and nothing that was refused.
+Each command writes a unique value to one shared register, and a read returns the last command that
+its node has applied. A later command hides an earlier one, so each also writes a key of its own,
+which is read only at the end. Every acknowledged command must be there, and no rejected one.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ LINEARIZABLE = "LinearizableHistory"
 
 
 class RecordedCluster(RecordingCluster):
-    """A cluster of cores, and the history of its clients, each of whom asks once."""
+    """A cluster of cores that records a history, in which each client makes one request."""
 
     def __init__(
         self,
@@ -52,7 +51,7 @@ class RecordedCluster(RecordingCluster):
         super().__init__(size, spares=spares, limits=limits, check_steps=check_steps)
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Let *event* happen; what clients ask by it is written down before."""
+        """Record the invocations in *event*, and then deliver it."""
         match event:
             case ClientRequested(requests):
                 for ref, command in requests:
@@ -92,9 +91,9 @@ class RecordedCluster(RecordingCluster):
         )
 
     def judge(self, node: NodeId | None) -> None:
-        """Read all that was ever written, from the machine of *node*, and judge the history.
+        """Read every command's own key from the state machine of *node*, and check the history.
 
-        Where no node leads, what was written is not read, and the rest is judged.
+        If *node* is None, the history is checked without these final reads.
         """
         there = {entry.payload for entry in self.applied[node]} if node else set[object]()
         for ref, command in self.commands.items() if node else ():

@@ -1,8 +1,8 @@
-"""No schedule that Hypothesis finds breaks the core.
+"""The core passes all checks in the schedules that Hypothesis generates.
 
-The profiles `quick` and `ci` draw the same schedules everywhere.  `make schedules` draws others,
-from a seed that it prints, and with PROFILE=long many more.  Variants of a machine, marked deep,
-are left to it and to `make properties`.
+The profiles `quick` and `ci` generate the same schedules on every machine. `make schedules` uses a
+new seed, which it prints, and runs many more with PROFILE=long. The variants marked `deep` run only
+there and in `make properties`.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from tests.properties.any_snapshots import AnySnapshots
 from tests.properties.any_transfers import AnyTransfers
 
 ASKED_FOR = settings().max_examples
-"""By the profile: a hundred in `ci` and `fresh`."""
+"""The profile's number of examples: 100 in `ci` and `fresh`."""
 
-# It computes, beside other tests.
+# These tests are CPU-bound, and share the machine with others.
 pytestmark = pytest.mark.timeout(300 if ASKED_FOR <= 100 else 0)
 
 
 def schedules(count: int, *, steps: int = 40) -> settings:
-    """*count* schedules or a long profile's; fewer where they are always the same."""
+    """Return settings for *count* schedules: more in a long profile, fewer if derandomized."""
     asked = count if ASKED_FOR == 100 else ASKED_FOR
     if settings().derandomize:
         asked = max(1, count * ASKED_FOR // 500)

@@ -1,6 +1,6 @@
-"""The any-schedule machine catches the bugs that it is there for, by the property that each breaks.
+"""The generated schedules catch each planted bug, through the invariant that it violates.
 
-In a process of its own each, since the bug has to be planted before the core is imported.
+Each case runs in its own process, because a bug must be planted before the core is imported.
 """
 
 from __future__ import annotations
@@ -15,16 +15,18 @@ from tests.tools.known_bugs.catalogue import select
 from tests.tools.known_bugs.checks import Schedules
 
 Arguments: TypeAlias = tuple[str, ...]
-"""Those of `python -m tests.properties.canary`."""
+"""The arguments of `python -m tests.properties.canary`."""
 
-pytestmark = pytest.mark.timeout(600)  # most need seconds; one that is missed tells many schedules
+pytestmark = pytest.mark.timeout(600)  # most need seconds; a missed bug runs many schedules
 
 SOON = {"R21", "E20"}
-"""Found within seconds.  `make properties` looks for all, and the tests of scripts for one of each
-other machine."""
+"""The bugs that are caught within seconds.
+
+`make properties` runs all bugs, and the tests of scripts run one for each other machine.
+"""
 
 RETOLD = {"C01", "a-request-of-any-size", "M11", "T08", "Q06b"}
-"""The script that their failure prints has to break the same property again."""
+"""The bugs whose printed counterexample must violate the same invariant when it is replayed."""
 
 CAUGHT = [
     pytest.param(
@@ -53,31 +55,31 @@ CAUGHT_BETWEEN_SERVERS = [
 
 
 def name(value: object) -> str | None:
-    """A canary's bug and where it is looked for."""
+    """Return a test id made of the bug and its options."""
     return " ".join(value).replace("--", "") if isinstance(value, tuple) else None
 
 
-def sing(canary: Arguments) -> str:
-    """What that canary ends with: which property was broken, or that it was not caught."""
+def run_canary(canary: Arguments) -> str:
+    """Run *canary* and return its last line, which names the violated invariant."""
     command = [sys.executable, "-m", "tests.properties.canary", *canary]
     run = subprocess.run(command, capture_output=True, text=True, check=False)
-    told = f"{' '.join(command)}\n{run.stdout[-2000:]}{run.stderr[-2000:]}"
-    assert run.returncode == 0, told
+    output = f"{' '.join(command)}\n{run.stdout[-2000:]}{run.stderr[-2000:]}"
+    assert run.returncode == 0, output
     return run.stdout.splitlines()[-1]
 
 
 @pytest.mark.parametrize("canary,broken", CAUGHT, ids=name)
 def test_a_planted_bug_is_caught(canary: Arguments, broken: str) -> None:
-    line = sing(canary)
+    line = run_canary(canary)
 
     assert any(f"{canary[0]}: {one} " in line for one in broken.split("|")), line
 
 
 @pytest.mark.deep
 @pytest.mark.parametrize("canary,broken", CAUGHT_BETWEEN_SERVERS, ids=name)
-def test_a_planted_bug_is_caught_without_looking_at_steps(
+def test_a_planted_bug_is_caught_by_the_cluster_invariants_alone(
     canary: Arguments, broken: set[str]
 ) -> None:
-    line = sing(canary)
+    line = run_canary(canary)
 
     assert any(f"{canary[0]}: {one} " in line for one in broken), line

@@ -1,4 +1,4 @@
-"""What the end of every schedule says of a cluster that is beyond help."""
+"""Healing reports a cluster that cannot recover."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from tests.properties.healing import heal
 
 
-def test_where_nobody_may_campaign_there_is_no_progress() -> None:
+def test_healing_fails_if_no_server_may_campaign() -> None:
     cluster = CoreCluster(1, spares=3)
     del cluster.nodes["n1"]
 

@@ -1,4 +1,4 @@
-"""The history that a cluster of cores makes is judged, and told to be wrong where it is."""
+"""`RecordedCluster` accepts a correct history, and detects an incorrect one."""
 
 from __future__ import annotations
 
@@ -18,20 +18,20 @@ def led() -> RecordedCluster:
 
 
 def elect(cluster: RecordedCluster, node: str) -> None:
-    """Let nobody be loyal to anybody, and *node* campaign."""
+    """Expire the stickiness of every node, and let *node* campaign."""
     for one in cluster.running:
         cluster.expire(one, Timer.STICKINESS)
     cluster.campaign(node)
 
 
 def command(cluster: RecordedCluster) -> int:
-    """A client's command, offered to n1."""
+    """Send n1 a client's command, and return its ref."""
     ref = cluster.new_ref()
     cluster.event("n1", ClientRequested(((ref, b"%d" % ref),)))
     return ref
 
 
-def test_what_was_acknowledged_and_read_is_right() -> None:
+def test_a_correct_history_passes_the_check() -> None:
     cluster = led()
     command(cluster)
     cluster.stabilize()
@@ -44,7 +44,7 @@ def test_what_was_acknowledged_and_read_is_right() -> None:
     assert reads == ["1", "1"]
 
 
-def test_a_command_that_was_acknowledged_and_is_gone_is_noticed() -> None:
+def test_a_lost_acknowledged_command_is_detected() -> None:
     cluster = led()
     command(cluster)
     cluster.stabilize()
@@ -54,7 +54,7 @@ def test_a_command_that_was_acknowledged_and_is_gone_is_noticed() -> None:
         cluster.judge("n1")
 
 
-def test_a_read_of_the_past_is_noticed() -> None:
+def test_a_stale_read_is_detected() -> None:
     cluster = led()
     command(cluster)
     cluster.stabilize()
@@ -67,7 +67,7 @@ def test_a_read_of_the_past_is_noticed() -> None:
         cluster.judge("n1")
 
 
-def test_a_command_in_doubt_may_be_there_or_not() -> None:
+def test_a_command_with_an_unknown_outcome_passes_the_check() -> None:
     cluster = led()
     ref = command(cluster)
     elect(cluster, "n2")

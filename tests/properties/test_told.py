@@ -1,4 +1,4 @@
-"""What happens in any schedule can be told as a golden script, and then it happens again."""
+"""Every generated schedule can be written as a golden script, whose replay gives the same state."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from tests.properties.any_schedule import AnySchedule, AnyScheduleOfBatches
 from tests.properties.any_size import AnySize
 from tests.properties.test_any_schedule import schedules
 
-pytestmark = pytest.mark.timeout(300)  # it computes, beside other tests
+pytestmark = pytest.mark.timeout(300)  # CPU-bound, and shares the machine with other tests
 
 
 class Retold(AnySchedule):
-    """Any schedule, told, and done once more."""
+    """A schedule that is recorded as a script and replayed."""
 
     def finish(self) -> None:
-        """Heal, and do all of it again: every server is the same, and so is every message."""
+        """Heal, replay the script, and compare all servers, messages and replies."""
         super().finish()
         again = Scenario()
         play(self.cluster.script("What happened."), again)
@@ -26,11 +26,11 @@ class Retold(AnySchedule):
 
 
 class RetoldOfAnySize(Retold, AnySize):
-    """With members, snapshots, transfers and reads."""
+    """The same, with membership changes, snapshots, transfers and reads."""
 
 
 class RetoldOfBatches(Retold, AnyScheduleOfBatches):
-    """With limits of bytes."""
+    """The same, with byte limits."""
 
 
 TestRetoldOfAnySize = RetoldOfAnySize.TestCase

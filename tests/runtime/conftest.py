@@ -1,4 +1,4 @@
-"""What runs a node has to do so on either event loop."""
+"""The runtime must work on both event loops, so `make test` runs these tests on both."""
 
 import pytest
 

@@ -65,7 +65,7 @@ async def test_the_only_voter_leads_at_once() -> None:
 
 
 async def test_o4_timers_already_due_are_delivered_before_any_other_event() -> None:
-    """As after a night's sleep: the message came first, and what is due goes before it."""
+    """As after a long suspend: overdue timers go first, although the message arrived earlier."""
     disk, clock, steps = KeptDisk(founders("n1", "n2", "n3")), HandClock(), Steps()
     node = node_over(disk.recovered("n1"), disk, Wire(), clock=clock, observe=steps)
     with anyio.fail_after(PATIENCE):

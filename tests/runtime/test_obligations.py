@@ -56,7 +56,7 @@ class SlowMachine(KvStateMachine):
         return results
 
 
-async def test_o1_an_answer_is_given_behind_the_apply_that_stands_before_it() -> None:
+async def test_o1_a_reply_is_sent_only_after_the_preceding_entries_are_applied() -> None:
     told: list[str] = []
 
     def answer(effect: Reply | ReadReady, _: bytes) -> None:
@@ -93,7 +93,7 @@ class FailsOnce(KvStateMachine):
         return super().apply_at_once(entries)
 
 
-async def test_o1_nothing_is_answered_once_the_machine_has_failed() -> None:
+async def test_o1_no_reply_is_sent_after_the_state_machine_has_failed() -> None:
     answered: list[Reply | ReadReady] = []
     applier = Applier(
         FailsOnce(MemoryRows(), 0, {}),
@@ -116,7 +116,7 @@ async def test_o1_nothing_is_answered_once_the_machine_has_failed() -> None:
     assert answered == []
 
 
-async def test_o7_after_a_halt_nothing_is_stepped_written_or_sent() -> None:
+async def test_o7_a_halted_node_takes_no_steps_and_sends_no_messages() -> None:
     wire, disk, steps = Wire(), HandDisk(), Steps()
     recovered = KeptDisk(founders("n1", "n2", "n3")).recovered("n1")
     clock = HandClock()

@@ -1,4 +1,4 @@
-"""What the tests of the specification need of the machine."""
+"""The fixture that finds TLC for the tests of the specification."""
 
 import os
 
@@ -10,7 +10,7 @@ from huffleraft.spec.tools import Tools, find_tools
 
 @pytest.fixture(scope="session")
 def tlc() -> Tools:
-    """TLC is there; else the test is skipped, and in continuous integration it fails."""
+    """Return TLC's tools. If they are missing, skip the test, or fail it in CI."""
     try:
         return find_tools()
     except CheckerMissing as missing:

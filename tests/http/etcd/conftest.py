@@ -1,4 +1,4 @@
-"""Whole clusters, and clients as they are: once, on asyncio."""
+"""These tests use whole clusters and unmodified clients, so they run only on asyncio."""
 
 import pytest
 

@@ -42,21 +42,21 @@ def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
 @pytest.mark.parametrize(
     "bug", [pytest.param(bug, marks=[] if bug in SOON else [pytest.mark.deep]) for bug in SEEDS]
 )
-def test_a_bug_is_noticed_by_what_clients_were_told(bug: str) -> None:
+def test_a_bug_is_caught_from_the_clients_history_alone(bug: str) -> None:
     said = simulate(bug, 60, SEEDS[bug])
 
     assert f"{bug}: history: " in said, said
 
 
 @pytest.mark.deep
-def test_a_node_that_goes_on_over_a_broken_disk_is_noticed() -> None:
+def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
     said = simulate("D08", 60, judge="invariants")
 
     assert "D08: BrokenDisksEndNodes" in said, said
 
 
 @pytest.mark.deep
-def test_what_is_no_bug_is_not_noticed() -> None:
+def test_a_harmless_change_is_not_flagged() -> None:
     said = simulate("O4", 3)
 
     assert "O4: not caught" in said, said
@@ -71,11 +71,11 @@ def told(process: int, f: str, key: str, value: object, **extra: object) -> list
     ]
 
 
-def test_a_read_of_what_nobody_wrote_is_noticed() -> None:
+def test_a_read_of_a_value_that_was_never_written_is_caught() -> None:
     assert judge([*told(1, "write", "a", "x"), *told(2, "read", "a", "y")]).broken == LINEARIZABLE
 
 
-def test_a_write_that_ran_twice_with_nothing_between_is_noticed() -> None:
+def test_a_write_that_is_applied_twice_in_a_row_is_caught() -> None:
     events = [*told(1, "write", "once/1", "x", version=1), *told(2, "read", "once/1", "x")]
     assert judge(events).broken is None
 

@@ -24,7 +24,7 @@ FIXED_SEED = 20_000
 
 @pytest.mark.deep
 @pytest.mark.timeout(180)
-def test_a_sound_core_breaks_nothing_and_gets_on_once_it_is_healed() -> None:
+def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
     tally = Tally()
 
     found = run(FIXED_SEED, 60, Judge.BOTH, runs=12, tally=tally)
@@ -36,13 +36,13 @@ def test_a_sound_core_breaks_nothing_and_gets_on_once_it_is_healed() -> None:
 
 @pytest.mark.deep
 @pytest.mark.timeout(180)
-def test_so_it_is_with_a_seed_that_nobody_has_seen() -> None:
+def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
     found = run(secrets.randbits(32), 5, Judge.BOTH)
 
     assert found is None, f"{found.broken}\n{found.seen}\nto reproduce: {found.command}"
 
 
-def test_a_step_leaves_nothing_that_a_message_without_news_would_have_to_do(
+def test_a_step_leaves_no_work_for_a_later_no_op_event(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     look, looked = SimulatedCluster.look, list[str]()
@@ -75,7 +75,7 @@ def digest(seed: int) -> str:
     return told.hexdigest()
 
 
-def test_equal_seeds_do_the_same_in_any_process() -> None:
+def test_a_seed_gives_the_same_run_in_any_process() -> None:
     script = "from tests.tools.core_simulator.test_simulation import digest; print(digest(7))"
     others = [
         subprocess.run(
@@ -92,7 +92,7 @@ def test_equal_seeds_do_the_same_in_any_process() -> None:
     assert digest(8) != digest(7)
 
 
-def test_who_only_judges_histories_sees_the_same_simulation() -> None:
+def test_the_choice_of_checks_does_not_change_the_simulation() -> None:
     tallies = {judge: Tally() for judge in Judge}
 
     for judge, tally in tallies.items():
@@ -101,7 +101,7 @@ def test_who_only_judges_histories_sees_the_same_simulation() -> None:
     assert len({(one.runs, one.operations) for one in tallies.values()}) == 1
 
 
-def test_clusters_of_every_size_have_every_kind_of_weather() -> None:
+def test_generated_conditions_cover_every_cluster_size_and_combine_features() -> None:
     weathers = [draw(Random(seed)) for seed in range(300)]
 
     assert {1, 2, 3, 4, 5, 7} == {one.founders for one in weathers}
@@ -109,7 +109,7 @@ def test_clusters_of_every_size_have_every_kind_of_weather() -> None:
     assert any(one.limits.lease and one.changes and one.transfers for one in weathers)
 
 
-def test_of_one_moment_the_expiries_come_first() -> None:
+def test_timers_fire_before_other_events_at_the_same_time() -> None:
     timeline, seen = Timeline(), list[str]()
     timeline.after(5, lambda: seen.append("message"))
     timeline.after(5, lambda: seen.append("timer"), expiry=True)

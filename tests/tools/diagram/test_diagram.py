@@ -39,14 +39,14 @@ n1   n2   n3
 """
 
 
-def test_text_tells_who_did_what_and_what_became_of_it() -> None:
+def test_a_text_diagram_shows_each_event_and_its_result() -> None:
     story = Scenario()
     play(STORY, story)
 
     assert as_text(diagram_of(story.cluster)) == DRAWN
 
 
-def test_a_message_is_drawn_from_when_it_left_to_when_it_arrived() -> None:
+def test_an_arrow_runs_from_the_sending_of_a_message_to_its_arrival() -> None:
     story = Scenario()
     play("# Late.\n\ncluster n1 n2\nelect n1\npropose n1\nread n1\ndeliver n1 -> n2\n", story)
 
@@ -56,7 +56,7 @@ def test_a_message_is_drawn_from_when_it_left_to_when_it_arrived() -> None:
 
 
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.stem)
-def test_no_text_of_a_drawing_lies_over_another_or_outside(script: Path) -> None:
+def test_labels_do_not_overlap_or_leave_the_drawing(script: Path) -> None:
     story = Scenario()
     play(script.read_text(), story)
 

@@ -23,7 +23,7 @@ def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result
     return Result(row, layer, core, tests, limit, verdict.value, "", 1, 1.0)
 
 
-def test_a_mutant_is_killed_in_a_process_of_its_own_and_not_tried_again(tmp_path: Path) -> None:
+def test_a_kill_is_saved_and_does_not_need_another_run(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
 
     assert run_all([("E01", "check_step")], results, limit=5, jobs=1) == 0
@@ -44,13 +44,13 @@ def test_a_mutant_is_killed_in_a_process_of_its_own_and_not_tried_again(tmp_path
         ("X01", "history", "history: once"),
     ],
 )
-def test_each_layer_notices_what_it_is_there_for(row: str, layer: str, by: str) -> None:
+def test_each_layer_catches_a_typical_bug(row: str, layer: str, by: str) -> None:
     (one,) = run_layers(row, [layer], seconds=60)
 
     assert (one.verdict, one.by) == ("killed", by)
 
 
-def test_once_enough_is_known_of_a_mutant_the_other_layers_are_left_out() -> None:
+def test_the_remaining_layers_are_skipped_once_enough_have_killed_a_bug() -> None:
     results, layers = Results(), ["simulation", "worlds", "history"]
 
     def enough(row: str) -> bool:
@@ -62,7 +62,7 @@ def test_once_enough_is_known_of_a_mutant_the_other_layers_are_left_out() -> Non
 
 
 @pytest.mark.parametrize("digest", ["core", "tests"])
-def test_a_result_from_other_code_is_dropped_and_is_not_enough(digest: str) -> None:
+def test_a_result_with_an_outdated_digest_is_discarded(digest: str) -> None:
     results = Results()
     results.add(replace(known("E01", "worlds", Verdict.KILLED), **{digest: "another"}))
 
@@ -81,7 +81,7 @@ def test_a_result_from_other_code_is_dropped_and_is_not_enough(digest: str) -> N
         (Verdict.BROKEN, 30.0, False),
     ],
 )
-def test_who_survived_a_shorter_run_is_tried_again(
+def test_a_bug_that_survived_a_shorter_run_is_tried_again(
     tmp_path: Path, verdict: Verdict, limit: float, holds: bool
 ) -> None:
     results = Results(tmp_path / "results.jsonl")
@@ -90,7 +90,7 @@ def test_who_survived_a_shorter_run_is_tried_again(
     assert results.suffices("E01", "worlds", 30) is holds
 
 
-def test_a_line_that_was_cut_short_is_passed_over(tmp_path: Path) -> None:
+def test_an_incomplete_line_of_results_is_skipped(tmp_path: Path) -> None:
     path = tmp_path / "results.jsonl"
     Results(path).add(known("E01", "worlds", Verdict.KILLED))
     with path.open("a", encoding="utf-8") as file:
@@ -100,7 +100,7 @@ def test_a_line_that_was_cut_short_is_passed_over(tmp_path: Path) -> None:
 
 
 @pytest.mark.deep
-def test_a_hole_is_told(tmp_path: Path) -> None:
+def test_holes_are_reported_and_shown_on_the_page(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
     for layer in LAYERS:
         results.add(known("E01", layer, Verdict.SURVIVED))
@@ -118,7 +118,7 @@ def test_a_hole_is_told(tmp_path: Path) -> None:
     assert told[0] in page(results)
 
 
-def test_what_is_no_assertion_is_a_crash_and_a_patch_that_does_not_run_is_broken() -> None:
+def test_an_exception_is_classified_as_a_kill_a_crash_or_a_broken_patch() -> None:
     violation = InvariantViolation("VoteOnce", "n1 voted twice")
 
     assert judge(violation) == (Verdict.KILLED, "VoteOnce")

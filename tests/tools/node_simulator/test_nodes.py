@@ -25,7 +25,7 @@ def run(*options: str, hash_seed: int = 0) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.deep
-def test_nothing_is_found_in_some_runs_whatever_the_hashes_and_what_ran_before() -> None:
+def test_a_run_passes_and_does_not_depend_on_the_hash_seed_or_earlier_runs() -> None:
     some, one = run("--seed=3", "--count=3"), run("--seed=5", hash_seed=1)
 
     assert some.returncode == 0, some.stdout
@@ -34,7 +34,7 @@ def test_nothing_is_found_in_some_runs_whatever_the_hashes_and_what_ran_before()
 
 
 @pytest.mark.deep
-def test_what_is_found_is_told_with_the_command_that_repeats_it() -> None:
+def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
     told = run("--seed=7", "--bug=N06")
 
     assert told.returncode == 1

@@ -26,7 +26,7 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.mark.deep
-def test_no_power_loss_takes_what_was_promised_or_makes_a_node_refuse_to_start(
+def test_a_node_restarts_with_all_acknowledged_data_after_a_power_loss(
     folder: Path,
 ) -> None:
     broken = lose_power(SEED, folder, images=200)
@@ -84,7 +84,7 @@ def identity_named_before_it_is_synced(monkeypatch: pytest.MonkeyPatch) -> None:
         (identity_named_before_it_is_synced, "identity.json is damaged"),
     ],
 )
-def test_who_forgets_to_sync_is_found_out(
+def test_a_missing_sync_is_caught(
     plant: Callable[[pytest.MonkeyPatch], None],
     what: str,
     folder: Path,

@@ -56,7 +56,7 @@ def known(server: Server) -> Known:
     "seed", [4, 5, *(pytest.param(seed, marks=pytest.mark.deep) for seed in range(6, 12))]
 )
 @pytest.mark.parametrize("name", WORLDS)
-def test_a_script_leads_a_cluster_to_where_the_world_is(name: str, seed: int) -> None:
+def test_replaying_a_random_walk_on_a_cluster_gives_the_same_states(name: str, seed: int) -> None:
     world = begin(WORLDS[name].large)
     moves, servers = walk(world, Random(seed), 30)
     told: list[list[Known]] = []
@@ -69,7 +69,7 @@ def test_a_script_leads_a_cluster_to_where_the_world_is(name: str, seed: int) ->
     assert told == servers
 
 
-def test_what_is_told_is_a_golden_script() -> None:
+def test_a_random_walk_can_be_run_as_a_golden_script() -> None:
     world = begin(WORLDS["membership"].small)
     moves, _ = walk(world, Random(1), 10)
 

@@ -40,7 +40,7 @@ DISTINCT = {
         for name, count in DISTINCT.items()
     ],
 )
-def test_a_small_world_is_exhausted_and_nothing_breaks(name: str) -> None:
+def test_a_small_world_is_fully_explored_without_a_violation(name: str) -> None:
     report = explore(begin(WORLDS[name].small))
 
     assert (report.broken, report.seen) == (None, ""), (
@@ -58,7 +58,7 @@ SOON = {"figure-8"}
     "name",
     [pytest.param(name, marks=[] if name in SOON else [pytest.mark.deep]) for name in WORLDS],
 )
-def test_a_small_world_finds_the_bug_it_is_there_for_and_its_script_does(name: str) -> None:
+def test_each_small_world_catches_its_planted_bug(name: str) -> None:
     command = [
         sys.executable,
         "-m",
@@ -78,7 +78,7 @@ def test_a_small_world_finds_the_bug_it_is_there_for_and_its_script_does(name: s
     assert run.stderr.count("\r") == 0, "progress is shown to people alone"
 
 
-def test_every_world_says_how_far_it_goes() -> None:
+def test_every_world_describes_its_small_and_large_bounds() -> None:
     assert set(WORLDS) == set(WORLD_BUGS) == set(DISTINCT)
     for world in WORLDS.values():
         assert "Small:" in world.about
@@ -86,7 +86,7 @@ def test_every_world_says_how_far_it_goes() -> None:
 
 
 @pytest.mark.deep
-def test_symmetry_leaves_out_only_what_is_like_something_that_is_seen() -> None:
+def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=(), symmetric=True)
     whole = explore(begin(replace(bounds, symmetric=False)))
     reduced = explore(begin(bounds))
@@ -103,7 +103,7 @@ def test_symmetry_leaves_out_only_what_is_like_something_that_is_seen() -> None:
     assert len({alike(state) for state in seen}) == reduced.distinct
 
 
-def test_what_is_forgotten_of_the_network_decides_nothing() -> None:
+def test_discarding_obsolete_messages_does_not_change_the_reachable_nodes() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=PRE_VOTES)
 
     def nodes_seen(bounds: Bounds) -> set[object]:
@@ -114,7 +114,7 @@ def test_what_is_forgotten_of_the_network_decides_nothing() -> None:
     assert nodes_seen(bounds) == nodes_seen(replace(bounds, forget=False))
 
 
-def test_an_exploration_may_be_bounded_and_says_that_it_is_not_done() -> None:
+def test_a_search_that_reaches_its_state_limit_is_reported_as_incomplete() -> None:
     report = explore(begin(WORLDS["election"].small), most=1000)
 
     assert not report.exhausted

@@ -61,7 +61,7 @@ BUGS = (
              "    if not isinstance(effect, (Send, SendSnapshot)) or hasattr(effect.message,"
              " 'last_log_id'):")),
     bug("acknowledgement-never-waits-for-entries",
-        RuleTest("W3", "durability", "w3_an_answer_waits"),
+        RuleTest("W3", "durability", "w3_an_acknowledgement_waits"),
         core("durability", "        and message.match > disk.last_index\n", "        and False\n")),
     bug("every-message-waits-for-the-last-write", RuleTest("W4", "durability", "w4"),
         RuleTest("§10.2.1", "beginnings", "10_2_1"),
