@@ -209,7 +209,7 @@ def test_4_1_a_configuration_applies_from_its_append_until_it_is_truncated() -> 
     assert ConfigurationChanged(NOBODY) in effects
 
 
-def test_3_2_a_majority_is_more_than_half_of_the_voters() -> None:
+def test_3_6_1_a_majority_is_more_than_half_of_the_voters() -> None:
     assert [majority(voters) for voters in range(1, 8)] == [1, 2, 2, 3, 3, 4, 4]
     assert not is_majority((), {"n1"})
     marks = {"a": 1, "b": 9, "c": 4, "d": 7}
@@ -217,7 +217,7 @@ def test_3_2_a_majority_is_more_than_half_of_the_voters() -> None:
 
 
 @pytest.mark.parametrize("size", [2, 4])
-def test_3_2_half_of_an_even_sized_cluster_is_not_a_quorum(size: int) -> None:
+def test_3_6_1_half_of_an_even_sized_cluster_is_not_a_quorum(size: int) -> None:
     nodes = [f"n{number}" for number in range(1, size + 1)]
     founding = Entry(1, 1, Configuration.of({node: f"{node}:1" for node in nodes}))
     half, one_more = nodes[1 : size // 2], nodes[size // 2]

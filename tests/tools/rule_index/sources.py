@@ -40,7 +40,7 @@ def citations(text: str) -> dict[str, tuple[str, ...]]:
 def tests_in(text: str) -> tuple[str, ...]:
     """The names of the tests in the Python *text*."""
     names = (name for name, _, _ in _definitions(ast.parse(text)))
-    return tuple(name for name in names if name.startswith("test_"))
+    return tuple(name for name in names if name.startswith("test_") and "." not in name)
 
 
 def _definitions(node: ast.AST, inside: str = "") -> Iterator[tuple[str, int, int]]:
