@@ -1,6 +1,6 @@
 """Check that a storage keeps every acknowledged write intact when its process is killed.
 
-This is obligation O2 in docs/embed/node.md. A child process writes until it is killed with SIGKILL.
+This is obligation O2 in docs/embed/core.md. A child process writes until it is killed with SIGKILL.
 The check finds writes that were acknowledged too early, and writes that were only partly stored. It
 cannot find a missing fsync, because unsynced pages are lost only when the power fails.
 """

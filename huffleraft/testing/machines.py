@@ -1,6 +1,6 @@
 """Check that a state machine is deterministic and applies each entry once, across restarts.
 
-See `huffleraft.ports.StateMachine`, and obligation O1 in docs/embed/node.md.
+See `huffleraft.ports.StateMachine`, and obligation O1 in docs/embed/core.md.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Check that a network delivers only messages that were sent, with the right sender and receiver.
 
 The network may lose, duplicate and reorder messages. See `huffleraft.ports.Network`, and obligation
-O3 in docs/embed/node.md.
+O3 in docs/embed/core.md.
 """
 
 from __future__ import annotations

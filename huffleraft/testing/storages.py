@@ -1,7 +1,7 @@
 """Check that a storage persists each group of writes atomically, and in the order given.
 
 The storage must also increment its boot counter each time it is opened. See
-`huffleraft.ports.Storage`, and obligations O2 and O6 in docs/embed/node.md.
+`huffleraft.ports.Storage`, and obligations O2 and O6 in docs/embed/core.md.
 """
 
 from __future__ import annotations
