@@ -9,7 +9,7 @@ The two systems are measured alternately, under two kinds of load:
 - Closed loop: each client sends its next set as soon as it has a response. This also finds each
   system's peak rate.
 - Open loop: sets are due at half of etcd's peak rate, and a latency counts from when the set was
-  due.
+  due. With `--rate`, sets are due at that rate instead, and there is no closed loop.
 """
 
 from __future__ import annotations
@@ -52,6 +52,9 @@ def bench(
     seconds: Annotated[float, typer.Option(min=1, help="Length of each run.")] = 30.0,
     keys: Annotated[int, typer.Option(min=1, max=1_000_000, help="Number of keys.")] = KEYS,
     clients: Annotated[int, typer.Option(min=1, help="Number of clients.")] = 64,
+    rate: Annotated[
+        float | None, typer.Option(min=1, help="Run only the open loop, at so many sets a second.")
+    ] = None,
     picture: Annotated[
         Path | None, typer.Option(dir_okay=False, help="Draw the open loop in this SVG file.")
     ] = None,
@@ -74,15 +77,19 @@ def bench(
 
             return list(tracked(alternate(measure, pairs), name, pairs))
 
-        closed = in_pairs("closed loop", lambda load, length: load.run(length, body_bytes=None))
-        rate = median(figures["per_second"] for _, (_, figures) in closed) / 2
+        closed = []
+        if rate is None:
+            closed = in_pairs("closed loop", lambda load, length: load.run(length, body_bytes=None))
+            rate = median(figures["per_second"] for _, (_, figures) in closed) / 2
         opened = in_pairs("open loop", lambda load, length: load.run_at_rate(rate, length))
     if picture is not None:
         # Draw the pair in which huffleraft's 99th percentile is the median.
         ours_run, etcd_run = sorted(opened, key=lambda pair: pair[0][1]["p99_ms"])[pairs // 2]
         drawn = as_svg({"huffleraft": ours_run[0], "etcd": etcd_run[0]}, rate)
         picture.write_text(drawn, encoding="utf-8")
-    medians = {"open loop": _medians(opened), "closed loop": _medians(closed)}
+    medians = {"open loop": _medians(opened)}
+    if closed:
+        medians["closed loop"] = _medians(closed)
     if as_json:
         print(json.dumps(medians))
         return
