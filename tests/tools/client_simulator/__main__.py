@@ -96,7 +96,7 @@ def _given(arguments, *names):
 
 
 def _in_fork(function, *arguments, **options):
-    """Call *function* in a fork, so that a seed does the same whatever ran before it."""
+    """Call *function* in a fork, so that earlier runs cannot affect it."""
     sys.stdout.flush()
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:

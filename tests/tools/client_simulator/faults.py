@@ -166,7 +166,7 @@ class Faults:
     # Hosts.
 
     def _host_names(self):
-        """Also the name under which the network knows the thread of `SyncClient`."""
+        """Also the network's name for the thread of `SyncClient`."""
         return [CLIENTS, *(host.name for host in self._world.hosts)]
 
     def _host(self, name):

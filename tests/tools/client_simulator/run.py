@@ -1,4 +1,4 @@
-"""One run: the seed draws the cluster, the workloads and how bad the faults are."""
+"""One run, whose seed determines the cluster, the workloads and the severity of the faults."""
 
 import time
 import traceback

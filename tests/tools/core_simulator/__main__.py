@@ -36,7 +36,7 @@ def main() -> int:
         arguments.seed = secrets.randbits(32)
     if arguments.bug is not None:
         install(arguments.bug, BUGS[arguments.bug].patches)
-    # Only now: the bug has to be planted before the core is.
+    # The core must be imported after the bug is planted.
     from tests.tools.core_simulator.output import print_steps, simulate
 
     if arguments.steps:

@@ -1,8 +1,8 @@
-"""The clients of a simulation, and the history that they make.
+"""The clients of a simulation, and the history that they record.
 
-Some write plainly and send nothing twice once they doubt; some have sessions and ask again until
-they know.  Some read only, always at the same node; others ask whoever is said to lead.  A request
-may come late, even after its client has given up, and an answer may be lost.
+A client without a session never resends a write whose outcome is unknown. A client with a session
+retries it. Some clients only read, always from the same node, and the others follow hints to the
+leader. A request may arrive late, even after its client has given up, and a response may be lost.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from tests.tools.core_simulator.requests import PendingRequests, Request
 from tests.tools.core_simulator.timeline import Timeline
 
 PATIENCE = 250
-"""How long a client waits for one answer, in milliseconds."""
+"""How long a client waits for one response, in milliseconds."""
 TRIES = 5
-"""How often a client asks for the same."""
+"""The maximum number of attempts at one operation."""
 
 
 class Clients:
-    """All clients, the list of events they share, and what they have in common."""
+    """The state that all clients share, including the history."""
 
     def __init__(
         self, conditions: Conditions, timeline: Timeline, dice: Random, requests: PendingRequests
@@ -46,7 +46,7 @@ class Clients:
         self._processes = 0
 
     def come(self, nodes: list[NodeId]) -> None:
-        """Begin: on each of *nodes* somebody who only reads, and as many who roam."""
+        """Start a reader that is pinned to each of *nodes*, and clients that may use any node."""
         self.nodes = nodes
         for place, node in enumerate(nodes):
             Client(self, pinned=node)
@@ -55,14 +55,14 @@ class Clients:
         Client(self)
 
     def new_process(self) -> int:
-        """The number of a process that nobody had."""
+        """Return an unused process number."""
         self._processes += 1
         return self._processes
 
     def record(
         self, process: int, kind: EventType, operation: Operation, end: Heard = DOUBT
     ) -> None:
-        """Write down that *operation* begins, or how it ended."""
+        """Record the invocation or the completion of *operation*."""
         was_read = operation.f == "read" and kind is EventType.OK
         extra = {} if end.version is None else {"version": end.version}
         self.keys[operation.key] = None
@@ -82,7 +82,7 @@ class Clients:
 
 
 class Client:
-    """One client: it has one operation at a time, or is about to have one."""
+    """A client, which runs one operation at a time."""
 
     def __init__(
         self, clients: Clients, *, pinned: NodeId | None = None, with_session: bool = False
@@ -119,7 +119,7 @@ class Client:
             self.want(self.mixer.next(self.process, self.number))
 
     def want(self, operation: Operation) -> None:
-        """Ask for *operation* until it is known what became of it, or no longer."""
+        """Invoke *operation*, and retry it until its outcome is known or the client gives up."""
         self.operation = operation
         if operation.f != "read":
             self.sequence += 1
@@ -161,7 +161,7 @@ class Client:
 
     def _hear(self, attempt: int, answer: bytes | Heard) -> None:
         if attempt != self.attempt:
-            return  # nobody waits for it any more
+            return  # the client has given up on this attempt
         self.attempt += 1
         if self.operation is None:
             self._hear_of_session(answer)
@@ -198,5 +198,5 @@ class Client:
         if kind is EventType.INFO:
             self.process = self.clients.new_process()
             if self._odds(3):
-                self.session = None  # as one that begins anew
+                self.session = None  # like a client that has restarted
         self._think()

@@ -1,9 +1,9 @@
-"""A cluster of cores in virtual time, over a hostile network and disks that crash, fill and
-break.
+"""A cluster of cores in virtual time, with an unreliable network and unreliable disks.
 
-What `CoreCluster` leaves to a test, which message arrives and which write becomes durable, is drawn
-here; each node has the key-value machine besides.  Of writes under way a crash leaves a prefix; the
-machine's rows become durable behind the log, and what they lack is applied again.
+`CoreCluster` lets a test choose which message arrives and which write becomes durable. Here those
+choices are random, and each node also has a key-value state machine. A crash keeps a prefix of the
+pending writes. The state machine becomes durable later than the log, so a restart applies some
+entries again.
 """
 
 from __future__ import annotations
@@ -51,24 +51,24 @@ Answered: TypeAlias = Callable[[NodeId, Reply | ReadReady], None]
 Told: TypeAlias = Callable[[int, NodeId, Event, Sequence[Effect]], None]
 
 LOOK_EVERY = 16
-"""Steps from one look at the whole cluster to the next: it costs several times what a step does."""
+"""The number of steps between checks of the whole cluster, which cost several steps each."""
 MOST_STEPS = 60_000
-"""Of one simulation: several times what any of a sound core takes."""
+"""The limit on steps in one simulation. A correct core needs only a fraction of it."""
 MOST_PACKETS = 2_000
-"""On their way at one moment: likewise."""
+"""The limit on messages in flight. A correct core stays far below it."""
 COPIES = 8
-"""Snapshots that a node keeps, for streams that begin late."""
+"""The number of snapshots that a node keeps, for streams that start late."""
 
 
 class TooManySteps(Exception):  # noqa: N818  # our style omits the Error suffix
-    """There were more steps than a simulation is to take."""
+    """The simulation exceeded `MOST_STEPS` or `MOST_PACKETS`."""
 
 
 class SimulatedCluster(CoreCluster):
-    """Nodes to which everything happens by itself, while *timeline* runs.
+    """A cluster whose timers, disks and network are driven by *timeline*.
 
-    *answered* hears what clients are told, *told* of every step.  Nothing arrives on a link that is
-    ``cut`` for a while, or ``broken``.  If anybody is ``hasty``, they are the first to campaign.
+    *answered* is called with each reply to a client, and *told* with each step. A link delivers
+    nothing while it is in ``cut`` or ``broken``. The nodes in ``hasty`` are the first to campaign.
     """
 
     def __init__(
@@ -110,7 +110,7 @@ class SimulatedCluster(CoreCluster):
         for node in ids:
             self._flush_rows_later(node)
 
-    # What faults do.
+    # Faults.
 
     def fail_power(self, node: NodeId) -> None:
         """Cut the power of *node*; some of its unfinished writes are durable."""
@@ -119,20 +119,20 @@ class SimulatedCluster(CoreCluster):
         self.fuses.pop(node, None)
 
     def power_on(self, node: NodeId) -> None:
-        """Start *node*, if it is down for no fault of its own."""
+        """Start *node* if it is down, unless it has halted."""
         if self.nodes[node].server is None and node not in self.halted:
             self.restart(node)
 
     def pause(self, node: NodeId, milliseconds: int) -> None:
-        """Let *node* do nothing for a while; its clock goes on (O4)."""
+        """Pause *node*. Its clock keeps running (O4)."""
         self.paused[node] = self.timeline.now + milliseconds
 
     def fill_disk(self, node: NodeId, milliseconds: int) -> None:
-        """Let no write of *node* that is still to come end for a while (W13)."""
+        """Delay all further writes of *node*, as a full disk does (W13)."""
         self._disks[node] = max(self._disks[node], self.timeline.now) + milliseconds
 
     def break_disk(self, node: NodeId) -> None:
-        """Have *node* told that its disk failed: it answers whoever waits, and ends."""
+        """Report a disk failure to *node*, which must reply to its pending requests and halt."""
         old, event = self[node], StorageFailed("input/output error")
         new, effects = step(old, event)
         if self.told is not None:
@@ -164,7 +164,7 @@ class SimulatedCluster(CoreCluster):
     # Steps.
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Let *event* happen; where a fuse was lit, power fails after so many effects."""
+        """Deliver *event*. If *node* is in ``fuses``, power fails after that many effects."""
         crash_after = self.fuses.pop(node, crash_after)
         old = self[node]
         new, effects = step(old, event)
@@ -184,14 +184,14 @@ class SimulatedCluster(CoreCluster):
             self.look()
 
     def look(self) -> None:
-        """Check all that has to hold between the nodes now."""
+        """Check the invariants between the nodes."""
         require(not self.halted, "NobodyHalts", "{}", self.halted)
         self.check()
 
     def state(self) -> Cluster:
-        """All that exists, but for leases that ended while their holder sleeps.
+        """Return the cluster's state, without leases that expired while their holder was paused.
 
-        It is the first that it hears of when it wakes (O4), so it serves nothing by it.
+        Such a lease is never used, because its expiry is the first event after the pause (O4).
         """
         whole = super().state()
         servers = {node: self._awake(server) for node, server in whole.servers.items()}
@@ -207,7 +207,7 @@ class SimulatedCluster(CoreCluster):
         return server
 
     def ask(self, node: NodeId, refs: Sequence[Ref], event: Event) -> None:
-        """Let *event* ask *node* under *refs*, if it runs."""
+        """Deliver *event*, which holds the requests *refs*, to *node* if it is running."""
         if self.nodes[node].server is None:
             return
         for ref in refs:
@@ -215,7 +215,7 @@ class SimulatedCluster(CoreCluster):
         self.event(node, event)
 
     def unanswered(self) -> list[Ref]:
-        """The refs whose node has neither answered nor forgotten them."""
+        """Return the refs that have no reply, unless their node has crashed since."""
         return [
             ref
             for ref, (node, boot) in self.asked.items()
@@ -267,13 +267,13 @@ class SimulatedCluster(CoreCluster):
         self._ring_at(node, timer, wait)
 
     def _share(self, node: NodeId) -> float:
-        """Where a timer of *node* ends between the least and the most that it may run."""
+        """Return the length of a timer of *node*, from 0 for the shortest to 1 for the longest."""
         if not self.hasty:
             return self.dice.random()
         return 0.0 if node in self.hasty else self.dice.uniform(0.6, 1.0)
 
     def _ring_at(self, node: NodeId, timer: Timer, wait: int) -> None:
-        """See to it that somebody looks at the deadline in time; one look at a time is enough."""
+        """Schedule a check of the timer's deadline, unless an earlier one is already scheduled."""
         at, known = self.timeline.now + wait, self._rings.get((node, timer))
         if known is None or at < known:
             self._rings[node, timer] = at
@@ -281,7 +281,7 @@ class SimulatedCluster(CoreCluster):
 
     def _ring(self, node: NodeId, timer: Timer) -> None:
         if self._rings.get((node, timer)) != self.timeline.now:
-            return  # an earlier look took its place
+            return  # an earlier check has replaced this one
         del self._rings[node, timer]
         deadline = self.deadlines[node].get(timer)
         if deadline is None:
@@ -296,7 +296,7 @@ class SimulatedCluster(CoreCluster):
     # Disks.
 
     def _write(self, node: NodeId, write: WriteNumber) -> None:
-        """Begin a write, which ends after all before it (O2)."""
+        """Start a write, which completes after all earlier ones (O2)."""
         began = max(self.timeline.now, self._disks[node])
         self._disks[node] = began + self.dice.randint(0, self.conditions.disk)
         wait = self._disks[node] - self.timeline.now
@@ -366,7 +366,7 @@ class SimulatedCluster(CoreCluster):
             self._set_out(packet)
 
     def _set_out(self, packet: Packet) -> None:
-        """Draw what becomes of *packet*: it arrives, arrives twice, or is lost on its way."""
+        """Choose at random whether *packet* arrives, arrives twice or is lost."""
         times = sorted(self._delay() for _ in range(1 + (self._happens(self.conditions.repeats))))
         if self._happens(self.conditions.loss) or self._is_cut(packet):
             self.timeline.after(times[0], partial(self._vanish, packet))

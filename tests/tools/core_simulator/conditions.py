@@ -1,7 +1,7 @@
-"""How hostile one simulation is: drawn from its seed before it begins.
+"""The fault rates and delays of one simulation, which are chosen from its seed.
 
-No two simulations have the same.  One whose network loses much and whose disks are quick finds
-other bugs than one whose disks are slow and whose members change.  Milliseconds, and fractions.
+They vary because a lossy network with fast disks finds different bugs than slow disks with
+membership changes. Times are in milliseconds, and probabilities are from 0 to 1.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from huffleraft.core import Limits, Timer
 
 HEARTBEAT, STICKINESS, ELECTION_MAX = 40, 150, 300
 LEASE = 130
-"""Shorter than stickiness by more than `DRIFT` makes of the two (O5)."""
+"""Shorter than stickiness, even if two clocks drift apart by `DRIFT` (O5)."""
 DRIFT = 0.05
-"""A node's clock may be so much too fast or too slow."""
+"""The largest difference between the rates of two clocks."""
 _DURATIONS = {
     Timer.HEARTBEAT: (HEARTBEAT, HEARTBEAT),
     Timer.STICKINESS: (STICKINESS, STICKINESS),
@@ -27,10 +27,10 @@ _DURATIONS = {
 
 
 def duration(timer: Timer, rate: float, share: float) -> int:
-    """How long *timer* runs on a clock of *rate*, in milliseconds.
+    """Return how many milliseconds *timer* runs on a clock with this *rate*.
 
-    *share* is from 0, as short as may be, to 1.  Leases are rounded down and all others up, so that
-    rounding never makes a lease the longer.
+    *share* is 0 for the shortest duration and 1 for the longest. Leases are rounded down and other
+    timers up, so that rounding never lets a lease outlast stickiness.
     """
     least, most = _DURATIONS[timer]
     real = (least + (most - least) * share) / rate
@@ -39,15 +39,15 @@ def duration(timer: Timer, rate: float, share: float) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """What the world does to a cluster.
+    """The environment of a simulated cluster.
 
-    - ``loss``, ``repeats`` and ``slow``: of the messages, how many are lost, come twice, and take
-      up to ``slow_delay`` instead of ``delay``.
-    - ``disk``: how long a write takes; ``late``: of the reports of writes, how many come later.
-    - ``flush``: how far apart the machine's rows become durable, behind the log.
-    - ``snapshot_every``: entries from one snapshot to the next.
-    - ``lasts``: how long things go wrong; ``faults``: how long from one to the next.
-    - ``changes``, ``transfers``: how often a fault is a change of members, or of leader.
+    - ``loss``, ``repeats`` and ``slow``: the probability that a message is lost, is duplicated, or
+      takes up to ``slow_delay`` instead of ``delay``.
+    - ``disk``: the longest time for a write. ``late``: the probability that it is reported late.
+    - ``flush``: the longest time between flushes of the state machine.
+    - ``snapshot_every``: the number of entries between snapshots.
+    - ``lasts``: how long faults are injected. ``faults``: the mean time between two of them.
+    - ``changes`` and ``transfers``: the weights of membership changes and transfers among faults.
     """
 
     founders: int
@@ -69,14 +69,14 @@ class Conditions:
     think: int
 
     def calm(self) -> Conditions:
-        """The same world with nothing wrong in it."""
+        """Return these conditions with a reliable network and fast disks."""
         return replace(
             self, loss=0.0, repeats=0.0, slow=0.0, delay=3, disk=2, late=0.0, flush=20
         )  # fmt: skip
 
 
 def draw(dice: Random) -> Conditions:
-    """Conditions by chance."""
+    """Return random conditions."""
     founders = dice.choice([1, 2, 3, 3, 3, 3, 4, 5, 5, 7])
     churns = dice.random() < 0.5
     return Conditions(

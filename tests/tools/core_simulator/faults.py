@@ -1,4 +1,4 @@
-"""What goes wrong in a simulation, one thing after another."""
+"""Injects random faults into a simulation."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from tests.tools.core_simulator.cluster import SimulatedCluster
 from tests.tools.core_simulator.timeline import Timeline
 
 DISKS: Final = 0.3
-"""In how many simulations disks are full or break, too."""
+"""The fraction of simulations in which disks also fill up or fail."""
 
 
 class DiskFaults:
-    """Fills and breaks disks, in some simulations, until it is told to stop.
+    """Fills and breaks disks in some simulations, while ``at_work`` is true.
 
-    It has *dice* of its own: the other simulations go as they would without it.
+    It has its own random generator, so that it does not change the other simulations.
     """
 
     def __init__(self, cluster: SimulatedCluster, timeline: Timeline, dice: Random) -> None:
@@ -44,7 +44,7 @@ class DiskFaults:
 
 
 class Faults:
-    """Draws faults from *dice* until it is told to stop; each of them ends by itself."""
+    """Injects random faults while ``at_work`` is true. Each fault heals on its own."""
 
     def __init__(self, cluster: SimulatedCluster, timeline: Timeline, dice: Random) -> None:
         self.cluster, self.timeline, self.dice = cluster, timeline, dice
@@ -72,7 +72,7 @@ class Faults:
             self.dice.choice(self.kinds)()
             self._next()
 
-    # Whom it strikes: a leader as often as anybody else.
+    # The victim of a fault is a leader at least half of the time.
 
     def _somebody(self) -> NodeId:
         leaders = self._leaders()
@@ -86,7 +86,7 @@ class Faults:
     # Crashes and pauses.
 
     def crash(self) -> None:
-        """Somebody loses power."""
+        """Cut the power of a node."""
         self._fail(self._somebody())
 
     def _fail(self, node: NodeId) -> None:
@@ -96,24 +96,24 @@ class Faults:
             self.timeline.after(wait, partial(self.cluster.power_on, node))
 
     def crash_in_a_step(self) -> None:
-        """Somebody loses power in the midst of the effects of its next step."""
+        """Cut the power of a node partway through the effects of its next step."""
         self.cluster.fuses[self._somebody()] = self.dice.randint(0, 5)
 
     def crash_many(self) -> None:
-        """Half of all nodes lose power, or all."""
+        """Cut the power of half of the nodes, or of all."""
         nodes = sorted(self.cluster.nodes)
         count = self.dice.choice([(len(nodes) + 1) // 2, len(nodes)])
         for node in self.dice.sample(nodes, count):
             self._fail(node)
 
     def pause(self) -> None:
-        """Somebody does nothing for a while."""
+        """Pause a node."""
         self.cluster.pause(self._somebody(), self.dice.randint(20, 500))
 
     # The network.
 
     def isolate(self) -> None:
-        """Somebody is not heard, or hears nobody, or both."""
+        """Drop a node's outgoing messages, its incoming messages, or both."""
         node = self._somebody()
         others = [other for other in sorted(self.cluster.nodes) if other != node]
         outward = [(node, other) for other in others]
@@ -121,7 +121,7 @@ class Faults:
         self._cut(self.dice.choice([outward, inward, outward + inward, outward + inward]))
 
     def split(self) -> None:
-        """Two parts of the cluster do not hear each other, or one does not hear the other."""
+        """Partition the cluster in two, in one direction or in both."""
         nodes = sorted(self.cluster.nodes)
         self.dice.shuffle(nodes)
         half = self.dice.randint(0, len(nodes))
@@ -134,14 +134,14 @@ class Faults:
         wait = self.dice.randint(50, 1000)
         self.timeline.after(wait, partial(self.cluster.cut.difference_update, links))
 
-    # What administrators do at the wrong moment.
+    # Administrative requests at bad moments.
 
     def snapshot(self) -> None:
-        """Somebody takes a snapshot."""
+        """Make a node take a snapshot."""
         self.cluster.copy_machine(self._somebody())
 
     def transfer(self) -> None:
-        """A leader, or somebody else, is to hand over."""
+        """Ask a node, which may not be the leader, to transfer leadership."""
         node = self._somebody()
         to = self.dice.choice([None, *sorted(self.cluster.nodes)])
         ref = self.cluster.new_ref()
@@ -149,7 +149,7 @@ class Faults:
             self.cluster.ask(node, [ref], TransferRequested(ref, to))
 
     def change_members(self) -> None:
-        """A leader, or somebody else, is asked for other members."""
+        """Ask a node, which may not be the leader, to change the membership."""
         node = self._somebody()
         if node not in self.cluster.running or self._is_paused(node):
             return
@@ -160,7 +160,7 @@ class Faults:
         self.cluster.ask(node, [ref], wanted)
 
     def _changed(self, node: NodeId) -> tuple[set[NodeId], set[NodeId]]:
-        """Other voters and learners than *node* knows."""
+        """Return the voters and learners of *node*'s configuration, after a random change."""
         configuration = self.cluster[node].configuration
         voters, learners = set(configuration.voters), set(configuration.learners)
         other = self.dice.choice(sorted(self.cluster.nodes))

@@ -1,7 +1,8 @@
-"""How a simulation ends: nothing goes wrong any more, and the cluster has to get on.
+"""Ends a simulation: all faults stop, and the cluster must then make progress.
 
-At first only a quorum is well, which has to be enough: the others hear nobody, or are not heard,
-the leader as likely as anybody.  Whoever cannot win is the first to campaign.  Then all are well.
+At first only a quorum is healthy, which must be enough. The other nodes, which may include the
+leader, are cut off in one or both directions. Nodes with outdated logs are the first to campaign.
+Then all nodes are healed.
 """
 
 from __future__ import annotations
@@ -17,14 +18,14 @@ from tests.tools.core_simulator.conditions import ELECTION_MAX
 from tests.tools.core_simulator.timeline import Timeline
 
 TIMEOUTS = 20
-"""Election timeouts, the longest there are, within which all has to be well after the heal, and a
-proposal committed after that."""
+"""The number of maximal election timeouts that a cluster gets to recover, and then to commit."""
 
 
 class Healing:
-    """Looks, once an election timeout, how far a healed cluster has come.
+    """Heals a cluster, and checks its progress once per election timeout.
 
-    ``here`` are those who have to get on; ``ref`` is the proposal that they have to commit.
+    ``here`` holds the nodes that must make progress, and ``ref`` the proposal that they must
+    commit.
     """
 
     def __init__(self, cluster: SimulatedCluster, timeline: Timeline, dice: Random) -> None:
@@ -33,9 +34,9 @@ class Healing:
         self.ref: Ref | None = None
 
     def heal_a_quorum(self) -> NodeId | None:
-        """Let a quorum be well; who leads it when it is, None if that takes too long.
+        """Heal a quorum. Return its leader once it has recovered, or None if that takes too long.
 
-        Every other time power fails everywhere before: then nobody leads.
+        Half of the time, all nodes lose power first, so that there is no leader.
         """
         cluster = self.cluster
         for node in cluster.running if self.dice.random() < 0.5 else ():
@@ -53,7 +54,7 @@ class Healing:
         return self._until_well()
 
     def heal_all(self) -> NodeId | None:
-        """Let all be well; who leads when they are, None if that takes too long."""
+        """Heal all nodes. Return the leader once they have recovered, or None after too long."""
         self._calm_down()
         self.cluster.broken.clear()
         self.cluster.hasty.clear()
@@ -70,7 +71,7 @@ class Healing:
         cluster.cut.clear()
 
     def _until_well(self) -> NodeId | None:
-        """At first no client wants anything: heartbeats alone have to bring all up to date."""
+        """Wait until heartbeats alone have updated all nodes, and then until a command commits."""
         self.ref = None
         if self._wait(wants=False) is None:
             return None
@@ -87,14 +88,14 @@ class Healing:
         return None
 
     def require_progress(self, leader: NodeId | None) -> None:
-        """All is well, or what is not has a name."""
+        """Raise `InvariantViolation` unless the cluster has recovered."""
         latest = leader or self._leader()
         wanting = self.wanting(latest) if latest is not None else {"Progress": "nobody leads"}
         for name, seen in wanting.items():
             require(False, name, "{} after {} election timeouts", seen, TIMEOUTS)
 
     def _leader(self) -> NodeId | None:
-        """Who leads the latest term, of those who have to get on."""
+        """Return the leader with the latest term among the healed nodes."""
         leading = [
             (self.cluster[node].current_term, node)
             for node in self.here.intersection(self.cluster.running)
@@ -117,7 +118,7 @@ class Healing:
                 return None
 
     def wanting(self, leader: NodeId) -> dict[str, str]:
-        """What is not well yet under *leader*: each property by name, and what was seen."""
+        """Return the name and a description of each property that does not hold yet."""
         return dict(self._wanting(leader))
 
     def _wanting(self, leader: NodeId) -> Iterator[tuple[str, str]]:

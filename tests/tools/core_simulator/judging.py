@@ -1,8 +1,8 @@
-"""The judge of histories: what clients were told, and nothing else.
+"""Checks the clients' history, without looking at the servers.
 
-Each key alone has to be linearizable.  That covers keys that are written once, since each is read
-in the end: what was acknowledged is there, what was refused is not.  What it does not cover is a
-write that ran twice with nothing between: of a key that is written once the version has to be 1.
+Each key must be linearizable. Every key is read at the end, so this shows that acknowledged writes
+are present and rejected ones are not. It cannot detect a write that was applied twice in a row, so
+a key that is written only once must also have version 1.
 """
 
 from __future__ import annotations
@@ -18,13 +18,12 @@ from jepsen_lite.workload import is_once
 
 LINEARIZABLE, ONCE = "history: linearizable", "history: once"
 NODES_MAX = 100_000
-"""Places at which the search for an order looks, for each key, before it says that it cannot know:
-a second or two."""
+"""The limit on search states for each key, after which the result is unknown: a second or two."""
 
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """Which property of the history is broken, if one is; or that it is not known."""
+    """The property that a history violates, if any, and whether the search was inconclusive."""
 
     broken: str | None
     seen: str
@@ -32,7 +31,7 @@ class Judgement:
 
 
 def judge(events: Sequence[Event]) -> Judgement:
-    """Whether clients may have been told so by one machine that does everything once."""
+    """Check that one machine that runs each operation once could have produced *events*."""
     history = History.of(events, KV)
     result = check_linearizable(history, nodes_max=NODES_MAX)
     if result.valid is Verdict.FALSE:

@@ -1,4 +1,4 @@
-"""The key-value machine of one simulated node: the product's pure one, over rows in memory."""
+"""The state machine of a simulated node: the real key-value logic, on rows in memory."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from huffleraft.ports import Row, SessionRow
 
 
 class Machine:
-    """Rows and sessions, and the results of the entries applied since this machine began."""
+    """Rows and sessions, and the results of the entries that this instance has applied."""
 
     def __init__(self, rows: dict[str, Row], sessions: dict[LogIndex, SessionRow]) -> None:
         self.rows = rows
@@ -19,7 +19,7 @@ class Machine:
         self.results: dict[LogIndex, bytes] = {}
 
     def apply(self, entries: Iterable[Entry]) -> None:
-        """Do what *entries* ask, in their order."""
+        """Apply *entries* in order."""
         for entry in entries:
             applied = apply(self.rows, self.sessions, entry)
             for key, row in applied.rows:
@@ -32,6 +32,6 @@ class Machine:
             self.results[entry.index] = applied.result
 
     def copy(self) -> Machine:
-        """The same state, for a snapshot or as durable rows: no results go with it."""
+        """Return a copy without the results, for a snapshot or as the durable state."""
         held = ((one, self.sessions.get(one)) for one in self.sessions)
         return Machine(dict(self.rows), {one: row for one, row in held if row is not None})

@@ -1,4 +1,4 @@
-"""What a client wants, as an operation of a history and as a command of the key-value machine."""
+"""The clients' operations, as they appear in a history and as key-value commands."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from jepsen_lite.values import Key, Observed, Value
 from jepsen_lite.workload import ONCE
 
 HOT_KEYS = ("a", "b", "c")
-"""Few enough that every key is always fought for."""
+"""So few keys that clients always contend for them."""
 _KINDS = ["read"] * 8 + ["write"] * 6 + ["cas"] * 4 + ["delete"] + ["once"] * 2
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """*f* of *key*, with what a history says of it as its value."""
+    """The function *f* on *key*, with the value that the history records for it."""
 
     f: str
     key: str
     value: object = None
 
     def command(self, stamp: SessionStamp | None) -> bytes:
-        """The command that does it."""
+        """Return the encoded command for this operation."""
         return encode_command(self._command(stamp))
 
     def _command(self, stamp: SessionStamp | None) -> KeyCommand:
@@ -43,9 +43,10 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Heard:
-    """How an attempt ended.
+    """The outcome of one attempt.
 
-    With `FAIL` it had no effect, and *leader* may know better; with `INFO` nobody knows.
+    `FAIL` means that it had no effect, and *leader* may then name the leader. `INFO` means that the
+    outcome is unknown.
     """
 
     type: EventType
@@ -60,9 +61,10 @@ DOUBT = Heard(EventType.INFO)
 
 
 def heard(result: bytes) -> Heard:
-    """What a client is told that gets *result*.
+    """Translate a command's *result* into an outcome.
 
-    That its session ended, or went on, says nothing of an earlier attempt.
+    If the session has expired or moved on, the outcome is unknown: an earlier attempt may have
+    succeeded.
     """
     match decode_result(result):
         case Changed(version=version):
@@ -82,17 +84,17 @@ def _written(value: object) -> bytes:
 
 @dataclass(slots=True)
 class Mixer:
-    """Draws what one client wants next.
+    """Generates the operations of one client.
 
-    Values are unlike each other, so that a read names the one write that it saw; a cas expects what
-    its client saw last, which is right often enough.
+    Values are unique, so a read identifies the write that it saw. A compare-and-set expects the
+    value that its client saw last, so it succeeds often enough.
     """
 
     dice: Random
     seen: dict[Key, Value] = field(default_factory=dict)
 
     def next(self, process: int, number: int) -> Operation:
-        """The operation *number* of the client that is now called *process*."""
+        """Return a random operation. *process* and *number* make its value unique."""
         kind, key = self.dice.choice(_KINDS), self.dice.choice(HOT_KEYS)
         value = f"{process}.{number}"
         match kind:
@@ -106,7 +108,7 @@ class Mixer:
                 return Operation(kind, key)
 
     def saw(self, operation: Operation, end: Heard) -> None:
-        """Remember what *end* tells of *operation*'s key."""
+        """Remember the value of *operation*'s key, if the outcome *end* reveals it."""
         if end.observed is not None:
             self.seen[operation.key] = end.observed.value
         elif end.type is EventType.OK:

@@ -1,4 +1,4 @@
-"""Simulations for people: how far it has come, what was found, every step of one."""
+"""Prints the progress and the results of simulations, or every step of one."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.tools.core_simulator.simulation import Simulation
 
 
 def simulate(seed: int, cpu: float, judge: str, runs: int | None, bug: str | None) -> bool:
-    """Run simulations, say what came of it, and return whether anything was found."""
+    """Run simulations, print the result, and return whether a check failed."""
     tally = Tally()
     planted = f" --bug {bug}" if bug else ""
     _say(
@@ -36,7 +36,7 @@ def simulate(seed: int, cpu: float, judge: str, runs: int | None, bug: str | Non
 
 
 def print_steps(seed: int, judge: str) -> int:
-    """Print every step of the simulation of *seed*; 1 if it breaks an invariant."""
+    """Print every step of the simulation of *seed*. Return 1 if it violates an invariant."""
     chosen = Judge(judge)
     simulation = Simulation(seed, check=chosen.checks, monitor=chosen.monitors, told=_tell)
     try:
@@ -52,7 +52,7 @@ def _tell(now: int, node: NodeId, event: Event, effects: Sequence[Effect]) -> No
 
 
 def step_line(now: int, node: NodeId, event: Event, effects: Sequence[Effect]) -> str:
-    """A step as one line: when, where, what happened, and what followed."""
+    """Format a step as one line: its time, node, event and effects."""
     return f"{now:>6} {node}  {render_event(event)}  =>  " + "; ".join(map(render_effect, effects))
 
 
@@ -60,7 +60,7 @@ _ticks: Iterator[int] = count(1)
 
 
 def _progress(tally: Tally) -> None:
-    """A line now and then, where somebody watches."""
+    """Update the progress line, if standard error is a terminal."""
     if sys.stderr.isatty() and next(_ticks) % 10 == 0:
         sys.stderr.write(f"\r{tally.runs} simulations, {tally.steps:,} steps")
         sys.stderr.flush()

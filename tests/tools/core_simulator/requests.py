@@ -1,7 +1,7 @@
-"""Where requests arrive at the nodes, and where their answers come from.
+"""Passes the clients' requests to the nodes, and the replies back.
 
-What arrives at a node within a turn is one event, as O1 and the events have it.  The answer to a
-command is the result of its entry, the answer to a read what the machine holds when it is served.
+Requests that reach a node in the same loop iteration are batched into one event. A command returns
+the result of its entry, and a read returns the state at the moment when it is served.
 """
 
 from __future__ import annotations
@@ -29,15 +29,15 @@ from tests.tools.core_simulator.operations import DOUBT, Heard
 from tests.tools.core_simulator.timeline import Timeline
 
 Answer: TypeAlias = Callable[[bytes | Heard], None]
-"""Takes the result of a command, or what else became of a request."""
+"""A callback that gets the result of a command, or any other outcome of a request."""
 
 NOWHERE = Heard(EventType.FAIL)
-"""Nobody listened: it cannot have had any effect."""
+"""The outcome of a request to a node that is down, which definitely had no effect."""
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A command, or else a read of *key*, and who waits for its answer."""
+    """A command, or a read of *key* if there is no command, with the callback for its outcome."""
 
     command: bytes | None
     key: str
@@ -46,7 +46,7 @@ class Request:
 
 
 class PendingRequests:
-    """Takes requests in at the nodes of `cluster`, which has to be set, and answers them."""
+    """Submits requests to the nodes and routes their replies. Set `cluster` before use."""
 
     cluster: SimulatedCluster
 
@@ -56,7 +56,7 @@ class PendingRequests:
         self._requests: dict[Ref, Request] = {}
 
     def take_in(self, node: NodeId, request: Request) -> None:
-        """*request* has come to *node*: its next turn is in a moment."""
+        """Queue *request* for the next loop iteration of *node*."""
         one = self.cluster.nodes[node]
         if one.server is None:
             request.answer(NOWHERE)
@@ -95,10 +95,10 @@ class PendingRequests:
             self.cluster.ask(node, refs, event)
 
     def answered(self, node: NodeId, reply: Reply | ReadReady) -> None:
-        """Hand on what *node* says."""
+        """Pass a reply from *node* on to its client."""
         request = self._requests.pop(reply.ref, None)
         if request is None:
-            return  # a fault asked, and does not wait
+            return  # the request came from a fault, which ignores the reply
         machine = self.cluster.machines[node]
         match reply:
             case ReadReady():

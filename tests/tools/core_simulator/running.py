@@ -1,4 +1,4 @@
-"""Many simulations, one seed after the other, until something is found or the time is over."""
+"""Runs simulations with consecutive seeds, until a check fails or the time is up."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ _CORE = "/huffleraft/core/"
 
 
 class Judge(Enum):
-    """Who looks at a simulation."""
+    """The checks to run on a simulation."""
 
     INVARIANTS = "invariants"
-    """Every step, the whole cluster now and then, and whether it gets on once it is healed."""
+    """Check every step, the whole cluster at intervals, and progress after healing."""
     HISTORY = "history"
-    """What clients were told, and nothing else."""
+    """Check only the clients' history."""
     MONITOR = "monitor"
-    """Whether the run is a run of the proved protocol, and nothing else."""
+    """Check only that the run is a run of the proved protocol."""
     BOTH = "both"
-    """The invariants and the history, and the monitor as well."""
+    """Run all three checks."""
 
     @property
     def checks(self) -> bool:
-        """Whether steps are looked at."""
+        """Whether the invariants are checked."""
         return self in {Judge.INVARIANTS, Judge.BOTH}
 
     @property
     def judges(self) -> bool:
-        """Whether histories are."""
+        """Whether the history is checked."""
         return self in {Judge.HISTORY, Judge.BOTH}
 
     @property
@@ -46,12 +46,13 @@ class Judge(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """A property that does not hold.
+    """A violated property.
 
-    - ``broken``: its name; of a history, "history: linearizable" or "history: once"; of an
-      assertion of the core's own, "the core: " and what it says.
-    - ``seen``: what was seen; ``seed``: of the one simulation that shows it, under ``judge``.
-    - ``steps`` of cores until then, in all simulations; ``seconds`` of CPU likewise.
+    - ``broken``: its name. For a history that is "history: linearizable" or "history: once", and
+      for an assertion in the core it is "the core: " and the message.
+    - ``seen``: a description of the violation.
+    - ``seed`` and ``judge``: the simulation that shows it.
+    - ``steps`` and ``seconds``: the core's steps and the CPU time, over all simulations so far.
     """
 
     broken: str
@@ -63,17 +64,17 @@ class Finding:
 
     @property
     def command(self) -> str:
-        """The words to type to see it again."""
+        """The command that reproduces the violation."""
         options = f"--seed {self.seed} --runs 1 --judge {self.judge.value}"
         return f"python -m tests.tools.core_simulator {options}"
 
 
 @dataclass(slots=True)
 class Tally:
-    """What was done so far.
+    """Statistics of the simulations so far.
 
-    ``unknown`` histories the judge could not decide; ``cut_short`` simulations ended by an
-    assertion that nobody was to look at, or by too many steps.
+    ``unknown`` counts histories whose check was inconclusive. ``cut_short`` counts simulations that
+    took too many steps, or that failed an assertion while the invariants were not being checked.
     """
 
     runs: int = 0
@@ -95,8 +96,8 @@ def run(
 ) -> Finding | None:
     """Run the simulations of *seed*, *seed* + 1, ... and return the first finding, if there is one.
 
-    Ends after *cpu_seconds* of this process's CPU, or after so many *runs*: at least one.  *tally*
-    counts what was done, *tell* hears of it after each simulation.
+    Stop after *cpu_seconds* of CPU time or after *runs* simulations, but run at least one. *tally*
+    collects statistics, and *tell* is called with it after each simulation.
     """
     began, tally = time.process_time(), tally or Tally()
     while True:
@@ -113,14 +114,14 @@ def run(
 
 
 def _run_one(seed: int, judge: Judge, tally: Tally) -> tuple[str, str] | None:
-    """Which property the simulation of *seed* breaks, and what was seen."""
+    """Return the name and a description of the property that this simulation violates, if any."""
     simulation = Simulation(seed, check=judge.checks, monitor=judge.monitors)
     try:
         simulation.run()
     except (AssertionError, ValueError) as violation:  # `recover` refuses a disk by ValueError
         if judge.checks or isinstance(violation, ProtocolViolation):
             return _named(violation)
-        tally.cut_short += 1  # what clients were told until then still counts
+        tally.cut_short += 1  # the history so far is still checked
     except TooManySteps:
         tally.cut_short += 1
     finally:

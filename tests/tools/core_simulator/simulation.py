@@ -18,11 +18,11 @@ from tests.tools.monitor.monitor import Monitor
 
 
 class Simulation:
-    """What *seed* does to a cluster: equal seeds do the same, step by step.
+    """One simulation. The same *seed* always gives the same steps.
 
-    With *check* each step is looked at, and the whole cluster now and then; without it, nobody
-    looks at anything but what clients were told. With *monitor*, the run must also be a run of the
-    proved protocol.
+    With *check*, the invariants of every step are checked, and those of the whole cluster at
+    intervals. With *monitor*, the run must also be a run of the proved protocol. The history is
+    always recorded.
     """
 
     def __init__(
@@ -43,9 +43,9 @@ class Simulation:
         self.disk_faults = DiskFaults(self.cluster, self.timeline, Random(f"disks {seed}"))
 
     def run(self) -> None:
-        """Let everything go wrong for a while, heal in two steps, and read every key once more.
+        """Inject faults for a while, heal in two stages, and read every key once more.
 
-        Raises `InvariantViolation` when it checks and a property does not hold.
+        Raises `InvariantViolation` if checks are on and a property is violated.
         """
         if self.monitor:
             self.cluster.observe(Monitor())
@@ -64,7 +64,7 @@ class Simulation:
             healing.require_progress(leader)
 
     def judge(self) -> Judgement:
-        """What the history of this simulation is worth."""
+        """Check the history of this simulation."""
         return judge(self.clients.events)
 
     def _read_all(self, leader: NodeId) -> None:

@@ -1,6 +1,6 @@
-"""The judge of histories alone, without a look at any step or server, notices what clients notice.
+"""The history check alone catches the bugs that clients can observe.
 
-In a process of its own each, since the bug has to be planted before the core is imported.
+Each case runs in its own process, because a bug must be planted before the core is imported.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other test
 
 
 def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
-    """What simulations of a core with *bug* end with, judged by their histories alone, or so."""
+    """Simulate a core with *bug*, and return the program's output."""
     command = [
         sys.executable,
         "-m",
@@ -63,7 +63,7 @@ def test_a_harmless_change_is_not_flagged() -> None:
 
 
 def told(process: int, f: str, key: str, value: object, **extra: object) -> list[Event]:
-    """An operation that succeeded."""
+    """Return the two events of an operation that succeeded."""
     asked = None if f == "read" else value
     return [
         Event(process=process, type=EventType.INVOKE, f=f, key=key, value=asked, time=0),

@@ -1,4 +1,4 @@
-"""Simulations of a sound core find nothing, and do the same whenever they have the same seed."""
+"""The real core passes the simulator's checks, and a seed always gives the same run."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_a_step_leaves_no_work_for_a_later_no_op_event(
 
 
 def digest(seed: int) -> str:
-    """What happens under *seed*, every step and every word to clients, in a few letters."""
+    """Return a hash of all steps and of the history in the simulation of *seed*."""
     told = hashlib.sha256()
     simulation = Simulation(
         seed, check=False, told=lambda *step: told.update(step_line(*step).encode())

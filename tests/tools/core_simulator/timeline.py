@@ -1,4 +1,4 @@
-"""Virtual time: what happens next, and when.  Milliseconds, and no clock is ever asked."""
+"""Virtual time, in milliseconds. No real clock is read."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ Action: TypeAlias = Callable[[], None]
 
 
 class Timeline:
-    """Things to come.  Of those of one moment the expiries of timers are first (O4)."""
+    """A queue of future actions. Timers expire before other actions at the same time (O4)."""
 
     def __init__(self) -> None:
         self.now = 0
@@ -19,11 +19,11 @@ class Timeline:
         self._number = itertools.count()
 
     def after(self, delay: int, action: Action, *, expiry: bool = False) -> None:
-        """Let *action* happen *delay* milliseconds from now."""
+        """Schedule *action* for *delay* milliseconds from now."""
         heapq.heappush(self._coming, (self.now + delay, not expiry, next(self._number), action))
 
     def run(self, duration: int) -> None:
-        """Let *duration* milliseconds pass."""
+        """Run the actions of the next *duration* milliseconds."""
         until = self.now + duration
         while self._coming and self._coming[0][0] <= until:
             self.now, _, _, action = heapq.heappop(self._coming)

@@ -15,7 +15,7 @@ from tests.tools.diagram import as_svg, as_text, diagram_of
 
 
 def main() -> int:
-    """Draw one script; 1 if something breaks in it."""
+    """Draw one script. Return 1 if it violates an invariant."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("script", type=Path, help="the script file")
     parser.add_argument("--svg", type=Path, help="write SVG to this file instead of text")

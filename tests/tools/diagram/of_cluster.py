@@ -1,4 +1,4 @@
-"""The diagram of a cluster of cores that remembers what happened to it."""
+"""Builds a sequence diagram from the records of a `RecordingCluster`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _KINDS = {
     "elect": Kind.TOGETHER,
     "stabilize": Kind.TOGETHER,
 }
-"""By a sentence's first word; of any other, somebody wants something."""
+"""The kind of row for a command's first word. Any other command is a client's request."""
 
 _SAID = {
     "campaign": "hears nobody, and campaigns",
@@ -35,7 +35,7 @@ _SAID = {
 
 
 def diagram_of(cluster: RecordingCluster, title: str = "") -> Diagram:
-    """All that has happened to *cluster* so far."""
+    """Return a diagram of everything that has happened in *cluster*."""
     records = [cluster.start, *cluster.records]
     return Diagram(
         title,
@@ -74,7 +74,7 @@ def _row(records: list[Record], place: int) -> Row:
 
 
 def _left(records: list[Record], packet: int) -> int | None:
-    """The row in which so many packets had been sent; the first record is before all rows."""
+    """Return the row in which packet number *packet* was sent, or None if before the first."""
     record = next(place for place, one in enumerate(records) if one.packets >= packet)
     return record - 1 if record else None
 
@@ -92,7 +92,7 @@ def _notes_of_start(start: Record) -> Iterator[Note]:
 
 
 def _notes(before: Record, after: Record) -> Iterator[Note]:
-    """What is new of each node, and what its clients were told."""
+    """Yield notes on each node's changes, and on its replies to clients."""
     for node, server in after.servers.items():
         if server is not None and server is not before.servers[node]:
             yield from (Note(node, text) for text in changes_of(before.servers[node], server))

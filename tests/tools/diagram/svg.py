@@ -1,7 +1,7 @@
-"""A diagram as SVG: time runs downwards, and a message is a line from when it left to its arrival.
+"""Renders a diagram as SVG. Time runs downwards, and each node has a vertical lane.
 
-What a node was like after a row stands beside its lane, on the side from which no arrow comes; the
-lanes are as far apart as these texts need, so nothing lies over anything else.
+A message is an arrow from its sending to its arrival. A node's new state is written beside its
+lane, on the side that has no arrow. The lanes are far enough apart that no labels overlap.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from huffleraft.notation.diagram import Diagram, Kind, Row
 from jepsen_lite.report.markup import Element, el, svg
 
 _LETTER, _LINE, _ROW, _GAP = 6.7, 15.0, 30.0, 14.0
-"""Widths and heights, in units of the drawing: a letter, a line of text, a row, space beside."""
+"""The width of a letter, the heights of a line and of a row, and the gap beside a lane."""
 _MARGIN, _APART = 40.0, 90.0
-"""The least room beside the outer lanes, and between two."""
+"""The minimum space outside the outer lanes, and between two lanes."""
 _STUB = 34.0
-"""The length of an arrow that never arrives."""
+"""The length of the arrow for a lost message."""
 
 _INK, _SOFT, _LANE, _LEADS, _LOST, _BAND = (
     "#1f2933", "#66788a", "#b4c0cc", "#2f6fdb", "#c8372d", "#eaf0f7",
@@ -30,7 +30,7 @@ _INK, _SOFT, _LANE, _LEADS, _LOST, _BAND = (
 
 @dataclass(frozen=True, slots=True)
 class _Text:
-    """Lines beside a lane, the first so far below its row."""
+    """Lines of text beside a lane. ``below`` is the offset of the first line from its row."""
 
     lane: int
     below: float
@@ -44,12 +44,12 @@ class _Text:
         return max(map(len, self.lines)) * _LETTER + 2 * _GAP + self.indent
 
     def lowest(self) -> int:
-        """How many lines of room it takes."""
+        """Return the number of lines."""
         return len(self.lines)
 
 
 def as_svg(diagram: Diagram) -> str:
-    """The drawing, a document of its own."""
+    """Return *diagram* as an SVG document."""
     drawing = _Drawing(diagram)
     root = drawing.whole()
     root.set("xmlns", "http://www.w3.org/2000/svg")
@@ -58,7 +58,7 @@ def as_svg(diagram: Diagram) -> str:
 
 
 class _Drawing:
-    """Where everything goes, and then the shapes."""
+    """Computes the layout of a diagram, and then draws it."""
 
     def __init__(self, diagram: Diagram) -> None:
         self.diagram = diagram
@@ -66,19 +66,19 @@ class _Drawing:
         self.top = len(self.title) * 20 + 44.0
         first = [_Text(self._lane(note.node), 12, (note.text,)) for note in diagram.start]
         self.texts = [first, *(list(self._texts_of(row)) for row in diagram.rows)]
-        """What stands beside the lanes before the first row, and in each."""
+        """The labels above the first row, and those of each row."""
         heights = [
             _ROW + _LINE * (max(map(_Text.lowest, one), default=1) - 1) for one in self.texts
         ]
         self.edges = list(accumulate(heights, initial=self.top))
-        """Where the beginning ends and each row begins: row 0 goes from the second to the third."""
+        """The y coordinates between rows. Row 0 lies between the second and the third."""
         self.lanes, self.width = self._lanes_apart()
 
     def _lane(self, node: NodeId) -> int:
         return self.diagram.nodes.index(node)
 
     def _texts_of(self, row: Row) -> Iterator[_Text]:
-        """What happened, and under it, or on the other side of an arrow, what is new."""
+        """Yield the label of the row's event, and the notes on its results."""
         notes: dict[NodeId, list[str]] = {}
         for note in row.notes:
             notes.setdefault(note.node, []).append(note.text)
@@ -101,9 +101,9 @@ class _Drawing:
             yield _Text(self._lane(node), 4, (*padding, *lines), leftwards and node == here)
 
     def _lanes_apart(self) -> tuple[list[float], float]:
-        """The x of each lane, and the whole width.
+        """Return the x coordinate of each lane, and the total width.
 
-        Between two lanes there is room for what stands beside both in any row.
+        The space between two lanes fits the labels of both, in every row.
         """
         count = len(self.diagram.nodes)
         needed = [_MARGIN, *[_APART] * (count - 1), _MARGIN]
@@ -120,7 +120,7 @@ class _Drawing:
     # What is drawn.
 
     def whole(self) -> Element:
-        """All of it, the texts last, so that they stay readable."""
+        """Return the whole drawing. Labels are drawn last, so that nothing covers them."""
         width, height = (
             max(self.width, 48 + 7.2 * max(map(len, self.title), default=0)),
             self.edges[-1],
@@ -162,7 +162,7 @@ class _Drawing:
         )
 
     def _draw_lanes(self) -> Iterator[Element]:
-        """Each lane in pieces: thick and blue while its node leads, dotted while it is down."""
+        """Draw the lanes: thick and blue while a node leads, and dotted while it is down."""
         for lane, node in enumerate(self.diagram.nodes):
             x = self.lanes[lane]
             yield el(
@@ -209,7 +209,7 @@ class _Drawing:
             yield _line(x, y, end, y, _LOST, 1.5, stroke_dasharray="5 3")
             yield el("path", d=f"M{end - 4} {y - 4} l8 8 m0 -8 l-8 8", stroke=_LOST, stroke_width=2)
         else:
-            # It leaves under whatever is written beside the row that sent it.
+            # The arrow starts below the labels of the row that sent the message.
             left = self.edges[1 if row.left is None else row.left + 2] - 11
             yield _line(x, left, to - 3 * step, y, _INK, 1.3, marker_end="url(#head)")
 

@@ -1,4 +1,4 @@
-"""Diagrams say what happened, and nothing in a drawing lies over anything else."""
+"""Diagrams show the events of a run, and their labels do not overlap."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from tests.tools.mutmut.survivors import REASONS, changed_line
 from tests.tools.mutmut.workspace import MUTMUT, ROOT, Workspace
 
 KILLED = {"killed", "timeout", "segfault"}
-"""A mutant that loops forever or crashes Python is noticed as surely as one that fails a test."""
+"""A mutant that loops forever or crashes Python counts as killed."""
 
 
 def main() -> int:

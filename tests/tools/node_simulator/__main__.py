@@ -17,11 +17,11 @@ from tests.tools.known_bugs.outcome import Verdict
 from tests.tools.node_simulator.system import install
 
 LONG_RUN = 50
-"""So many seeds have to reach every limit."""
+"""A run of at least this many seeds must reach every limit."""
 
 
 def main() -> int:
-    """Run what was asked for."""
+    """Run the selected seeds, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.tools.node_simulator", description=__doc__
     )

@@ -1,8 +1,8 @@
-"""One state machine on one database, without a cluster: killed behind any transaction, or full.
+"""Simulates one state machine and its database, with kills and a full disk but no cluster.
 
-Its results and reads are those of the reference model. A second machine, which keeps everything in
-memory and is never killed, is given the same entries and comes to the same hashes. Whatever a
-kill leaves of the log is what was there before the write that it cut short, or after it.
+Its results and reads must equal those of the reference model. Its hashes must equal those of a
+second state machine, which gets the same entries, runs in memory and is never killed. After a kill
+during a write, the log must be as it was either before or after that write.
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ T = TypeVar("T")
 
 ACTIONS = 70
 STEPS_OF_AN_ACTION = 20
-"""About so many steps of the core take as long."""
+"""An action takes about as long as this many steps of the core."""
 CHUNK_BYTES = 700
 ENTRIES_IN_MEMORY = 400
-"""A database is slow, so each run also applies so many entries on replicas in memory."""
+"""A database is slow, so each run also applies this many entries to replicas in memory."""
 
 
 class Died(Exception):  # noqa: N818  # our style omits the Error suffix
@@ -57,7 +57,7 @@ class Died(Exception):  # noqa: N818  # our style omits the Error suffix
 
 
 class Alone:
-    """The machine, its store, and what is known of both."""
+    """The state machine, its store, and the state that both are expected to have."""
 
     def __init__(self, folder: Path, chance: Random) -> None:
         loop = asyncio.get_running_loop()
@@ -71,7 +71,7 @@ class Alone:
         self.founding = Founding("alone", "c0ffee", self.members())
         self.image = Image(self.founding.vote, None, Log().append(self.founding.entries))
         self.risk = chance.choice([0.04, 0.3])
-        """How often the process is killed: in some runs seldom, so that memory knows most rows."""
+        """The probability of a kill in each action. Runs with few kills have warm caches."""
         self.applied = self.flushed = 0
         self.under_way: Sequence[Persist] = ()
         self.kept: list[object] = []
@@ -81,10 +81,10 @@ class Alone:
         addresses = {one: f"{one}:1" for one in learners}
         return Configuration.of({"alone": "a:1"}, addresses, level=self.level)
 
-    # Its lives.
+    # Starting and dying.
 
     async def open(self) -> None:
-        """Open what is there, which has to be what was, and apply the rest of the log."""
+        """Open the database, check its contents, and apply the rest of the log."""
         life = Incarnation("alone", 0, MachineClock(0.0))
         self.context, self.died = Context(), self.loop.create_future()
         self.context.run(NODE.set, life)
@@ -105,7 +105,7 @@ class Alone:
         await self.look()
 
     def require_kept(self, found: Recovered) -> None:
-        """The log is as it was before the write that was cut short, or after it."""
+        """Check that the log is as it was either before or after the interrupted write."""
         there = Image(found.vote, found.snapshot, Log(found.base, found.entries))
         may_be = (self.image, replay_all(self.under_way, self.image))
         require(there in may_be, "WrittenWhole", "{}, not {}", there, may_be)
@@ -113,7 +113,7 @@ class Alone:
 
     @property
     def data_dir(self) -> Path:
-        """Where it keeps everything."""
+        """The current data directory."""
         return self.folder / f"alone.{self.copies}"
 
     def _die(self) -> None:
@@ -125,7 +125,7 @@ class Alone:
         self.died.set_result(None)
 
     async def do(self, work: Coroutine[object, object, T]) -> T:
-        """What *work* comes to in the process.  Raises Died, and what it does."""
+        """Run *work* in the simulated process. Raises `Died` if the process is killed."""
         task = self.loop.create_task(work, context=self.context)
         self.kept.append(task)
         await asyncio.wait([task, self.died], return_when=asyncio.FIRST_COMPLETED)
@@ -134,34 +134,34 @@ class Alone:
         return task.result()
 
     async def patiently(self, work: Callable[[], Coroutine[object, object, T]]) -> T:
-        """The same; where the disk is full, once more with room."""
+        """Run *work* like `do`. If the disk is full, free some space and try again."""
         with suppress(StorageFull):
             return await self.do(work())
         self.disk.is_full = False
         return await self.do(work())
 
-    # What it does.
+    # Actions.
 
     async def write(self, *writes: Persist) -> None:
-        """Have *writes* in the log, as one group."""
+        """Write *writes* to the log as one group."""
         self.under_way = writes
         await self.patiently(lambda: self.store.write(writes))
         self.image, self.under_way = replay_all(writes, self.image), ()
 
     def some(self, first: int, term: int) -> tuple[Entry, ...]:
-        """New entries from *first* on."""
+        """Return a few new entries, starting at index *first*."""
         places = range(self.chance.randint(1, 4))
         return tuple(Entry(term, first + place, self.payload(term)) for place in places)
 
     def payload(self, term: int) -> bytes | Configuration:
-        """Return a command, or now and then new members, who may raise the level."""
+        """Return a command, or sometimes a configuration, which may raise the cluster version."""
         if self.chance.random() < 0.96:
             return valid_command(self.workload, self.referee, term)
         self.level = self.chance.choice([self.level, NEWEST])
         return self.members(f"m{self.chance.randrange(1_000_000)}")
 
     async def append(self) -> None:
-        """Write a group: snapshots, votes, truncations of what is not applied, entries."""
+        """Write a random group of snapshots, votes, entries and truncations."""
         writes, image = [], self.image
         for _ in range(self.chance.randint(1, 4)):
             compacts = self.machine.flushed_index > _included(image) and self.chance.random() < 0.3
@@ -170,7 +170,7 @@ class Alone:
         await self.write(*writes)
 
     def continuation(self, image: Image) -> Persist:
-        """What goes on from *image*, perhaps in a new term."""
+        """Return a write that extends *image*, possibly in a new term."""
         last, vote, cut = image.log.last_index, None, None
         if self.chance.random() < 0.4:
             vote = Vote(image.vote.current_term + 1, self.chance.choice([None, "alone"]))
@@ -182,14 +182,14 @@ class Alone:
         return Persist(1, vote=vote, truncate_from=cut, entries=entries)
 
     def compaction(self, image: Image) -> Persist:
-        """What lets a snapshot of something flushed stand for the beginning of *image*."""
+        """Return a write that replaces a flushed prefix of the log in *image* by a snapshot."""
         index = self.chance.randint(_included(image) + 1, self.machine.flushed_index)
         base, term_at = self.chance.randint(image.log.base.index, index), image.log.term_at
         snapshot = Snapshot(index, term_at(index) or 0, self.members())
         return Persist(1, snapshot=snapshot, base=EntryId(term_at(base) or 0, base))
 
     async def apply(self, count: int = 0) -> None:
-        """Apply *count* more entries of the log, or some, while somebody reads."""
+        """Apply *count* more entries, or a random number of them, during concurrent reads."""
         last = min(self.image.log.last_index, self.applied + (count or self.chance.randint(1, 6)))
         entries = self.image.log.between(self.applied + 1, last)
         if not entries:
@@ -204,7 +204,7 @@ class Alone:
         self.referee.check_results(entries, await self.second.apply(entries))
 
     async def while_reading(self, work: Coroutine[object, object, T]) -> T:
-        """What *work* comes to, while queries are sent from its beginning to its end."""
+        """Run *work*, and keep sending queries until it is done."""
         working = self.loop.create_task(work)
         try:
             while not working.done():
@@ -222,7 +222,7 @@ class Alone:
         self.referee.check_answer(query, answer, index, settled=index == before)
 
     async def flush(self) -> None:
-        """Make the rows durable, while more is applied and read."""
+        """Flush the rows while more entries are applied and read."""
         await self.append()
         await self.flush_beside(self.apply())
 
@@ -249,9 +249,10 @@ class Alone:
             self.flushed = max(self.flushed, stands)
 
     async def install(self) -> None:
-        """Take in a copy of the second machine, while somebody reads.
+        """Install a snapshot of the second machine, during concurrent reads.
 
-        It has gone on from anywhere in the log; what the log has beyond that is void.
+        The snapshot diverges from the log at a random index, so the entries after that are
+        discarded.
         """
         term, last = self.image.vote.current_term + 1, self.image.log.last_index
         shared = self.chance.randint(self.applied, last)
@@ -272,14 +273,14 @@ class Alone:
         await self.while_reading(self.patiently(lambda: self.machine.restore(snapshot)))
 
     async def abandon(self) -> None:
-        """Begin to receive a copy of which no more will come."""
+        """Receive the first part of a snapshot whose rest never arrives."""
         copy, data = await self.second.copy()
         snapshot = Snapshot(copy.index, self.image.vote.current_term, self.members())
         await self.do(self.store.stage(snapshot, copy))
         await self.do(self.store.stage_bytes(0, data[: self.chance.randrange(copy.size)]))
 
     async def received(self, snapshot: Snapshot, copy: SnapshotCopy, data: bytes) -> bool:
-        """Whether all of *copy* is staged; else the process was killed over it."""
+        """Stage *copy*. Return False if the process was killed before it was complete."""
         try:
             offset = await self.do(self.store.stage(snapshot, copy))
             while offset < copy.size:
@@ -296,7 +297,7 @@ class Alone:
         return True
 
     async def copy(self) -> None:
-        """Copy the state as it is sent: the same bytes as of the second machine."""
+        """Check that a snapshot has the same bytes as one of the second machine."""
         copy = await self.do(self.machine.copy())
         self.flushed, data = copy.index, b""
         while len(data) < copy.size:
@@ -304,7 +305,7 @@ class Alone:
         require((copy, data) == await self.second.copy(), "CopiesAreTheSame", "at {}", copy)
 
     async def rot_below(self) -> None:
-        """Flip a bit below an open database: whatever is read then is right, or refused."""
+        """Flip a bit in an open database's file. Later reads must be correct or fail."""
         rotten, self.disk.is_full = await self._copy_to_rot(), False
         store, _ = await self.do(open_sqlite(rotten, found=self.founding))
         before = await self.do(store.fetch(KEYS)), await self.do(store.sessions())
@@ -327,7 +328,7 @@ class Alone:
         return rotten
 
     async def rot(self) -> None:
-        """Change one value on the disk while nobody looks: no opening may believe it."""
+        """Change one value in a closed database. Opening it must then fail."""
         rotten = await self._copy_to_rot()
         where = change_a_value(rotten / DATABASE, self.chance)
         try:
@@ -338,7 +339,7 @@ class Alone:
             require(False, "RotIsNoticed", "{}", where)
 
     async def fail(self) -> None:
-        """Have a write fail: nobody knows what is durable, so no later call may go on."""
+        """Make a write fail. Later calls must fail too, because the disk's state is unknown."""
         works = (self.store.write((Persist(1, vote=self.image.vote),)), self.store.fetch(KEYS))
         for is_broken, work in zip((True, False), works, strict=True):
             self.disk.is_broken = is_broken
@@ -352,17 +353,17 @@ class Alone:
         await self.open()
 
     async def close(self) -> None:
-        """End it in good order, and open it again."""
+        """Close the store cleanly, and reopen it."""
         await self.do(self.store.close())
         await self.open()
 
     async def look(self) -> None:
-        """Both machines have the same rows; that takes a flush."""
+        """Check that both machines have the same rows. This causes a flush."""
         digest, self.flushed = await self.patiently(self.machine.digest)
         self.second.require_digest(digest, self.flushed)
 
     def look_at_memory(self) -> None:
-        """The machine remembers what the second does, and knows how far its disk is."""
+        """Compare the machine's memory with the second machine, the model and the disk."""
         check_machine(self.machine)
         self.second.require_memory(self.machine)
         self.referee.check_memory(self.machine)
@@ -370,15 +371,15 @@ class Alone:
         durable = metadata.read_last_applied(self.store._database.connection)
         require(told == durable, "FlushedIsDurable", "{}, not {}", durable, told)
 
-    # All of it.
+    # A whole run.
 
     async def begin(self) -> None:
-        """Found both machines."""
+        """Create both machines."""
         self.second = await Second.new(self.founding)
         await self.open()
 
     async def act(self) -> None:
-        """Do anything; the disk may be full, or the process killed in the middle of it."""
+        """Take a random action, during which the disk may be full or the process killed."""
         if self.chance.random() < self.risk:
             self.disk.fuse = self.chance.randint(1, 4)
         self.disk.is_full = self.chance.random() < 0.15
@@ -399,14 +400,14 @@ def _included(image: Image) -> int:
 
 
 def replay_all(writes: Sequence[Persist], image: Image) -> Image:
-    """*image* after *writes*."""
+    """Return *image* after *writes*."""
     for write in writes:
         image = replay(write, image)
     return image
 
 
 async def run_alone(folder: Path, chance: Random) -> Tally:
-    """Do anything, again and again."""
+    """Run a series of random actions."""
     await run_replicas(chance, ENTRIES_IN_MEMORY)
     one = Alone(folder, chance)
     try:

@@ -1,4 +1,4 @@
-"""Each run in a fork of its own: so it is the same whatever was run before, and leaves nothing."""
+"""Runs each seed in a forked process, so that runs cannot affect each other."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ from tests.tools.node_simulator.running import run
 
 @dataclass(frozen=True, slots=True)
 class Told:
-    """What came of the run of one seed."""
+    """The result of running one seed."""
 
     verdict: Verdict
     by: str
-    """What was found; "" if nothing was."""
+    """The check that failed, or "" if none did."""
     steps: int
     seconds: float
-    """Of CPU."""
+    """CPU time."""
     text: str
-    """The same for a person: a traceback, or what was done."""
+    """A human-readable result: a traceback, or statistics."""
     reached: Counter[str] = field(default_factory=Counter)
     """How often each limit was reached."""
 
 
 def run_apart(seed: int, clock: Clock, *, alone: bool = False) -> Told:
-    """As `running.run`; this process has to be a simulation already."""
+    """Call `running.run` in a fork. `system.install` must have been called in this process."""
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:
         with os.fdopen(writing, "wb") as answer:
@@ -53,7 +53,7 @@ def _told(seed: int, clock: Clock, alone: bool) -> Told:
     begun = time.process_time()
     try:
         tally = run(seed, clock, alone=alone)
-    except Exception as error:  # noqa: BLE001  # whatever it is, it is judged
+    except Exception as error:  # noqa: BLE001  # `judge` classifies any error
         verdict, by = judge(error)
         return Told(verdict, by, 0, time.process_time() - begun, traceback.format_exc())
     seconds = time.process_time() - begun

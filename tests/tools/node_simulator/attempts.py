@@ -1,7 +1,7 @@
-"""Each attempt at a write, from whoever asks to the log of any node.
+"""Tracks each attempt at a write, from the client's call to the log of any node.
 
-What a client is told of an attempt is compared with what became of it, at once: it need not be
-committed, nor be sent again, for a false answer to show.
+An error that promises "no effect" is checked against the logs at once. A false promise is therefore
+caught even if the entry is never committed and the write is never retried.
 """
 
 from __future__ import annotations
@@ -24,25 +24,25 @@ class _Attempt:
 
 
 class Attempts:
-    """Tells equal commands apart by their identity: nodes of one process hand them on as is."""
+    """Distinguishes equal commands by object identity, which the simulated network preserves."""
 
     def __init__(self) -> None:
         self._known: dict[int, _Attempt] = {}
 
     def begin(self, command: bytes) -> bytes:
-        """*command* as that of a new attempt."""
+        """Register a new attempt, and return its own copy of *command*."""
         own = bytes(bytearray(command))
         self._known[id(own)] = _Attempt(own)
         return own
 
     def failed(self, command: bytes, error: HuffleraftError) -> None:
-        """Whoever asked for *command* is told *error*."""
+        """Record that the attempt *command* failed with *error*."""
         attempt = self._known[id(command)]
         attempt.refusal = error if error.definite else None
         attempt.check()
 
     def appended(self, entry: Entry) -> None:
-        """A leader has put a client's command into its log."""
+        """Record that a leader has appended a client's command to its log."""
         require(id(entry.payload) in self._known, "OnlyWhatWasAsked", "{}", entry)
         attempt = self._known[id(entry.payload)]
         require(not attempt.is_appended, "AppendedOnce", "{}", entry)

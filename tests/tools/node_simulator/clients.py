@@ -1,9 +1,9 @@
-"""Clients that know what each key has to hold.
+"""Clients that know which value and version each key must have.
 
-Each key is written by one client, and again until it is told that it was.  Under a session the key
-is in its n-th version after the n-th write, whatever has happened.  Without one it may have changed
-twice where nobody could tell, and never where a write was refused for certain.  Whoever reads a key
-gets no older version, and no older state, than anybody was sure of when it asked.
+Each key has one writer, which retries every write until it is acknowledged. With a session, the key
+must have version n after the n-th write, despite any faults. Without one, a write whose outcome was
+unknown may be applied again, but one that definitely failed must not be applied. A read must not
+return an older version or index than any client had seen when the read started.
 """
 
 from __future__ import annotations
@@ -22,34 +22,34 @@ from huffleraft.raftstore.store import RaftStore
 from tests.tools.node_simulator.cluster import Gone, NodeCluster
 
 PATIENCE = (0.025, 0.1, 1.5)
-"""Seconds that an attempt may take: some of them end while they are under way."""
+"""The timeouts for an attempt, in seconds. The short ones often expire while it is in flight."""
 
 CANCELLED = (0.002, 0.02, *[None] * 10)
-"""Seconds after which whoever asks is cancelled, if ever."""
+"""Seconds after which a caller is cancelled, or None for never."""
 
 
 @dataclass(slots=True)
 class Key:
-    """What is known of one key."""
+    """The expected state of one key."""
 
     name: str
     number: int = 0
-    """Of the write that is asked for, or was last."""
+    """The number of the current or latest write."""
     seen: int = 0
-    """The newest version that anybody was told of."""
+    """The highest version that any client has seen."""
     most: int = 0
-    """The newest that there may be."""
+    """The highest version that the key can have."""
     session: int = 0
-    """Under which it is written; 0 for none."""
+    """The session of the key's writer, or 0 for none."""
 
 
 def value_of(key: Key, number: int) -> bytes:
-    """What write *number* gives to *key*: now and then much."""
+    """Return the value for write *number* of *key*. Its length varies."""
     return f"{key.name} {number} ".encode() * (1 + number * 7919 % 23)
 
 
 class Clients:
-    """Writers and readers of so many *keys*, half of them under sessions."""
+    """Writers and readers of *keys* keys. Half of the writers use sessions."""
 
     def __init__(self, cluster: NodeCluster, keys: int, chance: Random) -> None:
         self.cluster = cluster
@@ -60,7 +60,7 @@ class Clients:
         """The highest index of a write that was acknowledged."""
 
     async def register(self, node: str | None = None) -> int:
-        """Begin a session, wherever that can be done."""
+        """Register a session, and retry until that succeeds."""
         while True:
             with suppress(Gone, HuffleraftError):
                 through = node or self._chance.choice(list(self.cluster.nodes))
@@ -71,7 +71,7 @@ class Clients:
             await asyncio.sleep(0.05)
 
     async def write_on(self, key: Key, goes_on: Callable[[], bool], pause: float) -> None:
-        """Write *key* again and again."""
+        """Write *key* repeatedly, while *goes_on* returns True."""
         if self.keys.index(key) % 2:
             key.session = await self.register()
         while goes_on():
@@ -79,7 +79,7 @@ class Clients:
             await asyncio.sleep(self._chance.uniform(0, pause))
 
     async def write(self, key: Key, node: str | None = None) -> None:
-        """Write *key* once more, through *node* if it is named, until that is done."""
+        """Write *key* through *node*, or through any node, and retry until that succeeds."""
         key.number += 1
         stamp = SessionStamp(key.session, key.number) if key.session else None
         value, attempted, least = value_of(key, key.number), False, key.seen + 1
@@ -118,7 +118,7 @@ class Clients:
         self.written += 1
 
     async def read_on(self, goes_on: Callable[[], bool], pause: float) -> None:
-        """Read any key anywhere, again and again."""
+        """Read random keys from random nodes, while *goes_on* returns True."""
         while goes_on():
             node, key = (
                 self._chance.choice(list(self.cluster.nodes)),
@@ -129,7 +129,7 @@ class Clients:
             await asyncio.sleep(self._chance.uniform(0, pause))
 
     async def read_one(self, key: Key, node: str, *, stale: bool = False) -> None:
-        """Read *key* through *node*, and see that the answer can be."""
+        """Read *key* through *node*, and check the result."""
         least, told = (0, 0) if stale else (key.seen, self._told)
         consistency = "stale" if stale else self._chance.choice(["linearizable", "lease"])
         found = await self.cluster.ask(

@@ -1,4 +1,4 @@
-"""Whole nodes of one process: each can be killed at any moment, and starts on what it left."""
+"""A cluster of whole nodes in one process. Each can be killed and restarted at any moment."""
 
 from __future__ import annotations
 
@@ -47,30 +47,30 @@ DRIFT = 0.05
 
 
 class Gone(Exception):  # noqa: N818  # our style omits the Error suffix
-    """The node that was asked runs no more, or does not run."""
+    """The node is down, or went down during the request."""
 
 
 class SimulatedNode:
-    """One node, over all its lives."""
+    """One node, across all its incarnations."""
 
     def __init__(self, name: str, folder: Path, disk: Disk) -> None:
         self.name = name
         self.clock = MachineClock(DRIFT)
         self.disk = DISKS[name] = disk
         self.life: Incarnation | None = None
-        """The one it has; None while it is down."""
+        """The current incarnation, or None while the node is down."""
         self.context = Context()
         self.store: RaftStore | None = None
-        """What it can be asked; None while it begins or ends, too."""
+        """The open store, or None while the node is down, starting or stopping."""
         self.stop = asyncio.Event()
         self.asked: dict[asyncio.Future[object], None] = {}
-        """In order: who is woken first goes on first."""
+        """The pending requests. A dict keeps their order, which makes wake-ups deterministic."""
         self._folder = folder
         self._copies = 0
 
     @property
     def data_dir(self) -> Path:
-        """Where it keeps everything."""
+        """The current data directory."""
         return self._folder / f"{self.name}.{self._copies}"
 
     @property
@@ -79,9 +79,10 @@ class SimulatedNode:
         return self.life is not None and self.life.is_running
 
     def leave(self) -> None:
-        """Let it be down: whoever has asked it is told, and its disk is free for the next life.
+        """Mark the node as down, fail its pending requests, and prepare its disk for a restart.
 
-        That one has a copy.  What runs no more holds the files still, and their locks.
+        The next incarnation gets a copy of the directory, because the old one still holds the
+        locks.
         """
         self.life = self.store = None
         left = self.data_dir
@@ -96,9 +97,10 @@ class SimulatedNode:
 
 
 class NodeCluster:
-    """Nodes that can be asked, killed, stopped and started.
+    """Nodes that can be sent requests, killed, stopped and started.
 
-    They are founded at *level*. With an index *restored_at*, their log starts there.
+    They start at the cluster version *level*. If *restored_at* is not 0, their logs start at that
+    index.
     """
 
     def __init__(
@@ -132,12 +134,12 @@ class NodeCluster:
             for name in names
         }
         self.failure: InvariantViolation | None = None
-        """The first thing that no node may come to."""
+        """The first violation that any node has hit."""
         self.dies_of_rare_writes = False
-        """Whether the next one that writes a vote, a snapshot or a truncation is killed."""
+        """Whether to kill the next node that writes a vote, a snapshot or a truncation."""
         self._chance, self._outside = chance, copy_context()
         self._kept: list[object] = []
-        """What nodes were doing: were it dropped, the dead would clean up."""
+        """References to the nodes' tasks, so that the cleanup code of killed nodes never runs."""
         self.oracle.listen()
         listen(self.records, self.moments)
 
@@ -148,10 +150,10 @@ class NodeCluster:
         servers = [one.server for one in self.records.nodes.values()]
         return "; ".join(render_server(one) if one is not None else "down" for one in servers)
 
-    # Their lives.
+    # Starting and stopping.
 
     async def start(self, name: str) -> None:
-        """Start the node if it is down, and return once it runs, or has ended."""
+        """Start the node if it is down, and wait until it is running or has exited."""
         node = self.nodes[name]
         if node.life is not None:
             return
@@ -183,7 +185,7 @@ class NodeCluster:
                 node.asked.pop(begun)
                 begun.set_result(None)
                 await node.stop.wait()
-        except Exception as error:  # noqa: BLE001  # whatever it is, it is judged
+        except Exception as error:  # noqa: BLE001  # any error is checked below
             if not (node.disk.is_broken and isinstance(error, HuffleraftError)):
                 self.failure = self.failure or InvariantViolation(
                     "NodesGoOn", f"{node.name}: {type(error).__name__}: {error}"
@@ -209,7 +211,7 @@ class NodeCluster:
             self.nodes[new.id].disk.fuse = self._chance.randint(1, 4)
 
     def _die(self, name: str) -> None:
-        """Kill the node, whose own code is running, and start it again in a while."""
+        """Kill the node from within its own code, and restart it after a delay."""
         self.kill(name)
         self._outside.run(lambda: self._kept.append(self.loop.create_task(self._rise(name))))
 
@@ -218,7 +220,7 @@ class NodeCluster:
         await self.start(name)
 
     def kill(self, name: str) -> None:
-        """End the node without a word; what its disk holds stays."""
+        """Kill the node. Its disk keeps its contents."""
         node = self.nodes[name]
         if node.life is None:
             return
@@ -229,7 +231,7 @@ class NodeCluster:
         self.hub.detach(name)
 
     async def end(self, name: str) -> None:
-        """Let the node stop in good order."""
+        """Stop the node cleanly."""
         node = self.nodes[name]
         if node.life is not None:
             down: asyncio.Future[object] = self.loop.create_future()
@@ -237,10 +239,10 @@ class NodeCluster:
             node.stop.set()
             await asyncio.wait([down])
 
-    # Asking them.
+    # Requests.
 
     async def ask(self, name: str, what: Callable[[RaftStore], Awaitable[T]]) -> T:
-        """What *what* comes to on the node, whose own code runs it.  Raises Gone, too."""
+        """Run *what* in the node's context, and return its result. May raise `Gone`."""
         node = self.nodes[name]
         if node.store is None:
             raise Gone(name)
@@ -251,7 +253,7 @@ class NodeCluster:
             FOR_A_CLIENT.set(True)
             try:
                 outcome = await what(store)
-            except Exception as error:  # noqa: BLE001  # raised where it was asked
+            except Exception as error:  # noqa: BLE001  # re-raised in the caller
                 if not answer.done():
                     answer.set_exception(error)
             else:
@@ -265,7 +267,7 @@ class NodeCluster:
             node.asked.pop(answer, None)
 
     def leader(self) -> str | None:
-        """Who leads, by the latest term."""
+        """Return the leader with the latest term, or None."""
         servers = [one.server for one in self.records.nodes.values() if one.server is not None]
         leaders = [server for server in servers if isinstance(server.role, Leader)]
         return max(leaders, key=lambda server: server.current_term).id if leaders else None

@@ -1,7 +1,7 @@
-"""What stands for the thread that owns a node's database: it takes simulated time.
+"""Replaces the thread that owns a node's database, so that its jobs take simulated time.
 
-The database is SQLite's own.  A job is done in one moment, and whoever waits hears of it later: so
-a kill falls before a write, or between a write and its acknowledgement.
+The database is a real SQLite database. A job runs in an instant, and its caller gets the result
+later. A kill can therefore come before a write, or between a write and its acknowledgement.
 """
 
 from __future__ import annotations
@@ -20,34 +20,34 @@ from jepsen_lite.simulation.incarnation import NODE
 T = TypeVar("T")
 
 QUICK = 0.002
-"""Seconds: the slowness of a disk that is well."""
+"""The longest delay of a healthy disk, in seconds."""
 
 IDLE_AFTER = 0.05
-"""As for the thread."""
+"""Seconds without a job after which idle work starts, as in the real thread."""
 
 
 class Killed(BaseException):
-    """The process that was to go on is no more."""
+    """The node was killed while this job was running."""
 
 
 @dataclass(slots=True)
 class Disk:
-    """How one node's disk behaves, and who is told when the node is to die on it."""
+    """The behaviour of one node's disk. *kill* is called when ``fuse`` runs out."""
 
     chance: Random
     kill: Callable[[], None]
     slowness: float = QUICK
-    """Seconds that a job may take, and again its acknowledgement."""
+    """The longest delay before a job, and again before its acknowledgement, in seconds."""
     room: float = math.inf
-    """For so many transactions more."""
+    """The number of transactions until the disk is full."""
     is_broken: bool = False
     """Whether each transaction fails."""
     fuse: int = 0
-    """After so many transactions more the node is killed; 0 for never."""
+    """The number of transactions after which the node is killed, or 0 for never."""
 
     @property
     def is_full(self) -> bool:
-        """Whether it takes no transaction."""
+        """Whether the disk has no space for another transaction."""
         return self.room <= 0
 
     @is_full.setter
@@ -55,14 +55,14 @@ class Disk:
         self.room = 0 if is_full else math.inf
 
     def require_room(self) -> None:
-        """Raise StorageFailed or StorageFull, if it is in that state."""
+        """Raise StorageFailed if the disk is broken, or StorageFull if it is full."""
         if self.is_broken:
             raise StorageFailed("the disk is broken")
         if self.is_full:
             raise StorageFull("the disk")
 
     def committed(self) -> None:
-        """A transaction is durable, and nothing has come of it yet."""
+        """Count a transaction that is durable but not yet acknowledged, and maybe kill the node."""
         self.room -= 1
         if self.fuse:
             self.fuse -= 1
@@ -72,18 +72,18 @@ class Disk:
 
 
 DISKS: Final[dict[str, Disk]] = {}
-"""Those of all nodes, by their names."""
+"""The disk of each node, by name."""
 
 
 def disk_in_use() -> Disk:
-    """That of the node whose code is running."""
+    """Return the disk of the node whose code is running."""
     life = NODE.get()
     assert life is not None, "a node does it"
     return DISKS[life.node]
 
 
 class SimulatedWriter:
-    """Takes the place of `huffleraft.store.writer.Writer`."""
+    """Replaces `huffleraft.store.writer.Writer`."""
 
     def __init__(self, _name: str) -> None:
         self.on_idle: Callable[[], bool] = lambda: False
@@ -93,7 +93,7 @@ class SimulatedWriter:
         self._jobs = 0
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Do *work* after all that was asked before; whoever is cancelled is not heard, as ever."""
+        """Run *work* after all earlier jobs. It runs even if the caller is cancelled."""
         done: asyncio.Future[T] = self._loop.create_future()
 
         def settle(outcome: T | None, error: BaseException | None) -> None:
@@ -108,7 +108,7 @@ class SimulatedWriter:
             outcome, error = None, None
             try:
                 outcome = work()
-            except BaseException as raised:  # noqa: BLE001  # whatever it is, it is the caller's
+            except BaseException as raised:  # noqa: BLE001  # re-raised in the caller
                 error = raised
             self._loop.call_at(self._moment(), settle, outcome, error)
             self._rest()
@@ -117,7 +117,7 @@ class SimulatedWriter:
         return await done
 
     def submit(self, work: Callable[[], object]) -> None:
-        """Do *work* after all that was asked before; nobody waits."""
+        """Run *work* after all earlier jobs, without waiting for it."""
 
         def act() -> None:
             with suppress(Killed):
@@ -126,11 +126,11 @@ class SimulatedWriter:
         self._loop.call_at(self._moment(), act)
 
     async def stop(self) -> None:
-        """There is no thread to be ended."""
+        """Stop the idle work. There is no thread to stop."""
         self.on_idle = lambda: False
 
     def _moment(self) -> float:
-        """When the next thing happens: no two at once, or they might change places."""
+        """Return the time of the next action. Times are distinct, so that the order is kept."""
         taken = self._disk.chance.random() * self._disk.slowness + 1e-6
         self._free = max(self._free, self._loop.time()) + taken
         return self._free

@@ -1,4 +1,4 @@
-"""What goes wrong in a cluster of simulated nodes, and its end."""
+"""Injects faults into a cluster of simulated nodes, and heals it."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from tests.tools.node_simulator.cluster import Gone, NodeCluster
 from tests.tools.node_simulator.disks import QUICK
 
 MOMENTS = (Forward, Forwarded, TimeoutNow, RequestVoteRequest, SnapshotAsk, SnapshotChunk)
-"""Messages that are seldom under way when chance alone says when something goes wrong."""
+"""Messages that would rarely be in flight during a fault if its time were purely random."""
 
 
 class Faults:
-    """What befalls *cluster*, one after another."""
+    """Injects a random selection of faults into *cluster*."""
 
     def __init__(self, cluster: NodeCluster, chance: Random) -> None:
         self._cluster = cluster
@@ -31,7 +31,7 @@ class Faults:
         self._kinds += [self.lose_answer, self.lose_copy, self.hinder_copy, self.depose_sender]
 
     async def go_on(self, until: float) -> None:
-        """Until then."""
+        """Inject faults until the time *until*."""
         loop = self._cluster.loop
         async with asyncio.TaskGroup() as tasks:
             while loop.now < until:
@@ -40,7 +40,7 @@ class Faults:
                 tasks.create_task(self._chance.choice(self._kinds)(node))
 
     async def _victim(self) -> str:
-        """Any node; most often one of two between which something is under way."""
+        """Choose a node, preferably the sender or the receiver of one of `MOMENTS`."""
         kind = self._chance.choice(MOMENTS)
         with suppress(TimeoutError):
             async with asyncio.timeout(0.2):
@@ -53,43 +53,43 @@ class Faults:
         await asyncio.sleep(self._chance.choice([0.05, 0.3, 1.5]) * self._chance.random())
 
     async def kill(self, node: str) -> None:
-        """It is killed, and starts again."""
+        """Kill *node*, and restart it."""
         self._cluster.kill(node)
         await self._while()
         await self._cluster.start(node)
 
     async def kill_at_commit(self, _node: str) -> None:
-        """Whoever next writes what it seldom writes is killed in the middle of it."""
+        """Kill the next node that writes a vote, a snapshot or a truncation, during its writes."""
         self._cluster.dies_of_rare_writes = True
 
     async def fail(self, node: str) -> None:
-        """Its disk fails, so that it ends; it starts again on another."""
+        """Break the disk of *node*, and restart it later with a working disk."""
         self._cluster.nodes[node].disk.is_broken = True
         await self._while()
         await self.kill(node)
 
     async def stop(self, node: str) -> None:
-        """It stops in good order, and starts again."""
+        """Stop *node* cleanly, and restart it."""
         await self._cluster.end(node)
         await self._while()
         await self._cluster.start(node)
 
     async def slow(self, node: str) -> None:
-        """Its disk is slow."""
+        """Slow down the disk of *node*."""
         disk = self._cluster.nodes[node].disk
         disk.slowness = self._chance.choice([0.02, 0.1, 0.5])
         await self._while()
         disk.slowness = QUICK
 
     async def fill(self, node: str) -> None:
-        """Its disk is full, or will be in the middle of what it does."""
+        """Fill the disk of *node*, now or after a few more transactions."""
         disk = self._cluster.nodes[node].disk
         disk.room = self._chance.choice([0, 0, 1, 2, 3])
         await self._while()
         disk.is_full = False
 
     async def cut(self, node: str) -> None:
-        """It hears nobody, or is heard by nobody, or both."""
+        """Drop the incoming messages of *node*, its outgoing messages, or both."""
         hub, how = self._cluster.hub, self._chance.randint(0, 2)
         for other in self._cluster.nodes:
             if other != node and how != 0:
@@ -100,7 +100,7 @@ class Faults:
         hub.heal()
 
     async def delay(self, node: str) -> None:
-        """What it says takes long."""
+        """Delay the messages that *node* sends."""
         links = [(node, other) for other in self._cluster.nodes]
         self._cluster.hub.delays.update(dict.fromkeys(links, self._chance.choice([0.05, 0.5])))
         await self._while()
@@ -108,13 +108,13 @@ class Faults:
             self._cluster.hub.delays.pop(link, None)
 
     async def lose_answer(self, _node: str) -> None:
-        """A connection is lost over which something was done, and nobody is told."""
+        """Break a connection just as it carries the response to a forwarded request."""
         with suppress(TimeoutError):
             async with asyncio.timeout(0.5):
                 self._cluster.hub.lose_link(*await self._cluster.hub.next(Forwarded))
 
     async def lose_copy(self, _node: str) -> None:
-        """A connection is lost while a slow disk copies what is to be sent over it."""
+        """Break a connection while a slow disk prepares the snapshot to send over it."""
         with suppress(TimeoutError):
             async with asyncio.timeout(0.5):
                 pair = await self._cluster.hub.next(SnapshotAsk)
@@ -125,12 +125,12 @@ class Faults:
                 self._cluster.hub.lose_link(*pair)
 
     async def hinder_copy(self, _node: str) -> None:
-        """Whoever next copies its state, or replaces it, finds its disk full, or slow."""
+        """Fill or slow down the disk of the next node that copies or restores its state."""
         if node := await self._next_to(self._chance.choice(["copy", "restore"])):
             await self._chance.choice([self.fill, self.slow])(node)
 
     async def depose_sender(self, _node: str) -> None:
-        """Another is to lead while a slow disk verifies the copy that the leader has sent."""
+        """Transfer leadership while a slow disk verifies a snapshot from the leader."""
         if node := await self._next_to("verify"):
             await asyncio.gather(self.slow(node), self.transfer(node))
 
@@ -141,15 +141,15 @@ class Faults:
         return None
 
     async def transfer(self, node: str) -> None:
-        """Another is to lead."""
+        """Ask *node* for a leadership transfer."""
         await self._ask(node, lambda store: store.transfer_leadership(timeout=1.0))
 
     async def snapshot(self, node: str) -> None:
-        """It takes a snapshot at once."""
+        """Make *node* take a snapshot now."""
         await self._ask(node, lambda store: store._node.take_snapshot())
 
     async def pause(self, node: str) -> None:
-        """It does nothing for a while, and does not know it."""
+        """Pause *node* for a while."""
         life = self._cluster.nodes[node].life
         if life is None or not life.is_running:
             return
@@ -164,7 +164,7 @@ class Faults:
 
 
 async def heal(cluster: NodeCluster) -> None:
-    """Let nothing be wrong any more."""
+    """End all faults, and start the nodes that are down."""
     cluster.hub.heal()
     cluster.hub.delays.clear()
     cluster.hub.are_late = cluster.dies_of_rare_writes = False

@@ -1,4 +1,4 @@
-"""What a node does outside the steps of its core, told to whoever judges it or hinders it."""
+"""Hooks that report a node's work outside the core to the checks and the faults."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ from tests.tools.node_simulator.records import Records
 
 
 class Moments:
-    """What a node seldom does, and soon has done: make a `copy`, `verify` one, `restore` it."""
+    """Lets a fault wait for rare, short work on a snapshot: `copy`, `verify` or `restore`."""
 
     def __init__(self) -> None:
         self._awaited: dict[str, asyncio.Future[str]] = {}
 
     async def next(self, work: str) -> str:
-        """Who is the next to do this *work*; it is about to begin."""
+        """Wait until a node is about to start *work*, and return its name."""
         future = asyncio.get_running_loop().create_future()
         return await asyncio.shield(self._awaited.setdefault(work, future))
 
     def begins(self, work: str) -> None:
-        """The node whose code is running does."""
+        """Report that the node whose code is running starts *work*."""
         if (awaited := self._awaited.pop(work, None)) is not None:
             awaited.set_result(_running())
 
@@ -44,7 +44,7 @@ def _running() -> str:
 
 
 def listen(records: Records, moments: Moments) -> None:
-    """Tell both what all nodes do, for the rest of this process."""
+    """Install hooks that report to *records* and *moments*, for the rest of this process."""
     write, verify, restore = SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore
     open_sqlite, begin, propose = opening.open_sqlite, StepLog.recovered, RequestApi.write
     copy = Engine.copy

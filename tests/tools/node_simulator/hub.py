@@ -1,4 +1,4 @@
-"""The network between simulated nodes: messages take time, and some are lost or come very late."""
+"""The network between simulated nodes, which delays, loses and reorders messages."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ from jepsen_lite.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.simulation.loop import SimulatedLoop
 
 QUICK = 0.006
-"""Seconds that a message takes, at most, on a link that is well."""
+"""The longest delay on a healthy link, in seconds."""
 LATE_ONES = 0.005
-"""How many of all messages come by a connection of long ago."""
+"""The fraction of messages that arrive very late, as if over an old connection."""
 LATE_SECONDS = 1.0
 
 ANSWERS = {Forward: Forwarded, ReadIndexRequest: ReadIndexResponse, SnapshotAsk: SnapshotWanted}
-"""Questions that a node numbers from its start on, and their answers."""
+"""The requests whose numbering restarts when a node does, and their responses."""
 FIRST_ANSWERS = 4
-"""So many answers of each kind to one incarnation arrive again at the next."""
+"""This many responses of each kind are delivered again to the next incarnation."""
 
 
 class DelayingHub(MemoryHub):
-    """Delivers in the order of each link; *sent* hears of every message first."""
+    """Delivers each link's messages in order. *sent* is called with every message first."""
 
     def __init__(
         self,
@@ -45,9 +45,9 @@ class DelayingHub(MemoryHub):
     ) -> None:
         super().__init__()
         self.delays: dict[tuple[NodeId, NodeId], float] = {}
-        """Of links that are slow: seconds, at most."""
+        """The longest delay of each slow link, in seconds."""
         self.are_late = True
-        """Whether any messages are."""
+        """Whether some messages arrive very late."""
         self._loop = loop
         self._chance = chance
         self._sent = sent
@@ -55,18 +55,18 @@ class DelayingHub(MemoryHub):
         self._contexts: dict[NodeId, Context] = {}
         self._last: dict[tuple[NodeId, NodeId], float] = {}
         self._answers: dict[NodeId, dict[tuple[NodeId, type], list[PeerMessage]]] = {}
-        """The first answers to each node's incarnation, by their sender and their kind."""
+        """The first responses to each node's current incarnation, by sender and kind."""
         self._stale: dict[NodeId, dict[tuple[NodeId, type], list[PeerMessage]]] = {}
-        """The same of its previous incarnation."""
+        """The first responses to each node's previous incarnation."""
 
     async def next(self, kind: type) -> tuple[NodeId, NodeId]:
-        """Who sends the next message of this *kind*, and to whom; it has just left."""
+        """Wait until a message of this *kind* is sent, and return its sender and receiver."""
         if kind not in self._awaited:
             self._awaited[kind] = self._loop.create_future()
         return await asyncio.shield(self._awaited[kind])
 
     def attach(self, node: NodeId, inbox: Inbox) -> None:
-        """Called by the node itself, in whose context it is spoken to."""
+        """Register *node*, and remember its context for delivering messages to it."""
         context = Context()
         context.run(NODE.set, NODE.get())
         self._contexts[node] = context
@@ -74,7 +74,7 @@ class DelayingHub(MemoryHub):
         super().attach(node, inbox)
 
     def deliver(self, source: NodeId, to: NodeId, message: PeerMessage) -> bool:
-        """Let *message* leave, if *to* is there."""
+        """Send *message*. Return False if either node is down."""
         self._sent(source, to, message)
         if (awaited := self._awaited.pop(type(message), None)) is not None:
             awaited.set_result((source, to))
@@ -99,7 +99,7 @@ class DelayingHub(MemoryHub):
         return True
 
     def _delay_answers(self, source: NodeId, to: NodeId, message: PeerMessage) -> None:
-        """Answer a restarted node's first questions as its previous incarnation's were answered."""
+        """Answer a restarted node's first requests with the responses to its last incarnation."""
         kind = type(message)
         if kind in ANSWERS.values() and len(self._answers[to][source, kind]) < FIRST_ANSWERS:
             self._answers[to][source, kind].append(message)
@@ -116,13 +116,13 @@ class DelayingHub(MemoryHub):
         self._loop.call_at(due, arrive, context=Context())
 
     def detach(self, node: NodeId) -> None:
-        """Let *node* be gone; the others hear of it one by one."""
+        """Remove *node*, and notify each of the other nodes."""
         if self._inboxes.pop(node, None) is not None:
             for other in list(self._inboxes):
                 self.lose_link(node, other)
 
     def lose_link(self, one: NodeId, other: NodeId) -> None:
-        """Let both hear that the connection between them was lost."""
+        """Notify both nodes that their connection was lost."""
         for node, peer in ((one, other), (other, one)):
             if (inbox := self._inboxes.get(node)) is not None:
                 self._loop.call_soon(inbox.link_lost, peer, context=self._contexts[node])

@@ -1,4 +1,4 @@
-"""Check in true time that leases expire neither early nor late. The model knows no time."""
+"""Checks that leases expire neither early nor late, which the reference model cannot do."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.kv.reference.reads import ttl_of
 SLOWEST = 1.15
 """How much longer than its TTL a lease may last: `clock_drift`, and the drift of a real clock."""
 LATE = 1.5
-"""Seconds that it may last besides: two ticks of the lease keeper, and a few commits."""
+"""Extra seconds that a lease may last: two ticks of the lease keeper, and a few commits."""
 
 
 @dataclass(slots=True)
@@ -23,9 +23,9 @@ class _Lease:
     ttl: int
     granted_at: float
     promised_until: float
-    """Its owner may rely on it until then."""
+    """The time until which the owner may rely on the lease."""
     promised_at: float = 0.0
-    """When a leader's answer last confirmed that."""
+    """When a response from a leader last confirmed `promised_until`."""
     ended_at: float = 0.0
     """When an entry first ended it. Later ones may remove more of its keys."""
     expired_at: float = math.inf
@@ -40,10 +40,10 @@ class LeaseClocks:
         self._leases: dict[tuple[int, int], _Lease] = {}
         self._renewed_at: dict[int, float] = {}
         self._level_4_until = -math.inf
-        """When the last command was applied at level 4."""
+        """When a command was last applied at cluster version 4."""
 
     def applied(self, index: int, sent_at: float, *, by_keeper: bool) -> None:
-        """The first node has applied the command at *index*, which was sent at *sent_at*."""
+        """Record that the command at *index*, sent at *sent_at*, was applied for the first time."""
         state = self._referee.states[index]
         if self._referee.states[index - 1]["level"] < 5:
             self._level_4_until = self._now()
@@ -61,11 +61,11 @@ class LeaseClocks:
                 self._leases[lease_id, index] = _Lease(ttl, self._now(), sent_at + ttl)
 
     def may_be_renewed(self, lease_id: int) -> None:
-        """A leader has seen a renewal. Its answer may be lost."""
+        """Record that a leader has seen a renewal, whose response may be lost."""
         self._renewed_at[lease_id] = self._now()
 
     def answered(self, query: dict, seconds: float | None, index: int, sent_at: float) -> None:
-        """A leader at *index* has answered a renewal, or said how long a lease has left."""
+        """Check a leader's response, at *index*, to a renewal or a query for the time left."""
         state, lease_id = self._referee.states[index], query["lease"]
         ttl = ttl_of(state, lease_id)
         is_possible = seconds is None or (
@@ -93,16 +93,16 @@ class LeaseClocks:
         require(is_kept, "LeaseNeverExpiresEarly", "{} {}", name, lease)
 
     def revoked(self, index: int) -> None:
-        """The transaction at *index* is answered: the keys of the leases that it ended are gone."""
+        """Check that the leases which the transaction at *index* revoked have no keys left."""
         leases = self._referee.state["leases"]
         ending = {(one, held["granted"]) for one, held in leases.items() if held["ending"]}
         left = self._referee.states[index]["ended"] & ending
         require(not left, "RevokedKeysAreGone", "{} at {}", left, index)
 
     def expire_soon(self, calm_since: float) -> bool:
-        """Whether a lease has yet to expire in this run. None may be overdue.
+        """Check that no lease is overdue, and return whether a short one has yet to expire.
 
-        One leader has led a healthy cluster from *calm_since* on.
+        The cluster has been healthy, with the same leader, since *calm_since*.
         """
         state, soon = self._referee.state, False
         for lease_id, held in state["leases"].items():

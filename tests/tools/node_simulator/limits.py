@@ -97,7 +97,7 @@ def small_bounds(chance: Random) -> Bounds:
 def count_step(
     settings: NodeSettings, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """Count the settings that a step of the core has reached and that no comparison counts."""
+    """Count the limits that a step of the core has reached, unless `counted` detects them."""
     limits = settings.limits
     if isinstance(event, SnapshotTaken) and new.snapshot is not old.snapshot:
         included = old.snapshot.last_included_index if old.snapshot else 0

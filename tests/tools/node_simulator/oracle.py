@@ -23,7 +23,7 @@ FOR_A_CLIENT: ContextVar[bool] = ContextVar("for_a_client", default=False)
 """Whether a client's request is running. The only other writer is the lease keeper."""
 
 EXPIRY_DELAY = 0.03
-"""Seconds that the keeper's command waits, as in a long queue, when a client is to overtake it."""
+"""Seconds to delay the lease keeper's command, so that a client's request can overtake it."""
 
 
 class Oracle:
@@ -39,9 +39,9 @@ class Oracle:
         self.leases = LeaseClocks(referee, now)
         self._now, self._report = now, report
         self._sent: dict[int, tuple[bytes, float, bool]] = {}
-        """Each attempt by its identity: when it was sent, and whether for a client."""
+        """For each attempt, by identity: when it was sent, and whether a client sent it."""
         self._first_sent: dict[bytes, tuple[bytes, float, bool]] = {}
-        """The same by its bytes, for an entry that was read back from a disk."""
+        """The first attempt with these bytes, for an entry that was read back from a disk."""
         self._expiry: asyncio.Future[int] | None = None
         self._acknowledged = 0
         """The highest index that a write or a linearizable read has returned."""
@@ -60,7 +60,7 @@ class Oracle:
 
     @contextmanager
     def _reporting(self) -> Iterator[None]:
-        """Report a violation before the node takes it for a failure of its own."""
+        """Report a violation before the node can handle it as one of its own errors."""
         try:
             yield
         except InvariantViolation as found:
@@ -68,7 +68,7 @@ class Oracle:
             raise
 
     def listen(self) -> None:
-        """Hook in, for the rest of this process. Call it before `hooks.listen`."""
+        """Install the hooks for the rest of this process. Call this before `hooks.listen`."""
         recall, write, read = KvStateMachine.recall, RequestApi.write, RequestApi.read
         run_batch = KvStateMachine._run_batch
 

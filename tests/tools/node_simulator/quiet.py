@@ -1,4 +1,4 @@
-"""What is left of a node when nobody asks it and nothing is wrong: no request, no lock, no debt."""
+"""Checks a node's counters, and checks that an idle, healthy node has leaked nothing."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from huffleraft.runtime.requests.deadlines import _BUCKET
 from tests.tools.node_simulator.records import LATE
 
 FORGOTTEN_LATER = {"_awaited", "_buckets", "_results", "_round"}
-"""What may hold requests that have ended: up to a bound, or until the next ones come."""
+"""Attributes that may keep finished requests, up to a limit or until the next request."""
 _PARTS = ("huffleraft.runtime.", "huffleraft.driver.")
 
 
 def check_counters(store: RaftStore) -> None:
-    """Raise `InvariantViolation` where a counter of *store* is not what it counts."""
+    """Raise `InvariantViolation` if a counter of *store* differs from what it counts."""
     loop = store._node._loop
     waiting = loop.queue._commands
     _require_equal(
@@ -34,7 +34,7 @@ def check_counters(store: RaftStore) -> None:
 
 
 def check_deadlines(store: RaftStore, awake_since: float) -> None:
-    """No request is open behind its deadline, unless the node was paused then."""
+    """Check that no request is open after its deadline, unless the node was paused then."""
     now = store._node.now()
     for request in store._node._loop.requests._open.values():
         late = now - max(request.deadline + _BUCKET, awake_since)
@@ -42,7 +42,7 @@ def check_deadlines(store: RaftStore, awake_since: float) -> None:
 
 
 def check_machine(machine: KvStateMachine) -> None:
-    """The same of a state machine."""
+    """Check the counters of a state machine."""
     cache, sessions = machine._memtable._clean, machine._sessions
     cached = size_of(cache._rows)
     _require_equal("bytes cached", cache._size, cached)
@@ -51,7 +51,7 @@ def check_machine(machine: KvStateMachine) -> None:
 
 
 def check_quiet(store: RaftStore) -> None:
-    """The same, and where anything is left though nobody asks."""
+    """Check the counters of an idle node, and check that it has no work or data left over."""
     check_counters(store)
     for name, left in _left(store):
         _require_equal(name, left, 0)
@@ -63,7 +63,7 @@ def check_quiet(store: RaftStore) -> None:
 
 
 def _collections(part: object, path: str, seen: set[int]) -> Iterator[tuple[str, Sized]]:
-    """All that *part* of the runtime has, and its parts; so a new one needs no line here."""
+    """Yield every collection inside *part*, so that new ones are checked automatically."""
     if isinstance(part, list | deque | dict | set):
         yield path, part
     elif type(part).__module__.startswith(_PARTS) and id(part) not in seen:
@@ -78,7 +78,7 @@ def _require_equal(name: str, told: int, true: int) -> None:
 
 
 def _left(store: RaftStore) -> Iterator[tuple[str, int]]:
-    """What there is of all that ought to have an end."""
+    """Yield the name and size of everything that must be zero on an idle node."""
     node, machine = store._node, store._opened.machine
     loop, snapshot = node._loop, node.server.snapshot
     yield "requests open", len(loop.requests)

@@ -1,4 +1,4 @@
-"""Clients that use every operation and option. `oracle` checks most of what they are told."""
+"""Clients that use every operation and option. `oracle` checks most of their results."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ OWN_LEASE = 7
 
 
 class RandomClients:
-    """Each method does one thing, on any node. They never write the key *spared*."""
+    """Each method is one action on a random node. No action writes the key *spared*."""
 
     def __init__(self, cluster: NodeCluster, chance: Random, spared: str) -> None:
         self._cluster, self._chance = cluster, chance
@@ -73,7 +73,7 @@ class RandomClients:
         return result
 
     async def write(self) -> None:
-        """Send any command."""
+        """Send a random command."""
         terms = [
             one.server.current_term for one in self._cluster.records.nodes.values() if one.server
         ]
@@ -104,13 +104,13 @@ class RandomClients:
         await self._ask(send)
 
     async def read(self) -> None:
-        """Send any query, with any consistency."""
+        """Send a random query, with a random consistency."""
         query = valid_query(self._workload, self._referee)
         how = {"consistency": self._chance.choice(["linearizable", "lease", "stale"])}
         await self._ask(lambda store: store._node.api.read(query, TIMEOUT, forward=True, **how))
 
     async def ask_about_lease(self) -> None:
-        """Renew any lease, or ask how long it has left."""
+        """Renew a random lease, or ask how long it has left."""
         lease = self._workload.lease()
         name = self._chance.choice(["renew_lease", "lease_time_left"])
         await self._ask(lambda store: getattr(store._keys, name)(lease, timeout=TIMEOUT))
@@ -150,7 +150,7 @@ class RandomClients:
             await self._transact(steps.End(lease), steps.Grant(1, lease))
 
     async def lock(self) -> None:
-        """Queue for a lock; give up at its turn, or hold it and release it or let it expire."""
+        """Queue for a lock. Then give up, or hold it until it is released or expires."""
         lease = (await self._transact(steps.Grant(1))).steps[0].lease
         if self._referee.state["level"] < 5:
             return
@@ -165,7 +165,7 @@ class RandomClients:
             await self._transact(steps.End(lease))
 
     async def _wait_for_lock(self, store: RaftStore, asked: steps.Acquire, after: int) -> None:
-        """The wait ends if, and only if, it is worth trying again."""
+        """Wait for a lock, and check that the wait ends exactly when a retry is worthwhile."""
         machine = store._opened.machine
         waiting = asyncio.ensure_future(
             store._keys.wait_for_lock(asked.key, asked.lease, after, 0.6)
@@ -181,7 +181,7 @@ class RandomClients:
             require(not all(due[first - after :]), "TheFirstWaiterWakes", "{} at {}", asked, first)
 
     async def watch(self) -> None:
-        """Watch a range from a little in the past, and go on at other nodes."""
+        """Watch a range from a recent index, and resume the watch on other nodes."""
         bounds = self._workload.bounds()
         told = self._referee.state["index"] - self._chance.randint(0, 20)
         with suppress(HistoryGone):

@@ -1,8 +1,8 @@
-"""What was written when, and by it whether anybody says more than a disk knows.
+"""Records each node's writes and timers, and checks that no node claims more than is durable.
 
-The core's steps say what is to be written, held back and timed; the store says what it has done.
-Each is compared with the other here, and so are all nodes with each other, by the core's own
-invariants, over disks as they truly are.
+The core's effects say what must be written, held back and timed, and the store reports what it has
+done. This module compares the two. It also runs the core's cluster invariants on the actual
+contents of the disks.
 """
 
 from __future__ import annotations
@@ -49,14 +49,14 @@ from tests.tools.node_simulator.attempts import Attempts
 from tests.tools.node_simulator.restored import CommittedFrom
 
 LOOK_EVERY = 32
-"""Steps from one look at the whole cluster to the next."""
+"""The number of steps between checks of the whole cluster."""
 LATE = 0.002
-"""Seconds that a timer may be late: a turn takes no time, and the alarm sleeps 1 ms at least."""
+"""Seconds that a timer may be late. Code takes no simulated time, but a sleep takes 1 ms."""
 
 
 @dataclass(slots=True)
 class NodeRecord:
-    """One node: its disk as it truly is, what is on its way there, and its timers."""
+    """One node's actual disk contents, its pending writes and its timers."""
 
     disk: Image
     boot: int
@@ -66,15 +66,15 @@ class NodeRecord:
     held: list[tuple[Message, int]] = field(default_factory=list)
     """Messages that may not leave yet, and the write that each waits for."""
     timers: dict[Timer, float] = field(default_factory=dict)
-    """When each that runs was started, by the node's clock."""
+    """When each running timer was started, by the node's clock."""
     orders: Counter[NodeId] = field(default_factory=Counter)
-    """Snapshots that are to be sent to each peer, and whose end was not told."""
+    """For each peer, the number of `SendSnapshot` effects that have no `SnapshotSent` yet."""
     awake_since: float = 0.0
-    """Likewise, when its last pause was over."""
+    """When the node's last pause ended, by its clock."""
 
 
 class Records:
-    """Of a whole cluster; *now* tells the time by a node's own clock.
+    """The records of all nodes. *now* returns the time on a node's own clock.
 
     *restored* is the entry with which the log of a restored cluster starts.
     """
@@ -90,10 +90,10 @@ class Records:
         self._history = History(committed=CommittedFrom(restored) if restored else [])
         self._offered: dict[tuple[NodeId, int], LogIndex] = {}
 
-    # What a node does.
+    # Events of one node.
 
     def opened(self, found: Recovered) -> None:
-        """A node has opened its disk: it holds all that it acknowledged, whole and in order."""
+        """Check that a disk which a node has opened holds all acknowledged writes, in order."""
         image = Image(found.vote, found.snapshot, Log(found.base, found.entries))
         before = self.nodes.get(found.node_id)
         if before is not None:
@@ -106,16 +106,16 @@ class Records:
         self.nodes[found.node_id] = NodeRecord(image, found.boot)
 
     def begins(self, server: Server, effects: tuple[Effect, ...]) -> None:
-        """A node begins: its start asks for *effects*."""
+        """Record that a node has started, with these initial *effects*."""
         self.nodes[server.id].server = server
         self._asked(server.id, effects)
 
     def observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
-        """A node has taken a step."""
+        """Record and check one step of a node."""
         one = self.nodes[new.id]
         one.server = new
         if new.commit_index > len(self._history.committed):
-            self._history.learn(new)  # before a snapshot may stand for it
+            self._history.learn(new)  # before a snapshot can replace the entries
         if isinstance(event, Persisted):
             told = event.write
             require(told <= one.durable, "OnlyDurableIsTold", "{} {}", told, one.durable)
@@ -154,7 +154,7 @@ class Records:
                     pass
 
     def written(self, node: NodeId, writes: Sequence[Persist]) -> None:
-        """The store of *node* has said that *writes* are durable."""
+        """Record that the store of *node* has reported *writes* as durable."""
         one = self.nodes[node]
         first, one.under_way = one.under_way[: len(writes)], one.under_way[len(writes) :]
         require(list(writes) == first, "WrittenInOrder", "{}, not {}", writes, first)
@@ -163,7 +163,7 @@ class Records:
         one.durable = writes[-1].write
 
     def sent(self, node: NodeId, to: NodeId, message: object) -> None:
-        """*node* lets *message* go."""
+        """Check that *node* may send *message* now."""
         one = self.nodes[node]
         if isinstance(message, SnapshotOffer):
             self._offered[node, message.number] = message.install.snapshot.last_included_index
@@ -177,29 +177,29 @@ class Records:
         require(not early, "SentWhenDurable", "{} says {} before write {}", node, message, early)
 
     def _is_installed(self, one: NodeRecord, index: LogIndex) -> None:
-        """Whose log begins behind a snapshot has that on its disk."""
+        """Check that a node whose log starts after a snapshot has that snapshot on its disk."""
         begins_there = one.server is not None and one.server.log.base.index >= index
         held = one.disk.log.last_index
         require(not begins_there or held >= index, "DoneWhenDurable", "{}, not {}", held, index)
 
     def times_committed(self, value: bytes) -> int:
-        """How many entries have *value* in them."""
+        """Return the number of committed entries that contain *value*."""
         payloads = (entry.payload for entry, _ in self._history.committed)
         return sum(isinstance(one, bytes) and value in one for one in payloads)
 
     def woke(self, node: NodeId) -> None:
-        """*node* goes on after a pause."""
+        """Record that *node* has resumed after a pause."""
         self.nodes[node].awake_since = self._now(node)
 
     def ended(self, node: NodeId) -> None:
-        """*node* runs no more."""
+        """Record that *node* has stopped."""
         if node in self.nodes:
             self.nodes[node].server = None
 
-    # What always holds.
+    # Invariants.
 
     def look(self) -> None:
-        """Compare all nodes with each other."""
+        """Check the invariants between the nodes."""
         running = {node: one.server for node, one in self.nodes.items() if one.server is not None}
         servers = {node: self._awake(server) for node, server in running.items()}
         disks = {node: one.disk for node, one in self.nodes.items()}
@@ -208,14 +208,14 @@ class Records:
             disk_will_agree(server, disks[node], self.nodes[node].under_way)
 
     def _awake(self, server: Server) -> Server:
-        """*server* without a lease that is over and of which it has not heard: it may be paused."""
+        """Return *server* without its lease, if that has expired unnoticed during a pause."""
         role, started = server.role, self.nodes[server.id].timers.get(Timer.LEASE, 0.0)
         if not isinstance(role, Leader) or self._now(server.id) - started < self._settings.lease:
             return server
         return replace(server, role=replace(role, lease=None))
 
     def look_at_timers(self, node: NodeId) -> None:
-        """Each timer of *node* is there if it is needed, and not late."""
+        """Check that *node* has the timers that its role needs, and that none is overdue."""
         one, now = self.nodes[node], self._now(node)
         if one.server is None:
             return
@@ -231,7 +231,7 @@ class Records:
         require(not missing, "RolesHaveTimers", "{} {} lacks {}", node, one.server.role, missing)
 
     def _require_none_due(self, one: NodeRecord, server: Server) -> None:
-        """No event overtakes a timer that is due (O4): after a pause a lease may be over."""
+        """Check that no event overtakes a due timer (O4), such as a lease after a pause."""
         now = self._now(server.id)
         for timer, started in one.timers.items():
             _, most = self._bounds(timer, server)
@@ -263,7 +263,7 @@ class Records:
 
 
 def _matches_never_fall(old: Server, new: Server) -> None:
-    """What a peer holds it holds for as long as the same leader leads."""
+    """Check that a peer's match index never decreases under the same leader."""
     if (
         not isinstance(old.role, Leader)
         or not isinstance(new.role, Leader)

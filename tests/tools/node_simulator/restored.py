@@ -10,7 +10,7 @@ from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
 
 _write = SqliteStore.write
-"""Without the hook that records what a running node writes."""
+"""The original method, without the hook that records a running node's writes."""
 
 
 async def fill_directory(data_dir: Path, node: str, first: Entry) -> None:

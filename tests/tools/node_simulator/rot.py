@@ -1,4 +1,4 @@
-"""What a disk may do to a database at rest."""
+"""Corrupts database files, as a faulty disk might."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 from random import Random
 
 MOST_OF_IT = ("log", "kv", "session")
-"""The tables that have more than a row."""
+"""The tables with many rows, which are chosen more often."""
 
 
 def flip_a_bit(file: Path, chance: Random) -> str:
-    """Flip any bit of *file*, as a disk may; where."""
+    """Flip a random bit of *file*, and return its position."""
     with file.open("r+b") as opened:
         at, bit = chance.randrange(file.stat().st_size), chance.randrange(8)
         opened.seek(at)
@@ -23,7 +23,7 @@ def flip_a_bit(file: Path, chance: Random) -> str:
 
 
 def change_a_value(database: Path, chance: Random) -> str:
-    """Change a bit of any value in *database*; which value it was."""
+    """Flip a bit of a random value in *database*, and return its table and column."""
     with closing(sqlite3.connect(database, isolation_level=None)) as connection:
         tables = [
             name

@@ -1,4 +1,4 @@
-"""One run: clients at work, faults by a seed, then all is healed, and everybody has to serve."""
+"""One run: clients work under random faults, the cluster heals, and every node must then serve."""
 
 from __future__ import annotations
 
@@ -34,15 +34,16 @@ from tests.tools.node_simulator.tally import Tally
 
 FAULTS_SECONDS = 5.0
 HEALED_SECONDS = 12.0
-"""In which every node has to serve, once all is healed."""
+"""The time within which every node must serve again after healing."""
 QUIET_SECONDS = 1.0
 
 
 def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
-    """Do the run of *seed*, of a cluster, or of one machine *alone*.
+    """Run *seed* on a cluster, or on one state machine if *alone*.
 
-    Raises whatever was found, most of it an `InvariantViolation`.  *clock* is what
-    `tests.tools.node_simulator.system.install` has returned before this was imported.
+    A failed check raises an exception, usually `InvariantViolation`. *clock* is the result of
+    `tests.tools.node_simulator.system.install`, which must be called before this module is
+    imported.
     """
     gc.disable()  # it would let killed nodes clean up
     with small_limits({**SMALL, **SMALL_STORE}):
@@ -52,11 +53,11 @@ def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
 def _simulate(
     play: Callable[[Path, Random], Coroutine[Any, Any, Tally]], seed: int, clock: system.Clock
 ) -> Tally:
-    """What *play* comes to, by *seed*, from the beginning of time."""
+    """Run *play* on a new simulated loop, starting at time 0, and return its result."""
     chance = Random(f"nodes {seed}")
     clock.seconds = 0.0
     loop = SimulatedLoop(clock)
-    loop.set_exception_handler(lambda _loop, _context: None)  # of those who were killed
+    loop.set_exception_handler(lambda _loop, _context: None)  # errors of killed nodes
     asyncio.set_event_loop(loop)
     _ENDED.append(loop)
     with _folder() as folder:
@@ -77,7 +78,7 @@ def _first(error: BaseException) -> BaseException:
 
 
 _ENDED: list[object] = []
-"""What killed nodes were doing: were it dropped, they would clean up."""
+"""References to finished runs, so that the cleanup code of killed nodes never runs."""
 
 
 @contextmanager
@@ -139,7 +140,7 @@ async def _run(folder: Path, chance: Random) -> Tally:
 
 
 async def _watch(cluster: NodeCluster) -> None:
-    """Raise what any node has come to, and see to their timers."""
+    """Raise the first violation on any node, and keep checking timers and counters."""
     while True:
         await asyncio.sleep(0.1)
         if cluster.failure is not None:
@@ -152,7 +153,7 @@ async def _watch(cluster: NodeCluster) -> None:
 
 
 async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
-    """Try to raise the cluster's level, once, at any moment."""
+    """Try once to raise the cluster version, at a random moment."""
     MemberOperations._require_upgraded = lambda *_: asyncio.sleep(0)  # it would dial the members
     await asyncio.sleep(chance.uniform(0, FAULTS_SECONDS))
     with suppress(Gone, HuffleraftError):
@@ -160,7 +161,7 @@ async def _upgrade(cluster: NodeCluster, chance: Random) -> None:
 
 
 async def leases_expire(cluster: NodeCluster) -> None:
-    """Every short lease that is left expires in time, with all its keys. So does one with many."""
+    """Check that all short leases expire on time, including a new one with many keys."""
     steps = Grant(1, 99), *(Put(f"many/{number}", b"", 99) for number in range(12))
     await cluster.ask(min(cluster.nodes), lambda store: store.transact(*steps))
     leader = calm_since = None
@@ -173,9 +174,9 @@ async def leases_expire(cluster: NodeCluster) -> None:
 
 
 async def everybody_serves(clients: Clients) -> None:
-    """Every node takes a write of each client, and answers reads that rest on a quorum.
+    """Check that every node accepts a write from each client, and serves consistent reads.
 
-    Sessions come meanwhile that nobody uses, so that some have to end.
+    This also registers unused sessions, so that some sessions are evicted.
     """
     for name in clients.cluster.nodes:
         for key in clients.keys:
@@ -185,7 +186,7 @@ async def everybody_serves(clients: Clients) -> None:
 
 
 async def everybody_knows(clients: Clients) -> None:
-    """Every node answers reads that rest on a quorum."""
+    """Check that every node serves consistent reads."""
     for name in clients.cluster.nodes:
         for key in clients.keys:
             before = clients.read
@@ -195,7 +196,7 @@ async def everybody_knows(clients: Clients) -> None:
 
 
 async def nothing_happens(cluster: NodeCluster, flush_interval: float) -> None:
-    """Where nobody asks and nothing is wrong nobody is elected, and nobody owes anything."""
+    """Check that an idle, healthy cluster has no elections, no leaks and equal states."""
     await asyncio.sleep(2 * flush_interval)
     servers = [one.server for one in cluster.records.nodes.values()]
     terms, leader = {one.current_term for one in servers if one is not None}, cluster.leader()

@@ -1,4 +1,4 @@
-"""A second machine, all in memory and never killed, for what the model lacks: hashes and copies."""
+"""A second state machine in memory, as a reference for hashes and snapshots."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ALL_IN_MEMORY = Bounds(dirty_rows=1 << 40, dirty_bytes=1 << 40, unflushed_entrie
 
 
 class Second:
-    """Remembers its hashes."""
+    """A state machine that is never killed, and remembers its hash at each index."""
 
     def __init__(self, store: MemoryStore, machine: KvStateMachine) -> None:
         self._store, self._machine = store, machine
@@ -24,12 +24,12 @@ class Second:
 
     @classmethod
     async def new(cls, founding: Founding) -> Second:
-        """One that has applied nothing."""
+        """Return a machine that has applied nothing."""
         store, _ = await open_memory(found=founding)
         return cls(store, await KvStateMachine.open(store, 0, ALL_IN_MEMORY))
 
     async def apply(self, entries: Sequence[Entry]) -> list[bytes]:
-        """The result of each of *entries*."""
+        """Apply *entries*, and return their results."""
         results = []
         for entry in entries:
             results += await self._machine.apply([entry])
@@ -38,16 +38,16 @@ class Second:
         return results
 
     async def copy(self) -> tuple[SnapshotCopy, bytes]:
-        """All of it, as it is sent."""
+        """Return a snapshot of the whole state, and its bytes."""
         copy = await self._machine.copy()
         return copy, await self._store.read_copy(copy, 0, copy.size)
 
     def require_digest(self, digest: bytes, index: int) -> None:
-        """*digest* is that of the state at *index*."""
+        """Check that *digest* is the hash of the state at *index*."""
         require(self._digests.get(index, digest) == digest, "MachinesAgree", "at {}", index)
 
     def require_memory(self, machine: KvStateMachine) -> None:
-        """What *machine* keeps beside its rows is the same, however it came to this index."""
+        """Check that *machine* has the same sessions, leases, history and former members."""
         for (name, told), (_, true) in zip(_memory(machine), _memory(self._machine), strict=True):
             require(told == true, "MemoriesAgree", "{}: {}, not {}", name, told, true)
 

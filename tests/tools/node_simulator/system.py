@@ -1,7 +1,7 @@
-"""What has to be in place before the product is imported: time, chance, and small bounds.
+"""Replaces time, randomness and size limits. This must happen before the product is imported.
 
-Bounds that nobody reaches are never tried.  These are reached all the time: pages, chunks and
-caches of a few rows, so that a small state takes several of each.
+A limit that is never reached is never tested. So pages, chunks and caches hold only a few rows
+here, and even a small state needs several of each.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 
 
 def install() -> system.Clock:
-    """Let this process be a simulation, for good; its clock."""
+    """Turn this process into a simulation permanently, and return its clock."""
     clock = system.install()
-    system.reseed(0)  # some modules want chance when they are imported
-    logging.getLogger("huffleraft").addHandler(logging.NullHandler())  # of faults that are meant
+    system.reseed(0)  # some modules draw random numbers on import
+    logging.getLogger("huffleraft").addHandler(logging.NullHandler())  # faults are expected
     _make_bounds_small()
     _replace_thread()
     return clock
@@ -58,7 +58,7 @@ def _replace_thread() -> None:
     def begun(database: Database, frames: int) -> Iterator[Connection]:
         with transaction(database, frames) as connection:
             yield connection
-            disk_in_use().require_room()  # as late as can be: all else was done by then
+            disk_in_use().require_room()  # as late as possible, just before the commit
 
     def appended(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
         if not database._driver.in_transaction:

@@ -1,4 +1,4 @@
-"""What was done in a run."""
+"""The statistics of one run."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """Steps of the core, or actions where there is none; writes and reads that were answered."""
+    """The number of steps (or actions, without a core), and of completed writes and reads."""
 
     steps: int
     written: int

@@ -1,4 +1,4 @@
-"""Whole nodes keep what they promise, and a run is the same again in another process."""
+"""Simulated nodes pass all checks, and a seed gives the same run in any process."""
 
 from __future__ import annotations
 

@@ -22,16 +22,16 @@ from tests.store.directories import in_memory
 from tests.tools.power_loss.campaign import Broken, Tally, lose_power
 
 KEPT = Path("runs/power-loss")
-"""Where an image is left that a start was not content with."""
+"""Where the disk image of a failed restart is saved."""
 
 
 def main() -> int:
-    """Do so, and say what came of it."""
+    """Run the campaign, print the result, and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.power_loss", description=__doc__)
     parser.add_argument("--images", type=int, default=20_000, help="the number of disk images")
     parser.add_argument("--seed", type=int, default=secrets.randbits(32), help="the first seed")
     arguments = parser.parse_args()
-    logging.disable(logging.WARNING)  # that writes were cut short is what is wanted here
+    logging.disable(logging.WARNING)  # warnings about torn writes are expected
     tally = Tally()
     columns = (TextColumn("images"), MofNCompleteColumn(), TimeElapsedColumn())
     console = Console(stderr=True)

@@ -1,4 +1,4 @@
-"""Power is lost again and again, and each time the node has to find all that it promised."""
+"""Simulates many power losses, and checks that the node keeps all acknowledged data in each."""
 
 from __future__ import annotations
 
@@ -22,24 +22,24 @@ from tests.tools.power_loss.opening import difference, is_kept, open_image
 from tests.tools.power_loss.recorder import Recorder
 
 LIVES = 3
-"""A node is founded, and lives twice more on what a power loss has left."""
+"""A node is bootstrapped, and then restarts twice from an image that a power loss left."""
 
 _STEPS = 20
-"""What it does in each."""
+"""The number of actions in each incarnation."""
 
 _SHARE = 0.25
-"""Of the calls that it makes: power is lost after those."""
+"""The fraction of file operations after which a power loss is simulated."""
 
 
 @dataclass(slots=True)
 class Tally:
-    """What has been done."""
+    """The statistics of a campaign."""
 
     losses: int = 0
     images: int = 0
-    """Those that differ, each of which was opened."""
+    """The number of distinct images, each of which was opened."""
     seconds: float = 0
-    """Of CPU."""
+    """CPU time."""
 
     def __str__(self) -> str:
         return (
@@ -50,16 +50,16 @@ class Tally:
 
 @dataclass(frozen=True, slots=True)
 class Broken:
-    """A promise that was not kept."""
+    """A restart that failed, or that did not find the expected data."""
 
     seed: int
-    """Of the node."""
+    """The seed of the node."""
     what: str
     image: Image
 
     @property
     def command(self) -> str:
-        """Finds it again."""
+        """The command that reproduces the failure."""
         return f"python -m tests.tools.power_loss --seed {self.seed}"
 
 
@@ -71,9 +71,9 @@ def lose_power(
     tally: Tally | None = None,
     tell: Callable[[Tally], None] = lambda _: None,
 ) -> Broken | None:
-    """Open so many *images*, those of the node of *seed* first, then those of the next.
+    """Check *images* disk images, starting with those of *seed*. Return the first failure.
 
-    *folder* is a place to work in.
+    *folder* is used for temporary files.
     """
     tally = Tally() if tally is None else tally
     begun = process_time()
@@ -104,7 +104,7 @@ def lose_power(
 
 
 def _live(disk: Path, image: Image | None, held: MemoryDisk, dice: Random) -> list:
-    """The calls and promises of a node that begins with *image*, which has what is *held*."""
+    """Run a node from *image*, which contains *held*. Return its file operations and promises."""
     shutil.rmtree(disk, ignore_errors=True)
     disk.mkdir()
     if image is not None:
@@ -117,7 +117,7 @@ def _live(disk: Path, image: Image | None, held: MemoryDisk, dice: Random) -> li
 
 
 def _losses(calls: Sequence[Call | Promise], dice: Random) -> Iterator[tuple[Image, Promise]]:
-    """What power losses leave after some of the *calls*, and what was promised by then."""
+    """Yield images of power losses after some of the *calls*, each with the promise so far."""
     disk = Disk()
     promise = None
     for call in calls:

@@ -1,14 +1,14 @@
-"""What a disk may hold after power was lost, by the record of what was asked of it.
+"""Computes the disk images that a power loss can leave, from a record of file operations.
 
-The rules, those of POSIX where file systems differ:
+Where file systems differ, the model follows POSIX:
 
-- A file holds at least what it held when it was last synced.  Of what was written since, any
-  sectors of 512 bytes are there, each whole.  One that was written again has any of its contents.
-- A file that grew may be as long as it was made, with zeros for what is missing.
-- A file that was cut may be as long as before; then nothing written behind the cut since is there.
-- A directory has at least the names that it had when it was last synced.  Of the changes since,
-  any are there, each whole, but for those of names whose change before is not.
-- To sync a file does not sync its name, although ext4 and others do.
+- A file keeps what it held at its last sync. Any subset of the 512-byte sectors that were written
+  since may survive, each one whole. A sector that was written twice may have either content.
+- A file that grew may have its new length, with zeros for the missing data.
+- A truncated file may have its old length. Later writes beyond the truncation are then lost.
+- A directory keeps the names that it had at its last sync. Any later change may survive as a whole,
+  unless an earlier change to one of its names was lost.
+- Syncing a file does not sync its name, although it does on ext4 and some other file systems.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ from typing import TypeAlias
 SECTOR_BYTES = 512
 
 ROOT = 0
-"""The number of the directory that everything is in."""
+"""The number of the root directory."""
 
 
 @dataclass(frozen=True, slots=True)
 class Written:
-    """A file's sectors were changed, and its end."""
+    """A change to a file's sectors or to its length."""
 
     file: int
     cut: int | None
-    """The length that it was cut to before, if it was."""
+    """The length to which the file was truncated first, or None."""
     sectors: Mapping[int, bytes]
-    """By offset."""
+    """The new contents of the sectors, by offset."""
 
 
 @dataclass(frozen=True, slots=True)
 class Named:
-    """Names in a directory were given to files, or taken (None), in one call."""
+    """One call's changes to the names in a directory. None means that a name was removed."""
 
     directory: int
     names: Mapping[str, int | None]
@@ -112,7 +112,7 @@ class _Directory:
 
 
 def _share(dice: Random) -> float:
-    """How much of what was not synced is there: often all or nothing, or nearly so."""
+    """Return the probability that unsynced data survives, which is often near 0 or 1."""
     return dice.choice((0, 0.05, 0.5, 0.95, 1))
 
 
@@ -136,18 +136,18 @@ def _rename(names: dict[str, int], changes: Mapping[str, int | None]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """What a power loss leaves."""
+    """The contents of a disk after a power loss."""
 
     names: Mapping[str, int]
-    """Each path, and what it names; a directory stands before what is in it."""
+    """The file number of each path. A directory comes before its contents."""
     contents: Mapping[int, bytes | None]
-    """None for a directory."""
+    """The contents of each file, or None for a directory."""
 
     def __hash__(self) -> int:
         return hash(tuple((path, self.contents[number]) for path, number in self.names.items()))
 
     def write(self, to: Path) -> None:
-        """Make it anew in the directory *to*."""
+        """Recreate the image in the directory *to*."""
         written: dict[int, Path] = {}
         for path, number in self.names.items():
             content = self.contents[number]
@@ -161,14 +161,14 @@ class Image:
 
 
 class Disk:
-    """A disk that is asked for something until its power is lost."""
+    """A disk that tracks which of its data has been synced."""
 
     def __init__(self) -> None:
         self._files: dict[int, _File] = defaultdict(_File)
         self._directories: dict[int, _Directory] = {ROOT: _Directory()}
 
     def ask(self, call: Call) -> None:
-        """Do what it was asked for next."""
+        """Apply the next file operation."""
         match call:
             case Written():
                 self._files[call.file].since.append(call)
@@ -178,7 +178,7 @@ class Disk:
                 (self._directories.get(call.number) or self._files[call.number]).sync()
 
     def left(self, dice: Random) -> Image:
-        """One of the many images that a power loss may leave now."""
+        """Return a random one of the images that a power loss could leave now."""
         names: dict[str, int] = {}
         contents: dict[int, bytes | None] = {}
         directories = [("", ROOT)]

@@ -1,8 +1,8 @@
-"""A node's life on a recorded disk, and what it has promised at each moment.
+"""Runs a node's store on a recorded disk, and records what it has promised at each moment.
 
-All that is asked of its store is asked of a store in memory first.  What that one holds is what
-has to be found after a power loss: as before the call or as after it while the call runs, and as
-after it from then on.
+Every call is first made on a store in memory, which serves as the model. After a power loss, the
+disk must match the model. If power fails during a call, it may match the model's state before or
+after that call.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ from tests.store.transfers import read_whole, receive
 from tests.tools.power_loss.recorder import Recorder
 
 NODE = "node"
-"""The name of its data directory on the disk."""
+"""The name of the node's data directory."""
 
 Promise = Collection[MemoryDisk]
-"""What may be found, any of these."""
+"""The states that a restart may find."""
 
 
 def copied(disk: MemoryDisk) -> MemoryDisk:
-    """The *disk* as it is now."""
+    """Return a copy of *disk*."""
     return replace(
         disk,
         entries=list(disk.entries),
@@ -46,7 +46,7 @@ def copied(disk: MemoryDisk) -> MemoryDisk:
 
 
 class Node:
-    """A node that runs on *disk*, and on its model."""
+    """A real store on a recorded disk, and its model, which uses the in-memory *disk*."""
 
     def __init__(self, recorder: Recorder[Promise], disk: MemoryDisk, dice: Random) -> None:
         self._recorder = recorder
@@ -55,7 +55,7 @@ class Node:
         self._writes = 0
 
     async def live(self, path: Path, steps: int) -> None:
-        """Open the directory, do *steps* things that nodes do, and close it."""
+        """Open the directory, take *steps* random actions, and close it."""
         self._model, _ = await open_memory(self._disk, found=FOUNDING)
         self._recorder.promise([replace(copied(self._disk), boot=self._disk.boot - 1)])
         self._store, _ = await open_sqlite(path, found=FOUNDING)
@@ -87,7 +87,7 @@ class Node:
         await self._store.close()
 
     async def _do(self, call: Callable[[SqliteStore | MemoryStore], Awaitable[object]]) -> None:
-        """Do *call* with both stores, and then what it has left to be done."""
+        """Run *call* on both stores, and then the background jobs that it has submitted."""
         before = copied(self._disk)
         await call(self._model)
         after = copied(self._disk)
@@ -121,7 +121,7 @@ class Node:
         await self._write(vote=Vote(term, self._dice.choice(("n1", "n2"))))
 
     async def _replace_entries(self) -> None:
-        """Another leader has others."""
+        """Replace the last entries with those of a new leader."""
         if self._last > max(self._disk.last_applied, self._disk.base.index):
             first = self._dice.randint(self._disk.last_applied + 1, self._last)
             term = self._disk.vote.current_term + 1
@@ -143,7 +143,7 @@ class Node:
         await self._do(lambda store: store.flush(Flush(index, rows, sessions)))
 
     async def _compact(self) -> None:
-        """A snapshot takes the place of the log's beginning."""
+        """Replace a prefix of the log with a snapshot."""
         if self._disk.last_applied > included_by(self._disk):
             included = id_at(self._disk, self._disk.last_applied)
             base = id_at(self._disk, self._dice.randint(self._disk.base.index, included.index))
@@ -151,12 +151,12 @@ class Node:
             await self._write(snapshot=snapshot, base=base)
 
     async def _copy(self) -> None:
-        """For a peer, or for a backup."""
+        """Copy the state, as for a peer or for a backup."""
         copy_rows = self._dice.choice((self._store.copy_rows, self._store.copy_for_backup))
         await copy_rows()
 
     async def _install(self) -> None:
-        """A leader sends its snapshot, which takes the place of the log."""
+        """Receive a snapshot from a leader, and usually install it."""
         term, index = self._disk.vote.current_term + 1, self._last + self._dice.randint(1, 9)
         snapshot = Snapshot(index, term, CONFIGURATION)
         leader, _ = await open_memory(found=FOUNDING)
@@ -177,5 +177,5 @@ class Node:
             await self._do(lambda store: store.shrink())
 
     async def _rest(self) -> None:
-        """Nobody wants anything for a while."""
+        """Run the maintenance that an idle store does."""
         await self._store._writer.run(self._store._maintenance.when_idle)

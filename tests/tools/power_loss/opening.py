@@ -1,4 +1,4 @@
-"""What a start finds in an image, and whether that is what was promised."""
+"""Opens a disk image as a starting node would, and compares it with what was promised."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PARTS = ("vote", "snapshot", "base", "entries", "last_applied", "rows", "session
 
 
 def open_image(image: Image, folder: Path) -> MemoryDisk | str:
-    """What a start finds in *image*, which is written to *folder*; or why it refuses it."""
+    """Write *image* to *folder* and open it. Return its contents, or the error message."""
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     image.write(folder)
@@ -47,7 +47,7 @@ def open_image(image: Image, folder: Path) -> MemoryDisk | str:
 
 
 def is_kept(promised: MemoryDisk, found: MemoryDisk | str) -> bool:
-    """Whether a start has *found* all that was *promised*, and nothing else."""
+    """Whether *found* has exactly the *promised* data, and a higher boot number."""
     return (
         not isinstance(found, str)
         and found.boot > promised.boot
@@ -56,7 +56,7 @@ def is_kept(promised: MemoryDisk, found: MemoryDisk | str) -> bool:
 
 
 def difference(promised: MemoryDisk, found: MemoryDisk | str) -> str:
-    """The first thing that was *promised* and not *found*, or the other way about."""
+    """Describe the first difference between *promised* and *found*."""
     if isinstance(found, str):
         return f"the node did not start: {found}"
     for part in PARTS:

@@ -1,7 +1,7 @@
-"""The record of what a disk was asked for.
+"""Records the file operations in a directory.
 
-Before each call the files are compared with what they were before the last one.  So it is all the
-same who writes, SQLite or Python, and how.
+Before each system call, the files are compared with their contents before the previous one. So it
+does not matter whether SQLite or Python writes them, or how.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ class Recorder(Generic[P]):
     """A hook for `tests.store.system_calls.hooked`, which records what happens in a directory."""
 
     def __init__(self, root: Path) -> None:
-        """What is in *root* already is durable."""
+        """Start recording. The current contents of *root* count as durable."""
         self.calls: list[Call | P] = []
-        """And what was promised, between those that were made before and after."""
+        """The file operations, with each promise at the point where it was made."""
         self._root = root
         self._promised: list[P] = []
         self._numbers = {root.stat().st_ino: ROOT}
@@ -32,7 +32,7 @@ class Recorder(Generic[P]):
         self.calls += [Synced(number) for number in self._numbers.values()]
 
     def __call__(self, name: str, descriptor: int) -> None:
-        """Record the call before, and this one if it is a sync."""
+        """Record the changes of the previous call, and this call if it is a sync."""
         self.look()
         if name == "fsync":
             number = self._numbers.get(os.fstat(descriptor).st_ino)
@@ -40,11 +40,11 @@ class Recorder(Generic[P]):
                 self.calls.append(Synced(number))
 
     def promise(self, promised: P) -> None:
-        """Have *promised* stand behind the calls that were made until now."""
+        """Record *promised* after the calls that have been made so far."""
         self._promised.append(promised)
 
     def look(self) -> None:
-        """Record what has changed since the last look."""
+        """Record the changes since the last comparison."""
         numbers = {self._root.stat().st_ino: ROOT}
         directories = [(self._root, ROOT)]
         named = []
@@ -60,7 +60,7 @@ class Recorder(Generic[P]):
                     self._compare(number, (path / entry.name).read_bytes())
                 numbers[inode] = number
             named.append((directory, names))
-        for directory, names in reversed(named):  # one that is new is known before its name is
+        for directory, names in reversed(named):  # record a new directory before its name
             self._compare_names(directory, names)
         self._numbers = numbers  # an inode that has no name may be given to another file
         self.calls += self._promised

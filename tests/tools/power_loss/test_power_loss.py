@@ -1,7 +1,4 @@
-"""Whatever a power loss leaves, a node starts from it with all that it has promised.
-
-Who forgets to sync is found out: each test below the first plants such a mistake.
-"""
+"""A node restarts with all acknowledged data after a power loss, and a missing sync is caught."""
 
 from __future__ import annotations
 

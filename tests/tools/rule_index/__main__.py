@@ -9,7 +9,7 @@ from tests.tools.rule_index.page import PAGE, page
 
 
 def main() -> int:
-    """Write the page, and say what is missing; 1 if anything is."""
+    """Write the page, and print what is missing. Return 1 if anything is."""
     found = rule_map()
     PAGE.write_text(page(found), "utf-8")
     missing = [gap for _, rules in found for one in rules for gap in one.gaps()]

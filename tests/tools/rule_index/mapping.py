@@ -1,4 +1,4 @@
-"""Each rule with all that concerns it, and what is missing."""
+"""Maps each rule to its code, tests, scripts and planted bugs, and finds the gaps."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from tests.tools.rule_index.sources import (
 
 _RULE_TESTS = select(RuleTest)
 _BROKEN_BY_PATCHES = ("RV", "AE", "ALL", "F", "C", "L", "IS.1", "IS.5", "IS.6", "IS.7", "IS.8", "W")
-"""Ids, or their beginnings: the rules of the core that have lines of their own."""
+"""The prefixes of the ids of rules that must have a planted bug."""
 
 
 @dataclass(frozen=True, slots=True)
 class Mapped:
-    """One rule: files with the names in them, scripts, and the names of planted bugs."""
+    """One rule, with its functions and tests by file, its scripts and its planted bugs."""
 
     rule: Rule
     functions: Mapping[str, tuple[str, ...]]
@@ -34,7 +34,7 @@ class Mapped:
     patches: tuple[str, ...]
 
     def gaps(self) -> list[str]:
-        """What is missing, a sentence each."""
+        """Return a sentence for each thing that the rule lacks."""
         rule = self.rule
         if not rule.built:
             where = ", ".join([*self.functions, *self.tests])
@@ -56,7 +56,7 @@ def mapped(
     tests: Mapping[str, str],
     scripts: Mapping[str, str],
 ) -> Mapped:
-    """What these texts have to say of *rule*."""
+    """Find the references to *rule* in the source, the tests and the scripts."""
     citing = by_rule(product, rule.id)
     patches = {bug.name: None for bug, test in _RULE_TESTS if test.rule == rule.id}
     return Mapped(
@@ -74,7 +74,7 @@ def _judges(file: str) -> bool:
 
 
 def _named_by(rule: Rule, tests: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-    """The tests named by *rule*; those of §3.6.1 are not named by §3.6."""
+    """Return the tests that are named after *rule*. Those of §3.6.1 do not count for §3.6."""
     name = re.compile(rf"{rule.test_prefix}(?!\d)")
     found = {file: tuple(filter(name.match, tests_in(text))) for file, text in tests.items()}
     return {file: names for file, names in found.items() if names}
@@ -86,6 +86,6 @@ def _told(script: str) -> set[str]:
 
 
 def rule_map() -> list[tuple[str, list[Mapped]]]:
-    """The whole, group by group."""
+    """Return the references to all rules, by group."""
     texts = (product_texts(), texts_of_tests(), script_texts())
     return [(group.title, [mapped(rule, *texts) for rule in group.rules]) for group in GROUPS]

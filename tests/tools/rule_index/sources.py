@@ -1,7 +1,7 @@
-"""What the texts of this project say of rules: which function cites one, which test is named by it.
+"""Finds the functions that cite a rule, and the tests that are named after one.
 
-A citation is a rule id in a docstring or a comment, as `AE.3` or `§4.2.2`; a range such as
-`AE.2-AE.4` cites each of its rules.  It belongs to the innermost function or class around it.
+A citation is a rule id in a docstring or a comment, such as `AE.3` or `§4.2.2`. A range such as
+`AE.2-AE.4` cites each of its rules. A citation belongs to the innermost function or class.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ SCRIPTS = TESTS / "core" / "scripts"
 
 @lru_cache(maxsize=1024)
 def citations(text: str) -> dict[str, tuple[str, ...]]:
-    """Of each rule that the Python *text* cites: the functions and classes that do.
+    """Return the functions and classes in the Python *text* that cite each rule.
 
-    The module itself is named by the empty name.
+    The empty name stands for the module itself.
     """
     if not any(cited(text)):
         return {}
@@ -38,13 +38,13 @@ def citations(text: str) -> dict[str, tuple[str, ...]]:
 
 @lru_cache(maxsize=1024)
 def tests_in(text: str) -> tuple[str, ...]:
-    """The names of the tests in the Python *text*."""
+    """Return the names of the tests in the Python *text*."""
     names = (name for name, _, _ in _definitions(ast.parse(text)))
     return tuple(name for name in names if name.startswith("test_") and "." not in name)
 
 
 def _definitions(node: ast.AST, inside: str = "") -> Iterator[tuple[str, int, int]]:
-    """Every function and class, outer ones first: its name, its first line and its last."""
+    """Yield the name, first line and last line of every function and class, outer ones first."""
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.expr):
             continue
@@ -56,17 +56,17 @@ def _definitions(node: ast.AST, inside: str = "") -> Iterator[tuple[str, int, in
 
 
 def product_texts() -> dict[str, str]:
-    """The product's modules, by their path inside it."""
+    """Return the source of the product's modules, by relative path."""
     return _texts(PRODUCT, "*.py")
 
 
 def texts_of_tests() -> dict[str, str]:
-    """The test modules, by their path inside `tests`."""
+    """Return the source of the test modules, by path relative to `tests`."""
     return _texts(TESTS, "test_*.py")
 
 
 def script_texts() -> dict[str, str]:
-    """The golden scripts, by their name."""
+    """Return the golden scripts, by name."""
     return _texts(SCRIPTS, "*.txt")
 
 
@@ -76,7 +76,7 @@ def _texts(folder: Path, pattern: str) -> dict[str, str]:
 
 
 def by_rule(texts: Mapping[str, str], rule: str) -> dict[str, tuple[str, ...]]:
-    """The functions and classes in *texts* that cite *rule*, by file; bare modules are none."""
+    """Return the functions and classes in *texts* that cite *rule*, by file."""
     found = {file: citations(text).get(rule, ()) for file, text in texts.items()}
     named = {file: tuple(filter(None, names)) for file, names in found.items()}
     return {file: names for file, names in named.items() if names}

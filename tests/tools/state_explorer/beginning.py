@@ -1,4 +1,4 @@
-"""How a small world begins: where a golden script left its cluster."""
+"""Builds the initial state of a world, by running a golden script."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.tools.state_explorer.world import World
 
 
 def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None = None) -> World:
-    """The world within *bounds*, at its start. *observer* follows the script that leads there."""
+    """Return the world for *bounds*. *observer* follows the script that leads to its start."""
     story = Scenario(check_steps=check_steps, observer=observer)
     for line in start_of(bounds):
         story.execute(line)
@@ -32,7 +32,7 @@ def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None
 
 
 def start_of(bounds: Bounds) -> list[str]:
-    """The sentences that tell how a world within *bounds* begins."""
+    """Return the commands of the script that leads to the world's start."""
     return [line.strip() for line in bounds.start.strip().splitlines()]
 
 

@@ -1,4 +1,4 @@
-"""How far a small world goes: everything that happens in it is counted, and so is how often."""
+"""The bounds of a world, which limit how often each kind of event may happen."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from huffleraft.core import (
 )
 
 PRE_VOTES: tuple[type[Message], ...] = (PreVoteRequest, PreVoteResponse)
-"""Only the question whether one could win takes no time."""
+"""Pre-votes are exchanged in a single move."""
 ELECTIONS: tuple[type[Message], ...] = (*PRE_VOTES, RequestVoteRequest, RequestVoteResponse)
-"""Whoever can be elected is elected in one move."""
+"""A whole election is a single move."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Allowance:
-    """How often each of these may still happen, in the whole world."""
+    """How many more times each of these events may happen, over all nodes."""
 
     crashes: int = 0
     proposals: int = 0
@@ -34,27 +34,27 @@ class Allowance:
 
 
 SPENT_ON = tuple(one.name for one in fields(Allowance))
-"""The place of each in a state's tuple of what is left."""
+"""The order of the counts in a state's remaining allowance."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bounds:
-    """What may happen in a world, from how it begins to where it ends.
+    """The start of a world, and the limits on what may happen in it.
 
-    - ``start``: how it begins, told in the language of golden scripts.
-    - ``terms``: nobody campaigns in this term or a later one.
-    - ``allowance``: how often everything else may happen.
-    - ``writes``: so many may be under way on a slow disk, which finishes them one by one or several
-      at once, at any time.  Whose disks are slow is told by the start.
-    - ``candidates``: who may campaign; nobody named means everybody.
-    - ``readers``: who is asked to read while it follows, too; nobody else is but who leads.
-    - ``rounds``: a leader begins no more of them; a repeated question that has been answered begins
-      another, so that without a bound there is no end.
-    - ``at_once``: what a campaign needs and does not wait for: the letters of these kinds go there
-      and back between the candidate and as few others as it needs, and nowhere else.
-    - ``wanted``: the configurations that somebody may ask for, each its voters.
-    - ``symmetric``: nodes are told apart by what they know alone, not by their names.
-    - ``forget``: letters that can never again mean anything are no part of a state.
+    - ``start``: the golden script that leads to the initial state.
+    - ``terms``: a node does not campaign once it has reached this term.
+    - ``allowance``: how often each other event may happen.
+    - ``writes``: the most pending writes on a slow disk, which may complete any prefix of them at
+      any time. The start script decides which disks are slow.
+    - ``candidates``: the nodes that may campaign, or all if this is empty.
+    - ``readers``: the nodes that get reads as followers. Any leader gets reads.
+    - ``rounds``: the most read rounds of a leader. Each duplicate of an answered read index request
+      starts another round, so the world would be infinite without this bound.
+    - ``at_once``: the kinds of message that a campaign exchanges in a single move, with a minimal
+      set of peers. They are never delivered to other nodes.
+    - ``wanted``: the voters of each configuration that may be requested.
+    - ``symmetric``: whether states that differ only in the names of nodes count as one.
+    - ``forget``: whether to drop messages that can never have an effect again.
     """
 
     start: str

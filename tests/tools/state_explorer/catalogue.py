@@ -1,7 +1,7 @@
-"""The small worlds, each with the bounds within which it is explored to its end.
+"""The worlds, each with two sets of bounds within which it is explored completely.
 
-The small bounds are for every run of the tests; the large ones for `make worlds`.  What no world
-has: more than four nodes, more than one entry in a request, lease reads, time.
+The tests use the small bounds, and `make worlds` the large ones. No world has more than four nodes,
+more than one entry in a request, lease reads, or time.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from tests.tools.state_explorer.bounds import PRE_VOTES, Allowance, Bounds
 
 @dataclass(frozen=True, slots=True)
 class SmallWorld:
-    """A world: what it is there for, and how far it goes."""
+    """A world's description and its bounds."""
 
     about: str
     small: Bounds
     large: Bounds
 
     def bounds(self, bound: str) -> Bounds:
-        """The bounds called *bound*."""
+        """Return the bounds called *bound*."""
         return self.large if bound == "large" else self.small
 
 
 WORLDS: dict[str, SmallWorld] = {}
-"""World by world, by name."""
+"""The worlds, by name."""
 
 
 def _world(make: Callable[[], tuple[Bounds, Bounds]]) -> Callable[[], tuple[Bounds, Bounds]]:
@@ -37,10 +37,10 @@ def _world(make: Callable[[], tuple[Bounds, Bounds]]) -> Callable[[], tuple[Boun
 
 @_world
 def election() -> tuple[Bounds, Bounds]:
-    """Three founders and every letter of a campaign, pre-votes included, on its own way.
+    """Three nodes, where every message of a campaign, including pre-votes, is a separate move.
 
-    Small: one term, one crash.  Large: two terms, in which any of them may campaign again and
-    again, nodes told apart by what they know alone.
+    Small: one term and one crash. Large: two terms, in which any node may campaign repeatedly, with
+    symmetry reduction.
     """
     small = Bounds(start="cluster n1 n2 n3", terms=2, at_once=(), allowance=Allowance(crashes=1))
     return small, replace(small, terms=3, symmetric=True, allowance=Allowance())
@@ -48,10 +48,10 @@ def election() -> tuple[Bounds, Bounds]:
 
 @_world
 def replication() -> tuple[Bounds, Bounds]:
-    """Three founders, a command, and every append and answer late, lost and repeated.
+    """Three nodes and a command, where appends and responses may be late, lost or duplicated.
 
-    Whoever can be elected is elected in one move.  Small: one leader, a command, a crash.  Large:
-    two terms after the founders', and a command, every server by its name.
+    An election is one move. Small: one leader, a command and a crash. Large: two terms and a
+    command, without symmetry reduction.
     """
     small = Bounds(start="cluster n1 n2 n3", terms=2, allowance=Allowance(proposals=1, crashes=1))
     large = replace(small, terms=3, allowance=Allowance(proposals=1))
@@ -60,11 +60,11 @@ def replication() -> tuple[Bounds, Bounds]:
 
 @_world
 def durability() -> tuple[Bounds, Bounds]:
-    """A disk with up to three writes under way, and an entry that its leader has lost.
+    """A disk with up to three pending writes, and an entry that its leader has lost.
 
-    n1 led term 2 and crashed before its own first entry was durable; that entry is still on its
-    way to n2 and n3.  The disk of n3 is slow.  Only pre-votes take no time.  Small: one more term.
-    Large: a crash, too, with any of the writes done.
+    n1 led term 2 and crashed before its first entry was durable. That entry is still in flight to
+    n2 and n3, and the disk of n3 is slow. Pre-votes are one move. Small: one more term. Large: also
+    a crash, which any prefix of the writes may survive.
     """
     small = Bounds(
         start="""
@@ -91,8 +91,8 @@ def durability() -> tuple[Bounds, Bounds]:
 def figure_8() -> tuple[Bounds, Bounds]:
     """The paper's Figure 8 with three servers: an entry of an older term on a majority.
 
-    Whoever can be elected is elected in one move.  Small: from the paper's moment (b) on, one more
-    term.  Large: from the founding on, three terms, every server by its name.
+    An election is one move. Small: one more term, starting from part (b) of the figure. Large:
+    three terms, starting from a new cluster, without symmetry reduction.
     """
     small = Bounds(
         start="""
@@ -108,10 +108,10 @@ def figure_8() -> tuple[Bounds, Bounds]:
 
 @_world
 def membership() -> tuple[Bounds, Bounds]:
-    """From n1 n2 n3 to n1 n4 through a joint configuration, n4 having caught up as a learner.
+    """A joint change from n1 n2 n3 to n1 n4, after n4 has caught up as a learner.
 
-    Whoever can be elected is elected in one move.  Small: one change, and one election after it
-    was or was not asked for.  Large: the change may be to n2 n3 instead.
+    An election is one move. Small: one change and one election. Large: the change may be to n2 n3
+    instead.
     """
     small = Bounds(
         start="""
@@ -131,10 +131,10 @@ def membership() -> tuple[Bounds, Bounds]:
 
 @_world
 def snapshot() -> tuple[Bounds, Bounds]:
-    """A leader that has dropped what n3 lacks: streams that arrive, repeat, or are cut.
+    """A leader has compacted entries that n3 lacks. Snapshots arrive, are duplicated or are lost.
 
-    n3 was cut off when n1 was elected.  Small: one term, a command, a snapshot, a heartbeat.
-    Large: another snapshot, another heartbeat, and a crash.
+    n3 was cut off when n1 was elected. Small: one term, a command, a snapshot and a heartbeat.
+    Large: also another snapshot, another heartbeat and a crash.
     """
     small = Bounds(
         start="""
@@ -150,11 +150,11 @@ def snapshot() -> tuple[Bounds, Bounds]:
 
 @_world
 def reads() -> tuple[Bounds, Bounds]:
-    """Reads at a leader that does not know that it was deposed.
+    """Reads on a leader that does not know that it has been deposed.
 
-    What a read must see is what any client had been told when it was asked.  Small: n1 leads term
-    2, a round of its is under way, and n2 has been elected; a command and a read follow.  Large:
-    the same before that election, in which only n2 may stand.
+    A read must see every write that was acknowledged before it started. Small: n1 leads term 2 with
+    a round in flight, and n2 has been elected; a command and a read follow. Large: the same, but
+    starting before that election, in which only n2 may campaign.
     """
     small = Bounds(
         start="""
@@ -178,10 +178,10 @@ def reads() -> tuple[Bounds, Bounds]:
 
 @_world
 def follower_reads() -> tuple[Bounds, Bounds]:
-    """Reads at a follower, whose questions and answers are late, lost, and repeated.
+    """Reads on a follower, whose requests and responses may be late, lost or duplicated.
 
-    n1 leads term 2, and a question of n2 has been answered.  Small: a command, another read, at n2
-    or at the leader, one more round, and a crash.  Large: two reads.
+    n1 leads term 2, and has answered one read index request of n2. Small: a command, another read
+    on n2 or on the leader, one more round and a crash. Large: two reads.
     """
     small = Bounds(
         start="""

@@ -1,7 +1,4 @@
-"""Walks through a whole world, the nearest states first.
-
-What it finds broken, it finds by the shortest way there.
-"""
+"""Searches a world breadth first, so that a counterexample is as short as possible."""
 
 from __future__ import annotations
 
@@ -19,12 +16,13 @@ from tests.tools.state_explorer.world import State, World
 
 @dataclass(slots=True)
 class Report:
-    """What was seen so far.
+    """The progress and the result of a search.
 
-    - ``distinct`` states, ``generated`` ones, ``depth`` of the deepest that is looked from.
-    - ``broken``: the property that does not hold, ``seen`` what was seen, ``moves`` how to get
-      there.
-    - ``exhausted``: there is nothing more to be seen.
+    - ``distinct`` and ``generated`` count states, and ``depth`` is that of the deepest expanded
+      one.
+    - ``broken`` names the violated property, ``seen`` describes the violation, and ``moves`` leads
+      to it.
+    - ``exhausted`` is whether every state has been explored.
     """
 
     distinct: int = 1
@@ -42,9 +40,9 @@ class Report:
 def explore(
     world: World, *, most: int | None = None, tell: Callable[[Report], None] = lambda _: None
 ) -> Report:
-    """Look at every state of *world*, or at *most* of them; stop at the first broken property.
+    """Explore every state of *world*, or *most* of them, and stop at the first violation.
 
-    It may be interrupted from the keyboard: what was seen until then is reported.
+    After Ctrl-C, return a report on the states so far.
     """
     report, began = Report(), time.process_time()
     alike = Alike(world)
@@ -92,7 +90,7 @@ def _way(states: list[State], parents: array[int], place: int) -> list[State]:
 
 
 def _moves(world: World, alike: Alike, way: list[State]) -> Iterator[Move]:
-    """The moves along *way* and the one that breaks; each state stands for those like it."""
+    """Yield the moves along *way*, whose states may be renamed, and then the move that fails."""
     here = world.initial
     for there in way[1:]:
         move, here = next(
@@ -109,7 +107,7 @@ def _moves(world: World, alike: Alike, way: list[State]) -> Iterator[Move]:
 
 @contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Millions of tuples of numbers hold no cycles, and looking for them takes as long again."""
+    """Disable the garbage collector, which would double the time and find no cycles."""
     gc.freeze()
     gc.disable()
     try:

@@ -1,4 +1,4 @@
-"""What the world remembers and no node does: what was decided, who led, what was promised."""
+"""Ghost state: the commits, leaders and acknowledgements that the checks must remember."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.tools.state_explorer.node import Node, Told
 
 
 class Asked(NamedTuple):
-    """A read that has no answer yet, and what had been acknowledged when it was asked."""
+    """A pending read, and the highest index that was acknowledged when it started."""
 
     node: NodeId
     ref: Ref
@@ -19,9 +19,9 @@ class Asked(NamedTuple):
 
 
 class Ghost(NamedTuple):
-    """The past of a world, as far as anything is judged by it.
+    """The part of a world's past that the invariants depend on.
 
-    What each disk ever voted is not here: it is looked at write by write.
+    Past votes are not included, because they are checked at each write.
     """
 
     committed: tuple[tuple[Entry, Term], ...] = ()
@@ -31,7 +31,7 @@ class Ghost(NamedTuple):
 
 
 def judged(ghost: Ghost, nodes: Sequence[Node]) -> Ghost:
-    """The past with this moment in it; raises `InvariantViolation` if they contradict."""
+    """Check *nodes* against *ghost*, and return the updated ghost state."""
     history = History(leaders=dict(ghost.leaders), committed=list(ghost.committed))
     servers = {node.server.id: node.server for node in nodes}
     disks = {node.server.id: node.disk for node in nodes}
@@ -42,13 +42,13 @@ def judged(ghost: Ghost, nodes: Sequence[Node]) -> Ghost:
 
 
 def asked(ghost: Ghost, node: NodeId, ref: Ref) -> Ghost:
-    """The past after a client asked *node* to read."""
+    """Return the ghost state after a client has sent a read to *node*."""
     one = Asked(node, ref, ghost.acknowledged)
     return ghost._replace(asked=tuple(sorted((*ghost.asked, one))))
 
 
 def told(ghost: Ghost, node: NodeId, said: tuple[Told, ...]) -> Ghost:
-    """The past after clients of *node* were told *said*: a read sees what was acknowledged."""
+    """Check that the reads in *said* are linearizable, and return the updated ghost state."""
     for ref, at, read in said:
         if not read:
             ghost = ghost._replace(acknowledged=max(ghost.acknowledged, at or 0))
@@ -71,5 +71,5 @@ def told(ghost: Ghost, node: NodeId, said: tuple[Told, ...]) -> Ghost:
 
 
 def forgotten(ghost: Ghost, node: NodeId) -> Ghost:
-    """The past after *node* crashed: its clients wait for no answer."""
+    """Return the ghost state without the pending reads of *node*, which has crashed."""
     return ghost._replace(asked=tuple(one for one in ghost.asked if one.node != node))

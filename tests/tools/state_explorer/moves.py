@@ -1,6 +1,6 @@
-"""What can happen next to the nodes of a small world, by itself or between several.
+"""The moves that one node, or several together, can make in a world.
 
-Each function works out what follows from states of nodes alone; `world` remembers it.
+Each function depends only on the states of the nodes, so `world` can cache its results.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ from tests.tools.state_explorer.bounds import Bounds
 from tests.tools.state_explorer.node import After, Letter, Node, Physics
 
 COMMAND = b"x"
-"""What clients offer: an entry's id is its name, and one name on two entries is a violation."""
+"""The payload of every command. Entries are distinguished by their ids alone."""
 
 _FIRST_READ = 1000
 
 
 class Move(NamedTuple):
-    """One thing that happens to the node at place *node*; *what* is a letter, a count, a place."""
+    """A move of the node at position *node*. *what* numbers a message, a count or a choice."""
 
     word: str
     node: int
@@ -46,7 +46,7 @@ class Move(NamedTuple):
 
 
 class Happens(NamedTuple):
-    """A move that a node can make alone, how to make it, and what it is taken from."""
+    """A move of one node, the function that makes it, and the allowance that it uses."""
 
     move: Move
     make: Callable[[], After]
@@ -54,7 +54,7 @@ class Happens(NamedTuple):
 
 
 def alone(place: int, node: Node, bounds: Bounds, physics: Physics) -> Iterator[Happens]:
-    """What can happen to *node* without a letter."""
+    """Yield the moves that *node* can make without receiving a message."""
     server, has = node.server, bounds.allowance
     leads = isinstance(server.role, Leader)
     if not bounds.at_once and not leads and may_stand(node, bounds):
@@ -96,13 +96,13 @@ def may_stand(node: Node, bounds: Bounds) -> bool:
 
 
 def _may_ask(node: Node, bounds: Bounds) -> bool:
-    """Whether *bounds* have *node* asked to read, and it knows a leader to ask."""
+    """Whether *node* is one of the readers in *bounds*, and follows a known leader."""
     role = node.server.role
     return node.server.id in bounds.readers and isinstance(role, Follower) and bool(role.leader)
 
 
 def next_read(node: Node) -> Ref:
-    """A ref for a read that waits at *node* under no other (O6)."""
+    """Return a ref that no pending read of *node* uses (O6)."""
     role = node.server.role
     waiting = role.reads.refs() if isinstance(role, Leader | Follower) else ()
     return next(
@@ -113,10 +113,10 @@ def next_read(node: Node) -> Ref:
 def campaign(
     nodes: Sequence[Node], at_once: tuple[type[Message], ...], physics: Physics
 ) -> tuple[list[Node], list[Letter]] | None:
-    """*nodes*, the first of which campaigns helped by all others, and the letters they leave.
+    """Let the first of *nodes* campaign. Return their new states and the messages left in flight.
 
-    What is of the kinds *at_once* arrives among them at once, and nowhere else at all.  None where
-    the candidacy comes to nothing.
+    Messages of the kinds *at_once* are delivered immediately among *nodes*, and to no other node.
+    Return None if the campaign fails.
     """
     now = {node.server.id: node for node in nodes}
     candidate = nodes[0].server.id
@@ -139,10 +139,10 @@ def campaign(
 def stream(
     word: str, source: Node, number: int, receiver: Node, physics: Physics
 ) -> tuple[Node, Node, list[Letter]]:
-    """What becomes of *source* and *receiver*, to whom it streams a snapshot, and their letters.
+    """Return the states of *source* and *receiver*, and their messages, after a snapshot stream.
 
-    ``arrive``: it is there whole, and its sender hears so.  ``repeat``: it is there, and the sender
-    has heard nothing yet.  ``cut``: it will not be there, and its sender hears so.
+    With the *word* ``arrive``, the snapshot arrives and the sender is notified. With ``repeat``, it
+    arrives but stays in flight. With ``cut``, it is lost and the sender is notified.
     """
     letter = source.streams[number]
     ended = replace(source, streams=source.streams[:number] + source.streams[number + 1 :])

@@ -1,8 +1,8 @@
-"""One node of a small world as a value: its server, its disk, and what waits between them.
+"""One node of a world as an immutable value: its server, its disk and its pending writes.
 
-A node is up: one that is down is one that nothing happens to, so a crash and the start after it are
-one move.  Whoever follows has always forgotten its leader's claim on it by now (the stickiness
-timer has no length): where it had not, it would only ignore a request, which may as well be late.
+A node is always up. Nothing happens to a node that is down, so a crash and the restart are one
+move. The stickiness timer expires immediately. This loses no behaviour, because a sticky follower
+only ignores a request, and that request could equally have been delayed.
 """
 
 from __future__ import annotations
@@ -53,16 +53,16 @@ from huffleraft.scripts.observer import Observer
 
 
 class Letter(NamedTuple):
-    """A message on its way to one node."""
+    """A message in flight to one node."""
 
     to: NodeId
     message: Message
 
 
 class Told(NamedTuple):
-    """What a client was told: a command is committed *at* an index, or a read is served there.
+    """A reply to a client: the index *at* which a command was committed or a read was served.
 
-    A read that is refused is at none.
+    For a rejected read, *at* is None.
     """
 
     ref: Ref
@@ -72,10 +72,10 @@ class Told(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A running node, with its writes numbered from the first that is not durable yet.
+    """A running node, whose writes are numbered from the first one that is not yet durable.
 
-    ``rows`` is up to where the durable state machine goes; ``streams`` are the snapshots that it
-    sends and has not heard the end of.
+    ``rows`` is the last index in the durable state machine. ``streams`` holds the snapshots that
+    the node is still sending.
     """
 
     server: Server
@@ -86,7 +86,7 @@ class Node:
     streams: tuple[Letter, ...] = ()
 
     def renumbered(self) -> Node:
-        """The same, with the first write that is not durable as number 1."""
+        """Return this node with its first pending write renumbered to 1."""
         durable = durable_writes(self.server)
         if not durable:
             return self
@@ -99,7 +99,7 @@ class Node:
 
 
 class After(NamedTuple):
-    """A node after something happened, what left it, and what its clients were told."""
+    """A node after a move, with the messages that it sent and its replies to clients."""
 
     node: Node
     letters: tuple[Letter, ...] = ()
@@ -108,10 +108,11 @@ class After(NamedTuple):
 
 @dataclass(slots=True)
 class Physics:
-    """How a world's nodes behave: whose disks are slow, and whether each step is looked at.
+    """Applies moves to nodes. ``slow`` names the nodes whose disks are slow.
 
-    ``count_boots``: each start is told from the one before; only the questions of followers name
-    them.  ``taken`` counts the steps of the core, and ``observer`` is told of each.
+    ``check_steps`` enables the invariants of each step. ``count_boots`` increments the boot number
+    at each restart, which only follower reads need. ``taken`` counts the steps of the core, and
+    ``observer`` sees each one.
     """
 
     slow: frozenset[NodeId] = frozenset()
@@ -121,25 +122,25 @@ class Physics:
     observer: Observer | None = None
 
     def happen(self, node: Node, event: Event) -> After:
-        """*node* after *event*; where disks are fast, after its writes too."""
+        """Return *node* after *event*. If its disk is fast, its writes are also complete."""
         after = _loyal_to_nobody(self._step(node, event), self._step)
         while after.node.writes and node.server.id not in self.slow:
             after = _joined(after, self.flush(after.node, len(after.node.writes)))
         return after
 
     def flush(self, node: Node, count: int) -> After:
-        """*node* once its oldest *count* writes are durable, and it has heard of the last."""
+        """Return *node* after its oldest *count* writes are durable and have been reported."""
         number = node.writes[count - 1].write
         free, held = _parted(node.held, number)
         disk = _written(node, count, self.observer)
         durable = replace(node, disk=disk, writes=node.writes[count:], held=tuple(held))
-        # What waited for these writes leaves before the server hears of them.
+        # The held messages are sent before the server learns that the writes are durable.
         released = _post(durable, free)
         after = _joined(released, self._step(released.node, Persisted(number)))
         return after._replace(node=after.node.renumbered())
 
     def crash(self, node: Node, survive: int) -> After:
-        """*node* started again after its power failed, with its oldest *survive* writes done."""
+        """Return *node* after a power loss that its oldest *survive* writes outlast."""
         disk = _written(node, survive, self.observer)
         entries = disk.log.between(disk.log.first_index, disk.log.last_index)
         server, effects = recover(
@@ -155,12 +156,12 @@ class Physics:
         if self.observer is not None:
             self.observer.started(server, effects, disk, node.rows)
         after = _carried_out(Node(server, disk, node.rows), effects)
-        # A stream that has left goes on without its sender, who will not hear of its end.
+        # A snapshot in flight can still arrive, but its sender is no longer notified.
         after = after._replace(letters=node.streams)
         return _loyal_to_nobody(after, self._step)
 
     def take_snapshot(self, node: Node) -> After:
-        """*node* once its machine is durable as it stands, and a snapshot stands for that."""
+        """Return *node* after it has flushed its state machine and taken a snapshot."""
         durable = replace(node, rows=node.server.last_applied)
         return self.happen(durable, SnapshotTaken(durable.rows))
 
@@ -188,7 +189,7 @@ def _joined(first: After, second: After) -> After:
 def _parted(
     held: Iterable[Send | SendSnapshot], durable: WriteNumber
 ) -> tuple[list[Send | SendSnapshot], list[Send | SendSnapshot]]:
-    """Those of *held* that write *durable* lets go, and the others."""
+    """Split *held* into the messages that the write *durable* releases, and the rest."""
     waiting: list[Send | SendSnapshot] = []
     free: list[Send | SendSnapshot] = []
     for one in held:
@@ -197,9 +198,10 @@ def _parted(
 
 
 def _written(node: Node, count: int, observer: Observer | None) -> Image:
-    """The disk of *node* with its oldest *count* writes; terms rise, and a vote stands.
+    """Return the disk of *node* after its oldest *count* writes, and check each change of vote.
 
-    Who stood itself may forget that: it may have lost, and whether it has the leaders tell.
+    The term never decreases, and a vote is final within its term. A vote for the node itself may be
+    cleared, because it may have lost; the check for one leader per term covers the other case.
     """
     disk, itself = node.disk, node.server.id
     for persist in node.writes[:count]:

@@ -1,4 +1,4 @@
-"""Values by number: what is compared and hashed a million times should be small."""
+"""Interns values as integers, which are cheap to compare and hash."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ class Numbering(Generic[T]):
     """Gives equal values one number, in the order in which they were first seen."""
 
     def __init__(self) -> None:
-        """Nothing has a number yet."""
+        """Create an empty numbering."""
         self._values: list[T] = []
         self._numbers: dict[T, int] = {}
 
     def number(self, value: T) -> int:
-        """The number of *value*, a new one if it has none."""
+        """Return the number of *value*, and assign a new one if it has none."""
         number = self._numbers.get(value)
         if number is None:
             number = self._numbers[value] = len(self._values)

@@ -1,8 +1,8 @@
-"""The letters of a small world, and which of them still mean anything.
+"""The network of a world. A *letter* is a message with its receiver.
 
-Letters are never taken off the network: each may arrive at any time, again and again, or never.
-So loss, repetition and reordering are one and the same.  Only those go that can never again mean
-anything to whom they are for.
+Delivery does not remove a letter, so each may arrive at any time, repeatedly, or never. That models
+loss, duplication and reordering at once. A letter is removed only when it is *dead*, which means
+that it can never affect its receiver again.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ _ANSWERS = (*_ACKNOWLEDGEMENTS, RequestVoteResponse, PreVoteResponse)
 
 
 class Post:
-    """Sets of letters as bits; what is worked out for a letter is worked out once."""
+    """Represents sets of letters as bit masks, and caches the results for each letter."""
 
     def __init__(self, ids: Sequence[NodeId], nodes: Numbering[Node], *, forget: bool) -> None:
-        """Carry letters between *ids*; with *forget*, those that are dead go."""
+        """Create a network between *ids*. With *forget*, dead letters are removed."""
         self.letters: Numbering[Letter] = Numbering()
         self.inbox = dict.fromkeys(ids, 0)
         self._nodes = nodes
@@ -43,7 +43,7 @@ class Post:
         self._lies: dict[tuple[int, int], tuple[int, int]] = {}
 
     def posted(self, letters: Iterable[Letter]) -> int:
-        """*letters* as bits."""
+        """Return *letters* as a bit mask."""
         bits = 0
         for letter in letters:
             number = self.letters.number(letter)
@@ -56,7 +56,7 @@ class Post:
         return bits
 
     def dead(self, k: int) -> int:
-        """The letters, of those known by now, that mean nothing to a node in state *k* or later."""
+        """Return the mask of the known letters that are dead for a node in state *k*."""
         dead, looked_at = self._dead.get(k, (0, 0))
         if looked_at < self._known and self._forget:
             node = self._nodes[k]
@@ -68,7 +68,7 @@ class Post:
         return dead
 
     def require_no_lies(self, ks: Sequence[int], letters: int) -> None:
-        """AckTruth, for each leader and whoever answers it."""
+        """Check the invariant AckTruth for every acknowledgement to a leader."""
         if not letters & self._acknowledgements:
             return
         for leader in ks:
@@ -103,12 +103,12 @@ class Post:
 
 
 def is_dead(node: Node, letter: Letter) -> bool:
-    """Whether *letter* can never again mean anything to *node*, whatever happens to it.
+    """Whether *letter* can never affect *node* again, whatever happens to the node.
 
-    Answers of a term that its disk has left are to questions nobody asks any more.  Of its disk's
-    own term, so are votes for who is no candidate in it, and acknowledgements to who neither leads
-    it nor may yet: a crash can only make it follow.  What a bug in just this would do, a world
-    sees that forgets nothing.
+    A response is dead if its term is before the node's durable term. Within that term, a vote is
+    dead unless the node is a candidate. An acknowledgement is dead unless the node is a candidate
+    or the leader, because a crash can only make it a follower. A bug in this very reasoning would
+    show in a world with ``forget=False``.
     """
     message, server = letter.message, node.server
     term = node.disk.vote.current_term

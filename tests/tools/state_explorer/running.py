@@ -1,4 +1,4 @@
-"""Runs explorations for people: how far it has come, a row of figures, the first counterexample."""
+"""Runs searches, and prints their progress, their statistics and the first counterexample."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
 
 
 def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | None) -> int:
-    """Explore the world *name* of a core that has *bug*: it must break, and so must the script."""
+    """Explore the world *name* with *bug* planted. The search and its script must both fail."""
     world = begin(WORLDS[name].bounds(bound), check_steps=by_steps)
     with _progress(name) as tell:
         report = explore(world, most=most, tell=tell)
@@ -70,7 +70,7 @@ def _print_counterexample(telling: Telling, title: str, bug: str | None = None) 
 
 
 def row(name: str, bound: str, report: Report) -> str:
-    """One line of figures about *report*."""
+    """Format the statistics of *report* as one line."""
     rate = report.distinct / report.seconds if report.seconds else 0
     return (
         f"{name:14} {bound:5} {report.distinct:>9,} {report.generated:>10,} {report.depth:>7}"
@@ -80,7 +80,7 @@ def row(name: str, bound: str, report: Report) -> str:
 
 @contextmanager
 def _progress(name: str) -> Iterator[Callable[[Report], None]]:
-    """A function to tell how far it has come; it is heard only where somebody watches."""
+    """Yield a callback that shows the progress, if standard error is a terminal."""
     console = Console(stderr=True)
     if not console.is_terminal:
         yield lambda _: None

@@ -1,8 +1,8 @@
-"""Which states of a world are alike: those that differ by the names of nodes alone.
+"""Symmetry reduction: states that differ only in the names of their nodes count as one.
 
-Raft knows no names but for telling nodes apart, so what can follow a state can follow any state
-like it, with the names changed.  That holds where the world, too, treats all nodes alike: where
-everybody may campaign, nobody in particular is asked for, and all disks are slow or none is.
+Raft uses names only to distinguish nodes, so such states have the same successors, up to renaming.
+The world must also treat all nodes equally: any node may campaign, no requested configuration names
+a node, and either all disks are slow or none is.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ Names = Mapping[str, str]
 
 
 class Alike:
-    """The one state that stands for all that are like it; each for itself if they may not be."""
+    """Maps a state to the representative of its class, or to itself without symmetry."""
 
     def __init__(self, world: World) -> None:
-        """Of *world*."""
+        """Prepare the renamings of *world*'s nodes."""
         bounds, slow = world.bounds, world.physics.slow
         self._changes: list[_Renaming] = []
         if bounds.symmetric:
@@ -37,7 +37,7 @@ class Alike:
             self._changes = [_Renaming(world, places) for places in others]
 
     def __call__(self, state: State) -> State:
-        """The state that stands for *state*."""
+        """Return the representative of *state*."""
         if not self._changes:
             return state
         ks = best = state[:-3]
@@ -57,7 +57,7 @@ class Alike:
 
 
 class _Renaming:
-    """One way to change the names, with what it does to each state of a node and each letter."""
+    """One permutation of the names, with its cached effect on node states and letters."""
 
     def __init__(self, world: World, places: tuple[int, ...]) -> None:
         self._world = world
@@ -70,7 +70,7 @@ class _Renaming:
         self._pasts: dict[int, int] = {}
 
     def nodes(self, ks: State) -> State:
-        """The states of all nodes, each in its new place."""
+        """Return the renamed states of all nodes, in their new positions."""
         moved = [0] * len(ks)
         for k, place in zip(ks, self._places, strict=True):
             other = self._nodes.get(k)
@@ -81,7 +81,7 @@ class _Renaming:
         return tuple(moved)
 
     def letters(self, letters: int) -> int:
-        """The same letters between the others."""
+        """Return the mask of the renamed *letters*."""
         moved = 0
         while letters:
             bit = letters & -letters
@@ -95,7 +95,7 @@ class _Renaming:
         return moved
 
     def past(self, past: int) -> int:
-        """The same past of the others."""
+        """Return the number of the renamed ghost state."""
         other = self._pasts.get(past)
         if other is None:
             ghost: Ghost = renamed(self._world.past[past], self._names)
@@ -107,7 +107,7 @@ class _Renaming:
 
 
 def renamed(value: Any, names: Names) -> Any:
-    """*value* with all *names* in it changed, and sorted again where it is sorted by them."""
+    """Return *value* with all *names* replaced, and re-sorted wherever it is sorted by name."""
     if isinstance(value, str):
         return names.get(value, value)
     if isinstance(value, Configuration):

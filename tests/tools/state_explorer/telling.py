@@ -1,7 +1,7 @@
-"""A way through a small world, told as a golden script: it runs, and can be saved as a story.
+"""Translates a path through a world into a golden script that can be replayed.
 
-Each move becomes the sentences that let the same happen to a cluster of cores, which is run beside
-to know where each message stands among those on its link.
+Each move becomes one or more commands. They are run on a cluster of cores as they are written, to
+find the position of each message on its link.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from tests.tools.state_explorer.world import World
 
 
 class Telling:
-    """The script of a way through a world, and what breaks at its end."""
+    """The script for a path through a world, and the invariant that it violates, if any."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class Telling:
         moves: Sequence[Move],
         look: Callable[[CoreCluster], None] = lambda _: None,
     ) -> None:
-        """Tell *moves*, from the start of *world* on, and let *look* see what each led to."""
+        """Translate *moves*, from the start of *world*. *look* sees the cluster after each move."""
         self.start = start_of(world.bounds)
         self.lines: list[str] = []
         self.broken: str | None = None
@@ -62,11 +62,11 @@ class Telling:
 
     @property
     def cluster(self) -> RecordingCluster:
-        """The cluster to which all of it has happened."""
+        """The cluster on which the script has run."""
         return self._story.cluster
 
     def script(self, title: str) -> str:
-        """The script, under the comment *title*."""
+        """Return the script, with *title* as its first comment."""
         return "\n".join([f"# {title}", "", *self.start, "", *self.lines, ""])
 
     def _say(self, line: str) -> None:
@@ -151,7 +151,7 @@ class Telling:
             one for one in self.cluster.network if (one.to, _nameless(one.message)) == meant
         )
 
-    # Reads are judged here, as the world judges them.
+    # Reads get the same check here as in the world.
 
     def _acknowledged(self) -> LogIndex:
         replies = self.cluster.replies.values()
@@ -174,7 +174,7 @@ class Telling:
 
 
 def _nameless(message: Message) -> Any:
-    """*message* without what clients said: a script has other commands."""
+    """Return *message* with empty commands, because a script's commands differ from a world's."""
     if not isinstance(message, AppendEntriesRequest):
         return message
     entries = tuple(

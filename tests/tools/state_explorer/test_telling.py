@@ -1,4 +1,4 @@
-"""What happens in a small world happens to a cluster of cores, told by a script."""
+"""A path through a world can be replayed as a script on a cluster of cores."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Known: TypeAlias = tuple[object, ...]
 
 
 def walk(world: World, dice: Random, most: int) -> tuple[list[Move], list[list[Known]]]:
-    """Some moves of *world*, by *dice*, and what its servers know after each."""
+    """Return a random walk through *world*, and the state of its servers after each move."""
     moves, state, servers = list[Move](), world.initial, list[list[Known]]()
     for _ in range(most):
         possible = list(world.successors(state))
@@ -39,12 +39,12 @@ def walk(world: World, dice: Random, most: int) -> tuple[list[Move], list[list[K
 
 
 def kind(move: Move) -> str:
-    """A word for moves that are alike; crashes are not, if they leave other writes done."""
+    """Return the kind of *move*. Crashes differ in kind by how many writes survive them."""
     return f"{move.word} {move.what}" if move.word == "crash" else move.word
 
 
 def known(server: Server) -> Known:
-    """What *server* knows, but for what clients say, and for how long it has heard nobody."""
+    """Return the state of *server*, without the commands' payloads and without stickiness."""
     server = canonical(server)
     log = server.log
     ids = [entry.id for entry in log.between(log.first_index, log.last_index)]

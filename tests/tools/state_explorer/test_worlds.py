@@ -1,7 +1,7 @@
-"""Small worlds, within small bounds: each is exhausted, and each finds the bug it is there for.
+"""Each world is explored completely within its small bounds, and catches its planted bug.
 
-What is found here must not change unnoticed: a count that does means that other things can happen.
-`make worlds` goes further.
+The number of states is pinned, because a different number means that the behaviour has changed.
+`make worlds` uses larger bounds.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def test_a_small_world_is_fully_explored_without_a_violation(name: str) -> None:
 
 
 SOON = {"figure-8"}
-"""The world whose bug `make test` looks for; `make properties` looks for the others, too."""
+"""The world whose bug `make test` searches for. `make properties` also covers the others."""
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
-"""A small world: its states, and the moves from one to the next.
+"""The states of a world, and the moves between them.
 
-A state is a tuple of small numbers: one for each node's state, the letters on their way as bits,
-what is left of the allowance, and the past.  Worlds of a million states know only some thousand
-states of a node, so that the real `step` is called that often and no more.
+A state is a tuple of integers: the number of each node's state, a mask of the letters in flight,
+the remaining allowance, and the ghost state. A world of a million states has only a few thousand
+distinct node states, so caching saves almost all calls to the real `step`.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ from tests.tools.state_explorer.numbering import Numbering
 from tests.tools.state_explorer.post import Post
 
 State: TypeAlias = tuple[int, ...]
-"""A number for each node's state, the letters as bits, what is left, the past."""
+"""The numbers of the nodes' states, the letters, the remaining allowance and the ghost state."""
 
 _FREE = -1
 
 
 class Option(NamedTuple):
-    """A move of one node alone: its state after, its letters as bits, and what it is taken from."""
+    """A move of one node: its new state, the letters that it sends, and the allowance used."""
 
     move: Move
     after: int
@@ -45,7 +45,7 @@ class Option(NamedTuple):
 
 
 class Joint(NamedTuple):
-    """A move of several nodes: where they are, their states after, and their letters as bits."""
+    """A move of several nodes: their positions, their new states and the letters sent."""
 
     move: Move
     places: tuple[int, ...]
@@ -54,7 +54,7 @@ class Joint(NamedTuple):
 
 
 class World:
-    """All that can happen within *bounds* to the nodes that its start left."""
+    """All states that are reachable within *bounds* from an initial state."""
 
     def __init__(
         self,
@@ -64,7 +64,7 @@ class World:
         ghost: Ghost,
         physics: Physics,
     ) -> None:
-        """Begin where *nodes* are after the past *ghost*, with *letters* on their way."""
+        """Start from *nodes*, with the ghost state *ghost* and *letters* in flight."""
         self.bounds, self.physics = bounds, physics
         self.ids = [node.server.id for node in nodes]
         self.nodes: Numbering[Node] = Numbering()
@@ -72,7 +72,7 @@ class World:
         self.left: Numbering[tuple[int, ...]] = Numbering()
         self.past: Numbering[Ghost] = Numbering()
         self.trying: Move | None = None
-        """The move that is worked out: if that breaks a property, this one is to blame."""
+        """The move that is being computed, which is blamed if a property is violated."""
         self._alone: dict[int, list[Option]] = {}
         self._received: dict[tuple[int, int], Option | None] = {}
         self._idle: dict[int, int] = {}
@@ -88,7 +88,7 @@ class World:
         )
 
     def successors(self, state: State) -> Iterator[tuple[Move, State]]:
-        """Every move that is possible in *state*, with the state after it."""
+        """Yield every move that is possible in *state*, with the state after it."""
         *numbers, letters, left, past = state
         ks = tuple(numbers)
         allowed = self.left[left]
@@ -125,7 +125,7 @@ class World:
         return self._settle(ks, letters | option.letters, left, past)
 
     def _heard(self, past: int, place: int, k: int, option: Option) -> int:
-        """The past, as far as clients know it: they ask, are told, or lose whom they asked."""
+        """Update the ghost state for a client's read, a reply or a crash."""
         ghost = self.past[past]
         if option.move.word == "read":
             ghost = asked(ghost, self.ids[place], next_read(self.nodes[k]))
@@ -143,7 +143,7 @@ class World:
         self.post.require_no_lies(ks, letters)
         return (*ks, letters, left, now)
 
-    # What is worked out once.
+    # Cached moves.
 
     def _options(self, place: int, k: int) -> list[Option]:
         known = self._alone.get(k)
@@ -165,7 +165,7 @@ class World:
         return self._received[key]
 
     def _joint_moves(self, place: int, ks: tuple[int, ...]) -> list[Joint]:
-        """Campaigns of the node at *place*, and what becomes of its streams, given all nodes."""
+        """Return the campaigns of the node at *place*, and the moves of its snapshot streams."""
         node = self.nodes[ks[place]]
         leads = isinstance(node.server.role, Leader)
         campaigns = not leads and bool(self.bounds.at_once) and may_stand(node, self.bounds)
@@ -239,10 +239,10 @@ class World:
         return self.post.posted(one for one in letters if not isinstance(one.message, at_once))
 
     def _number(self, node: Node) -> int:
-        """The number of *node*, without what nobody will ask of it."""
+        """Return the number of *node*, ignoring fields that cannot matter in this world."""
         role = node.server.role
         if isinstance(role, Leader) and not self.bounds.allowance.quorum_checks:
-            # Who has answered lately matters to checks of the quorum alone.
+            # Only CheckQuorum depends on which peers have responded recently.
             progress = tuple(
                 (peer, replace(one, recently_active=True, active_before=True))
                 for peer, one in role.progress
@@ -257,9 +257,9 @@ def _rounds(node: Node) -> int:
 
 
 def tidy(node: Node) -> Node:
-    """*node* with what lies in no order of its own in one that is always the same.
+    """Return *node* with its held messages and its streams in a canonical order.
 
-    What waits to leave twice leaves once: on the network it may arrive twice in any case.
+    Duplicates among the held messages are dropped, because the network can duplicate them anyway.
     """
     if len(node.held) < 2 and len(node.streams) < 2:
         return node

@@ -19,11 +19,11 @@ from huffleraft.spec.traces import Tally, follow
 from tests.tools.trace_check.recording import record, rewritten
 
 AT_ONCE = 250
-"""Seeds of one process, and of one run of TLC."""
+"""The most seeds that one process, and one run of TLC, handles at a time."""
 
 
 def main() -> int:
-    """Follow the traces of as many seeds as the command line says."""
+    """Validate the selected traces, and return the exit code."""
     wanted = _arguments()
     _say(f"python -m tests.tools.trace_check --seed {wanted.seed} --count {wanted.count}")
     seeds = range(wanted.seed, wanted.seed + wanted.count)
@@ -61,7 +61,7 @@ def _parts(seeds: range, jobs: int) -> Iterator[range]:
 
 
 def followed(seeds: range) -> tuple[Tally, list[int]]:
-    """What happens in the traces of *seeds*, and which of them are not accepted."""
+    """Return statistics on the traces of *seeds*, and the seeds whose traces are rejected."""
     traces = [rewritten(seed) for seed in seeds]
     total = sum((one.tally for one in traces), Tally())
     with Checker() as checker:
@@ -70,7 +70,7 @@ def followed(seeds: range) -> tuple[Tally, list[int]]:
 
 
 def _explain(seed: int, folder: Path) -> None:
-    """Say why the trace of *seed* is not accepted, and keep it."""
+    """Save the trace of *seed*, and print why it was rejected."""
     folder.mkdir(exist_ok=True)
     file = folder / f"trace-{seed}.jsonl"
     file.write_text(record(seed), encoding="utf-8")

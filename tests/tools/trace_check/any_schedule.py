@@ -1,7 +1,7 @@
-"""Traces of any schedule: Hypothesis tells the stories, and the specification follows them.
+"""Records traces of the schedules that Hypothesis generates.
 
-A simulation's clusters behave as real ones do, most of the time.  These do what Hypothesis likes:
-power fails between two effects of a step, and old messages come again and again.
+A simulated cluster mostly behaves like a real one. These schedules are more extreme: power fails
+between two effects of a step, and old messages are delivered repeatedly.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from tests.properties.any_size import AnySize
 from tests.properties.recorded import RecordedCluster
 
 MOST_LINES = 100
-"""Of a piece of a trace: what it ends with, the next one begins with."""
+"""The length of one piece of a trace. Each piece starts in the state in which the last ended."""
 
 
 class TracedCluster(RecordedCluster):
-    """A cluster of cores that writes down each step, before its effects are carried out."""
+    """A cluster of cores that records each step, before its effects are carried out."""
 
     def __init__(self, size: int, *, spares: int, limits: Limits, check_steps: bool) -> None:
         self.lines = io.StringIO()
@@ -36,21 +36,21 @@ class TracedCluster(RecordedCluster):
         super().__init__(size, spares=spares, limits=limits, check_steps=check_steps)
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Let *event* happen, and write it down."""
+        """Record and deliver *event*."""
         before = self[node]
         self.trace.observe(before, event, *step(before, event))  # it is pure
         super().event(node, event, crash_after=crash_after)
 
 
 class TracedSchedule(AnySize):
-    """Any schedule of everything but leases, of which a trace knows nothing."""
+    """Schedules with every feature except leases, which traces do not cover."""
 
     traces: ClassVar[list[str]]
-    """One for each schedule that came to its end."""
+    """The trace of each completed schedule."""
 
     @initialize(size=st.integers(1, 5), spares=st.integers(0, 2), trailing=st.sampled_from([0, 1]))
     def found(self, size: int, spares: int, trailing: int) -> None:
-        """Begin with up to five nodes, and up to two that belong to nothing yet."""
+        """Start with up to five members, and up to two spare nodes."""
         limits = replace(ONE_AT_A_TIME, trailing_entries=trailing)
         self.cluster = TracedCluster(size, spares=spares, limits=limits, check_steps=False)
 
@@ -62,7 +62,7 @@ class TracedSchedule(AnySize):
 
 
 def any_schedules(examples: int) -> list[Rewritten]:
-    """The pieces of the traces of so many schedules."""
+    """Return the pieces of the traces of *examples* schedules."""
 
     class Kept(TracedSchedule):
         traces: ClassVar[list[str]] = []
@@ -83,5 +83,5 @@ def any_schedules(examples: int) -> list[Rewritten]:
 
 
 def pieces_of(text: str, name: str) -> Iterator[Rewritten]:
-    """The trace *text* for the specification, cut where it is long."""
+    """Translate the trace *text* for the specification, in pieces of limited length."""
     return rewrite(list(steps_of(text.splitlines(), name)), name, MOST_LINES)

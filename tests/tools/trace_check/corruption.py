@@ -1,4 +1,4 @@
-"""Good traces with one value changed, which the specification must not accept."""
+"""Changes one value in a correct trace. The specification must reject the result."""
 
 from __future__ import annotations
 
@@ -52,19 +52,19 @@ FIELDS = (
     "event.message.leader_commit",
     "event.entries.*.term",
 )
-"""Every recorded field that is compared, as the way to it in a line.
+"""The path of every recorded field that is compared with the specification.
 
-``*`` is any place in a list, and ``=`` a value of that type alone.
+``*`` matches any position in a list, and ``=NAME`` only a value of that type.
 """
 
 LATER = 20
-"""Steps that follow the one that was changed: it is noticed at once, or soon."""
+"""The number of steps to keep from the changed one on, in which the change must be noticed."""
 
 _NAMES = ("n1", "n2", "n3")
 
 
 def cases(field: str, count: int, lines: int) -> list[Rewritten]:
-    """So many traces of at most so many *lines*, each with another value of *field* changed."""
+    """Return *count* traces of at most *lines* lines, each with one value of *field* changed."""
     dice, found = Random(f"corrupted {field}"), list[Rewritten]()
     for seed in cycle(range(5 * len(SCENARIOS))):
         changed = corrupted(_recorded(seed, lines), field, dice)
@@ -81,7 +81,7 @@ def _recorded(seed: int, lines: int) -> list[Any]:
 
 
 def corrupted(steps: Sequence[Any], field: str, dice: Random) -> list[Any] | None:
-    """*steps* up to a little after one whose *field* is changed; None if none has it."""
+    """Change *field* in one of *steps*, and cut them soon after. Return None if none has it."""
     sites = [
         (place, way)
         for place, step in enumerate(steps)
@@ -96,13 +96,13 @@ def corrupted(steps: Sequence[Any], field: str, dice: Random) -> list[Any] | Non
     holder = step
     for key in before:
         holder = holder[key]
-    # Nobody sends to itself; another name might have said the same.
+    # No node sends to itself, whereas another peer could have sent the same message.
     holder[last] = step["node"] if last == "source" else _other(holder[last], dice)
     return [*steps[:place], step, *steps[place + 1 : place + LATER]]
 
 
 def _sites(told: Any, path: Sequence[str]) -> Iterator[tuple[tuple[Any, ...], Any]]:
-    """Each way that *path* describes in *told*, and the value there."""
+    """Yield the keys and the value of each match of *path* in *told*."""
     if not path:
         yield (), told
         return

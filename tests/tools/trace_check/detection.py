@@ -12,14 +12,14 @@ from jepsen_lite.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
 
 TRACES = 80
-"""Ten with each scenario."""
+"""Ten traces for each scenario."""
 SECONDS = 300.0
 
 
 def notices(row: str, seconds: float = SECONDS) -> str | None:
-    """What traces of the core with the change of *row* are rejected for; None if all are accepted.
+    """Return why the traces of a core with the bug *row* are rejected, or None if they are not.
 
-    Raises CalledProcessError if it could not be found out.
+    Raises CalledProcessError if the check could not run.
     """
     command = [sys.executable, "-m", __name__, row]
     found = subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=True)
@@ -27,7 +27,7 @@ def notices(row: str, seconds: float = SECONDS) -> str | None:
 
 
 def look(row: str) -> str | None:
-    """The same, in this process, in which nothing of the core may be imported yet."""
+    """Like `notices`, but in this process, which must not have imported the core yet."""
     install(row, BUGS[row].patches)
     from huffleraft.spec import Checker, find_specification  # noqa: PLC0415
     from huffleraft.spec.traces import explain, follow  # noqa: PLC0415

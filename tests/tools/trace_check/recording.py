@@ -1,7 +1,7 @@
-"""Traces of the core's simulation, in the same lines as those of real processes.
+"""Records traces of the core simulator, in the same format as those of real processes.
 
-A trace is short, so more goes wrong in it than in the simulations that only look for broken rules:
-snapshots are frequent, disks slow, and whoever begins to change the members is soon cut off.
+A trace is short, so it has more faults than an ordinary simulation: snapshots are frequent, disks
+are slow, and a leader that starts a membership change is soon cut off.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ from tests.tools.core_simulator.timeline import Timeline
 from tests.tools.trace_check.scenarios import SCENARIOS, begin
 
 MOST_LINES = 100
-"""Of a trace: enough for its scenario to come to its end."""
+"""The length of a trace, which is enough for its scenario to finish."""
 STEPS = 150
-"""Of the simulation; some are left out, since they are nothing to the specification."""
+"""The number of steps to simulate. A trace omits those that the specification does not model."""
 DURATION = 4_000
-"""Virtual milliseconds, if the trace is not full before."""
+"""The virtual milliseconds to simulate, unless the trace is full earlier."""
 
 
 FAILURES = (AssertionError, LookupError, ValueError, RecursionError)
-"""How a core with a planted bug may end, or the simulation around it; a sound one never does."""
+"""The exceptions that a planted bug may cause. The real core never raises them."""
 
 
 class Enough(Exception):  # noqa: N818  # used for control flow, so no Error suffix
-    """The simulation need not go on."""
+    """Stops the simulation once the trace is long enough."""
 
 
 class Recording:
-    """What *seed* does to a cluster, step by step, until there were so many *steps*."""
+    """Records the first *steps* steps of the simulation of *seed*."""
 
     def __init__(self, seed: int, steps: int) -> None:
         self.steps = steps
@@ -70,13 +70,13 @@ class Recording:
             Faults(self.cluster, self.timeline, self.dice)
 
     def run(self, *, planted: bool) -> str:
-        """The lines.  With a *planted* bug they end where the core notices itself, or fails."""
+        """Return the trace. With a *planted* bug, it ends at the first of `FAILURES`."""
         with suppress(Enough, *(FAILURES if planted else ())):
             self.timeline.run(self.cluster.conditions.lasts)
         return self.stream.getvalue()
 
     def told(self, _: int, node: NodeId, event: Event, effects: Sequence[Effect]) -> None:
-        """Write a step down, before its effects are carried out."""
+        """Record a step, before its effects are carried out."""
         old = self.cluster[node]
         new, again = step(old, event)  # it is pure
         self.trace.observe(old, event, new, again)
@@ -85,19 +85,19 @@ class Recording:
 
 
 def record(seed: int, steps: int = STEPS, *, planted: bool = False) -> str:
-    """The trace of *seed*."""
+    """Return the trace of *seed*."""
     return Recording(seed, steps).run(planted=planted)
 
 
 def rewritten(seed: int, *, planted: bool = False) -> Rewritten:
-    """The beginning of the trace of *seed*, for the specification."""
+    """Return the first piece of the trace of *seed*, translated for the specification."""
     name = f"seed {seed}"
     lines = record(seed, planted=planted).splitlines()
     return next(rewrite(list(steps_of(lines, name)), name, MOST_LINES))
 
 
 def draw(dice: Random, scenario: bool) -> Conditions:
-    """Conditions by chance: with a *scenario* mild, else hostile enough for a short trace."""
+    """Return random conditions: mild ones for a *scenario*, and otherwise harsh ones."""
     founders = 3 if scenario else dice.choice([1, 2, 3, 3, 3, 4, 5])
     churns = not scenario and dice.random() < 0.7
     return Conditions(

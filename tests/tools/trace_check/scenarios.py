@@ -1,7 +1,7 @@
-"""What is made to happen in a trace besides all that happens by itself.
+"""Scenarios that force rare situations into a trace.
 
-Some things are rare in a short simulation, and the specification has the most to say about them.
-So each trace has a scenario, which begins as soon as somebody leads.
+The situations that matter most to the specification seldom occur in a short simulation. So most
+traces have a scenario, which starts as soon as there is a leader.
 """
 
 from __future__ import annotations
@@ -22,22 +22,22 @@ from huffleraft.scripts.cluster import addressed
 from tests.tools.core_simulator.cluster import SimulatedCluster
 
 Scenario: TypeAlias = Callable[[SimulatedCluster, NodeId], None]
-"""What happens to a cluster, and to the one who leads it first."""
+"""A function that gets a cluster and its first leader, and schedules events."""
 
 OUTVOTED = 420
-"""Milliseconds in which the others elect somebody."""
+"""Enough milliseconds for the other nodes to elect a new leader."""
 
 
 def deposed(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader is alone with what it is offered; its log will have to be cut."""
+    """An isolated leader accepts commands, so its log must later be truncated."""
     cut_off(cluster, leader, OUTVOTED)
     write(cluster, leader, 2)
 
 
 def parted(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader comes back from a past of its own, longer than what was committed without it.
+    """A leader returns with a divergent log that is longer than the committed one.
 
-    Whoever has led meanwhile is gone; so one of the two others asks the other for its vote.
+    Its successor has crashed by then, so one of the two remaining nodes needs the other's vote.
     """
     cut_off(cluster, leader, OUTVOTED)
     write(cluster, leader, 4)
@@ -45,7 +45,7 @@ def parted(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def unplug_others_leader(cluster: SimulatedCluster, former: NodeId) -> None:
-    """Power fails where somebody else than the *former* leader leads."""
+    """Cut the power of every leader except the *former* one."""
     for node in cluster.running:
         if node != former and isinstance(cluster[node].role, Leader):
             cluster.fail_power(node)
@@ -61,15 +61,15 @@ def outrun(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def half_changed(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader begins to leave the voters, and somebody else has to finish it."""
-    # Its word is on the way, but no answer reaches it.
+    """A leader starts to demote itself, and its successor must complete the change."""
+    # The leader's appends go out, but no response reaches it.
     cluster.cut |= {(other, leader) for other in cluster.nodes if other != leader}
     removed(cluster, leader)
     cluster.timeline.after(15, partial(cut_off, cluster, leader, OUTVOTED))
 
 
 def removed(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader is to listen from now on, and steps down once that is committed."""
+    """A leader demotes itself to a learner, and steps down once that is committed."""
     voters = set(cluster[leader].configuration.voters)
     ref = cluster.new_ref()
     wanted = ConfigurationRequested(
@@ -79,7 +79,7 @@ def removed(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def handed_over(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader transfers its leadership to somebody who lacks an entry yet."""
+    """A leader transfers leadership to a node that still lacks an entry."""
     target = min(node for node in cluster.nodes if node != leader)
     cluster.cut.add((leader, target))
     cluster.timeline.after(60, partial(cluster.cut.discard, (leader, target)))
@@ -89,7 +89,7 @@ def handed_over(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def unplugged(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """Power fails while disks write."""
+    """The leader loses power during a write."""
     write(cluster, leader, 1)
     cluster.fail_power(leader)
     cluster.timeline.after(100, partial(cluster.power_on, leader))
@@ -107,7 +107,7 @@ SCENARIOS: tuple[Scenario, ...] = (
 
 
 def begin(cluster: SimulatedCluster, scenario: Scenario) -> None:
-    """Let *scenario* happen as soon as somebody leads who has committed an entry of its term."""
+    """Start *scenario* as soon as a leader has committed an entry of its own term."""
     for node in cluster.running:
         role = cluster[node].role
         if isinstance(role, Leader) and cluster[node].commit_index >= role.term_start:
@@ -117,7 +117,7 @@ def begin(cluster: SimulatedCluster, scenario: Scenario) -> None:
 
 
 def cut_off(cluster: SimulatedCluster, node: NodeId, milliseconds: int) -> None:
-    """Let nobody hear *node*, nor it anybody, for a while."""
+    """Isolate *node* in both directions for a while."""
     others = [other for other in cluster.nodes if other != node]
     links = {link for other in others for link in ((node, other), (other, node))}
     cluster.cut |= links
@@ -125,7 +125,7 @@ def cut_off(cluster: SimulatedCluster, node: NodeId, milliseconds: int) -> None:
 
 
 def write(cluster: SimulatedCluster, node: NodeId, count: int) -> None:
-    """Offer *node* some commands, if it runs."""
+    """Send *count* commands to *node*, if it is running."""
     refs = [cluster.new_ref() for _ in range(count)]
     command = encode_command(Set("k", b"v"))
     cluster.ask(node, refs, ClientRequested(tuple((ref, command) for ref in refs)))
