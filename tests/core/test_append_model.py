@@ -62,7 +62,7 @@ def figure_3_1(log: list[int], commit: int, request: Request) -> Outcome:
             log.append(term)
     if request.leader_commit > commit:
         last_new = request.prev_index + len(request.entries)
-        # The figure would let a delayed request lower the index, which it also says never falls.
+        # The figure would let a delayed request lower the index, although it must never decrease.
         commit = max(commit, min(request.leader_commit, last_new))
     return Outcome(True, request.term, log, commit, resets_timer=True)
 

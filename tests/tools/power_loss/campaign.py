@@ -95,8 +95,8 @@ def lose_power(
                     return Broken(node, difference(promise[-1], found[key]), left)
                 if tally.images >= images:
                     return None
-                # Each is as likely to be the last one chosen, but for a rare kind: the next start
-                # has to restore a copy first.
+                # Choose the image for the next start uniformly, but prefer the rare ones from
+                # which it must restore a snapshot.
                 restores = included_by(kept) > kept.last_applied
                 if dice.random() < (0.5 if restores else 1 / number):
                     image, held = left, replace(kept, boot=found[key].boot - 1)

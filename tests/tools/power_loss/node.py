@@ -59,8 +59,8 @@ class Node:
         self._model, _ = await open_memory(self._disk, found=FOUNDING)
         self._recorder.promise([replace(copied(self._disk), boot=self._disk.boot - 1)])
         self._store, _ = await open_sqlite(path, found=FOUNDING)
-        # What is done between the calls waits until they have returned, so that all happens in
-        # the same order whenever the dice are the same.
+        # Background jobs wait until the current call has returned, so that a seed always gives
+        # the same order of operations.
         self._later: list[Callable[[], object]] = []
         self._store._writer.submit = self._later.append
         self._store._writer.on_idle = lambda: False

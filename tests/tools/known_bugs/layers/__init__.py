@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """What a layer does, and of which files it is made beside its own."""
+    """A layer's description, and the files that it depends on besides its own module."""
 
     about: str
     files: tuple[str, ...]
@@ -94,7 +94,7 @@ LAYERS = {  # what notices soonest comes first
     ),
 }
 ABOVE_CORE = ("alone", "nodes", "classes", "driver")
-"""Those that look at what is around the core."""
+"""The layers that test the code outside the core."""
 OF_CORE = tuple(name for name in LAYERS if name not in ABOVE_CORE)
 SEARCHING = tuple(name for name in LAYERS if name != "rules")
-"""Those that know invariants, and no line of the core."""
+"""The layers that check general invariants, and know nothing of the core's code."""

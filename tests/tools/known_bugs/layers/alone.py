@@ -1,4 +1,4 @@
-"""One state machine on one database, one seed after the other."""
+"""The simulator of a single state machine and its database, run on consecutive seeds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Any schedule, of which only each single step is looked at."""
+"""Generated schedules, with only the invariants of single steps."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tests.tools.known_bugs.outcome import Outcome
 
 @invariant()
 def _nobody_halts(self: AnySchedule) -> None:
-    """A core that halts says itself that something is wrong."""
+    """Fail if a core has halted, because that means it has detected an error."""
     require(not self.cluster.halted, "NobodyHalts", "{}", self.cluster.halted)
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Tell schedules until a step is wrong."""
+    """Run schedules until a step violates an invariant."""
     looks_at = {
         "check_steps": True,
         "cluster_is_safe": _nobody_halts,

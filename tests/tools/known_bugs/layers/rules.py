@@ -1,4 +1,4 @@
-"""Rule tests and golden scripts: what each part of the core is said to do."""
+"""The core's rule tests and golden scripts."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ CORE_TESTS = Path(__file__).parents[3] / "core"
 
 
 class _Listener:
-    """Hears from pytest how many tests ran, and why the first failed."""
+    """A pytest plugin that counts the tests, and records why the first one failed."""
 
     def __init__(self) -> None:
         self.ran = 0
@@ -27,7 +27,7 @@ class _Listener:
     def pytest_exception_interact(
         self, node: pytest.Item | pytest.Collector, call: pytest.CallInfo[object]
     ) -> None:
-        """Keep what a test raised, or what went wrong while its module was read."""
+        """Record the first exception from a test or from collecting its module."""
         if call.excinfo is not None and self.failed is None:
             error = _one_of(call.excinfo.value)
             if isinstance(error, pytest.fail.Exception):  # as where nothing was raised
@@ -37,14 +37,14 @@ class _Listener:
 
 
 def _one_of(error: BaseException) -> BaseException:
-    """Of several failures that Hypothesis found at once, one: a broken property before a crash."""
+    """Pick one of the failures that Hypothesis found, preferring a violation to a crash."""
     while isinstance(error, BaseExceptionGroup) and not isinstance(error, Flaky):
         error = (error.subgroup(AssertionError) or error).exceptions[0]
     return error
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """The core's own tests, as far as the first that fails; their number stands for steps."""
+    """Run the core's tests until one fails. The number of tests is reported as the steps."""
     return run_tests(["--ignore", str(CORE_TESTS / "test_patches.py"), str(CORE_TESTS)], budget)
 
 

@@ -1,4 +1,4 @@
-"""Every small world, the nearest first; only what is visible between servers is looked at."""
+"""All small worlds, the most relevant first, with only the invariants between servers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ FIRST = {
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Explore until something between servers is wrong, or there is nothing more to be seen."""
+    """Explore until an invariant is violated, the worlds are exhausted or the budget is spent."""
     steps = 0
     nearest = FIRST.get(row[0], "election")
     names = sorted(WORLDS, key=lambda name: name != nearest)
@@ -30,7 +30,7 @@ def look(row: str, budget: Budget) -> Outcome:
         try:
             report = explore(begin(WORLDS[name].small, check_steps=False), tell=tell)
         except ScriptError:
-            continue  # with this mutant the world does not come to its beginning
+            continue  # with this bug, the world's start script cannot run
         except Exception as error:  # noqa: BLE001 - whatever it is, it is judged
             return Outcome(*judge(error), steps, budget.spent())
         steps += report.steps
