@@ -92,7 +92,7 @@ EMBEDDER = Group("The embedder's obligations", (
     Rule("O3", "No message is sent until the write that it waits for is durable."),
     Rule("O4", "An expired timer is delivered before any other event, unless it has since been reset or cancelled."),
     Rule("O5", "All nodes use the same leader stickiness period. An election timeout is at least that long. A lease is shorter, by a margin that covers clock drift."),
-    Rule("O6", "Request ids (refs) and boot numbers are never reused, and a node id is retired when its disk is lost."),
+    Rule("O6", "Outstanding requests have distinct ids (refs), a boot number is never reused, and a node id is retired when its disk is lost."),
     Rule("O7", "No event is delivered after a halt."),
 ))  # fmt: skip
 

@@ -72,7 +72,7 @@ export class Picker {
   }
 
   #choice(story, title = story.title, bug = story.bug) {
-    const about = bug === story.bug ? story.summary : `"${story.title}", with the bug switched off.`;
+    const about = bug === story.bug ? story.summary : "The same run, with the bug switched off.";
     const label = [html("b", {}, title), html("span", {}, about)];
     const attributes = { "data-story": story.id, "aria-label": title, "aria-description": about };
     return button(label, () => this.#open({ story, bug }), attributes);
