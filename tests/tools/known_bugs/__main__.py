@@ -79,6 +79,8 @@ def _measure(arguments: argparse.Namespace) -> list[str]:
         if broken := broken + run_all(monitored, results, **limits):
             problems.append(f"{broken} runs gave no result")
     results.compact()
+    outdated = sum(not results.is_current(*pair) for pair in results.latest)
+    sys.stdout.write(f"{outdated} of {len(results.latest)} cells were measured on other code\n")
     if arguments.results == RESULTS:
         PAGE.write_text(page(results), encoding="utf-8")
     return problems + (holes(rows, results) if arguments.layer == "all" else [])

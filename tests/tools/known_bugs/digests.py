@@ -6,6 +6,7 @@ so rewording the core does not invalidate any result.
 
 import ast
 import hashlib
+import subprocess
 from functools import cache
 from pathlib import Path
 
@@ -26,6 +27,19 @@ _NODE = (
     "huffleraft/raftstore",
     "huffleraft/service",
 )
+
+
+@cache
+def commit() -> str:
+    """Return the commit that is checked out, with a "+" if the product's code differs from it."""
+
+    def git(*arguments: str) -> str:
+        command = ["git", "-C", ROOT, *arguments]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+
+    if not (head := git("rev-parse", "--short=8", "HEAD")):
+        return "unknown"
+    return head + "+" * bool(git("status", "--porcelain", "huffleraft"))
 
 
 @cache

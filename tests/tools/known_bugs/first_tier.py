@@ -1,6 +1,7 @@
-"""The worst bugs, some of those around the core and every control, for each change of the code.
+"""The part of the kill matrix that CI runs: the worst bugs, some outside the core, and all controls.
 
-Limits are steps of the core: so a slow machine takes longer, and says the same.
+Limits count steps of the core, so a slow machine takes longer and gets the same results. Each bug
+starts with the layers and seeds that caught it when the matrix was last measured.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.tools.known_bugs.catalogue import MATRIX, TIER_1, TIER_1_AROUND
 from tests.tools.known_bugs.checks import Breaks
 from tests.tools.known_bugs.layers import ABOVE_CORE, SEARCHING
-from tests.tools.known_bugs.results import Results
+from tests.tools.known_bugs.results import RESULTS, Results
 from tests.tools.known_bugs.running import run_layers, say
 from tests.tools.known_bugs.table import holes_of
 
@@ -29,11 +30,11 @@ to a node changes which seeds do.
 
 def misses(jobs: int) -> list[str]:
     """Which bugs two layers have not noticed, and which controls one has."""
-    results = Results()
+    results, saved = Results(), Results(RESULTS)
     controls = [row for row, one in MATRIX.items() if one.breaks is Breaks.NOTHING]
     with ThreadPoolExecutor(jobs) as pool:
-        tried = [pool.submit(_try_bug, row, results) for row in TIER_1]
-        tried += [pool.submit(_try_around, row, results) for row in TIER_1_AROUND]
+        tried = [pool.submit(_try_bug, row, results, saved) for row in TIER_1]
+        tried += [pool.submit(_try_around, row, results, saved) for row in TIER_1_AROUND]
         tried += [
             pool.submit(
                 _try_out,
@@ -51,24 +52,27 @@ def misses(jobs: int) -> list[str]:
     return [hole for row in (*TIER_1, *TIER_1_AROUND, *controls) for hole in holes_of(row, results)]
 
 
-def _try_bug(row: str, results: Results) -> None:
-    """Ask layer by layer, until two have noticed: then one of them is not `check_step`."""
+def _try_bug(row: str, results: Results, saved: Results) -> None:
+    """Run layer after layer until two have caught the bug, so that one is not `check_step`."""
+    layers = sorted(SEARCHING, key=lambda layer: saved.seconds_to_kill(row, layer))
     for steps in STEPS_OF_A_BUG:
-        for layer in SEARCHING:
+        for layer in layers:
             if not results.killed(row, layer):
-                _try_out(row, layer, steps, results)
+                _try_out(row, layer, steps, results, saved.seed(row, layer))
             if sum(results.killed(row, one) for one in SEARCHING) == 2:
                 return
 
 
-def _try_around(row: str, results: Results) -> None:
-    """Ask layer by layer, until one has noticed."""
-    for layer in MATRIX[row].layers:
+def _try_around(row: str, results: Results, saved: Results) -> None:
+    """Run layer after layer until one has caught the bug."""
+    for layer in sorted(MATRIX[row].layers, key=lambda layer: saved.seconds_to_kill(row, layer)):
         if not any(results.killed(row, one) for one in ABOVE_CORE):
-            _try_out(row, layer, STEPS_OF_A_BUG_AROUND, results)
+            _try_out(row, layer, STEPS_OF_A_BUG_AROUND, results, saved.seed(row, layer))
 
 
-def _try_out(row: str, layer: str, steps: int, results: Results) -> None:
-    for one in run_layers(row, [layer], steps=steps):
+def _try_out(
+    row: str, layer: str, steps: int, results: Results, first_seed: int | None = None
+) -> None:
+    for one in run_layers(row, [layer], steps=steps, first_seed=first_seed):
         say(one)
         results.add(one)

@@ -19,7 +19,12 @@ MOST_SECONDS = 600
 
 
 def try_out(
-    row: str, layers: Sequence[str], seconds: float, steps: float, answers: Connection
+    row: str,
+    layers: Sequence[str],
+    seconds: float,
+    steps: float,
+    first_seed: int | None,
+    answers: Connection,
 ) -> None:
     """Patch the core, and only then import what looks at it; *answers* what came of each layer.
 
@@ -40,8 +45,8 @@ def try_out(
             os.waitpid(child, 0)
             continue
         try:
-            outcome = look(row, Budget(seconds, steps))
+            outcome = look(row, Budget(seconds, steps, first_seed))
             cost = outcome.steps, round(outcome.seconds, 2)
-            answers.send((layer, outcome.verdict.value, outcome.by, *cost))
+            answers.send((layer, outcome.verdict.value, outcome.by, *cost, outcome.seed))
         finally:
             os._exit(0)

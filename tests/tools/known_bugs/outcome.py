@@ -32,6 +32,8 @@ class Outcome:
     by: str
     steps: int
     seconds: float
+    seed: int | None = None
+    """The seed that killed the bug, in a layer that has seeds."""
 
 
 def judge(error: BaseException) -> tuple[Verdict, str]:

@@ -20,7 +20,8 @@ RESULTS = Path(__file__).with_name("results.jsonl")
 class Result:
     """The outcome of running the bug *row* in *layer* for at most *limit* CPU seconds.
 
-    *core* and *tests* are digests of the code that it was measured on.
+    *core* and *tests* are digests of the code that it was measured on, and *commit* names that
+    code for readers. *seed* is the seed that killed the bug, in a layer that has seeds.
     """
 
     row: str
@@ -32,6 +33,8 @@ class Result:
     by: str
     steps: int
     seconds: float
+    seed: int | None = None
+    commit: str = "unknown"
 
 
 class Results:
@@ -64,13 +67,22 @@ class Results:
         """Return how long *layer* took to catch *row*, or infinity if it did not."""
         return self.latest[row, layer].seconds if self.killed(row, layer) else math.inf
 
+    def seed(self, row: str, layer: str) -> int | None:
+        """Return the seed with which *layer* caught *row*, if there is one."""
+        return self.latest[row, layer].seed if self.killed(row, layer) else None
+
+    def is_current(self, row: str, layer: str) -> bool:
+        """Return whether the result was measured on today's code."""
+        one = self.latest[row, layer]
+        return one.core == digests.of_core() and one.tests == digests.of_tests(row, layer)
+
     def suffices(self, row: str, layer: str, limit: float) -> bool:
         """Return whether the result is up to date, and a run of *limit* seconds adds nothing."""
         one = self.latest.get((row, layer))
         if one is None or one.verdict == Verdict.BROKEN.value:
             return False
-        is_current = one.core == digests.of_core() and one.tests == digests.of_tests(row, layer)
-        return is_current and (one.verdict != Verdict.SURVIVED.value or one.limit >= limit)
+        ran_long_enough = one.verdict != Verdict.SURVIVED.value or one.limit >= limit
+        return ran_long_enough and self.is_current(row, layer)
 
     def add(self, one: Result) -> None:
         """Record *one*, and append it to the file."""

@@ -78,6 +78,7 @@ def run_all(
 def say(one: Result) -> None:
     """Print a line about *one*."""
     how = f" by {one.by}" if one.by else ""
+    how += f" with seed {one.seed}" if one.seed is not None else ""
     sys.stdout.write(
         f"{one.row:5} {one.layer:10} {one.verdict}{how}"
         f" ({one.steps:,} steps, {one.seconds:.1f} s of CPU)\n"
@@ -86,11 +87,15 @@ def say(one: Result) -> None:
 
 
 def run_layers(
-    row: str, layers: Sequence[str], seconds: float = math.inf, steps: float = math.inf
+    row: str,
+    layers: Sequence[str],
+    seconds: float = math.inf,
+    steps: float = math.inf,
+    first_seed: int | None = None,
 ) -> Iterator[Result]:
     """Try *row* in *layers*, in each for so many *seconds* of CPU, or so many *steps*."""
     answers, end = _PROCESSES.Pipe(duplex=False)
-    arguments = (row, layers, seconds, steps, end)
+    arguments = (row, layers, seconds, steps, first_seed, end)
     process = _PROCESSES.Process(target=try_out, args=arguments, daemon=True)
     process.start()
     end.close()
@@ -117,7 +122,14 @@ def _end(process: BaseProcess) -> None:
 
 
 def _result(
-    row: str, layer: str, limit: float, verdict: str, by: str, steps: int, seconds: float
+    row: str,
+    layer: str,
+    limit: float,
+    verdict: str,
+    by: str,
+    steps: int,
+    seconds: float,
+    seed: int | None = None,
 ) -> Result:
-    core, tests = digests.of_core(), digests.of_tests(row, layer)
-    return Result(row, layer, core, tests, limit, verdict, by, steps, seconds)
+    core, tests, commit = digests.of_core(), digests.of_tests(row, layer), digests.commit()
+    return Result(row, layer, core, tests, limit, verdict, by, steps, seconds, seed, commit)

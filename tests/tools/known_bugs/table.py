@@ -1,9 +1,10 @@
 """Renders `docs/generated/kill-matrix.md`, and finds its holes: missed bugs and false alarms."""
 
 import textwrap
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from tests.tools.known_bugs.catalogue import BUGS, LEFT_OUT, MATRIX, TIER_1
+from tests.tools.known_bugs.catalogue import BUGS, LEFT_OUT, MATRIX, TIER_1, TIER_1_AROUND
 from tests.tools.known_bugs.checks import Breaks
 from tests.tools.known_bugs.digests import ROOT
 from tests.tools.known_bugs.layers import ABOVE_CORE, LAYERS, OF_CORE, SEARCHING
@@ -36,7 +37,7 @@ invariant may flag.
 
 `make mutants` repeats the measurements that are missing or out of date, and writes this page.
 `make mutants BUG=E01` runs one bug. For every cell, `tests/tools/known_bugs/results.jsonl` records
-the check that failed, the number of steps and the CPU time.
+the check that failed, its seed, the number of steps, the CPU time and the commit.
 
 | Cell | Meaning |
 |--|--|
@@ -44,6 +45,16 @@ the check that failed, the number of steps and the CPU time.
 | - | Nothing failed within the time limit. |
 | crash | The bug raised an exception other than an assertion. This does not count as a kill. |
 | empty | The layer cannot observe the bug, or was skipped because another had killed it. |"""
+
+_MEASURED = """\
+**The table describes the code that it was measured on, which may be older than this checkout.** It
+is measured again before a release, and not after each change. `make mutants ARGS=--table` prints
+how many cells are out of date. CI runs only the bugs in bold, {around} bugs outside the core, and the
+controls. Each cell had up to {limit} CPU seconds. A + marks a commit with uncommitted changes.
+
+| Commit | Cells |
+|--|--:|
+{commits}"""
 
 _CORE = """\
 ## In the core
@@ -84,11 +95,12 @@ def page(results: Results) -> str:
             lines.append(f"|{name}|{BUGS[row].about}|{MATRIX[row].source}|{marks}|")
         return "\n".join(lines)
 
-    cores = ", ".join(sorted({f"`{one.core}`" for one in results.latest.values()}))
+    cells = Counter(one.commit for one in results.latest.values())
+    commits = "\n".join(f"| `{commit}` | {count} |" for commit, count in sorted(cells.items()))
     limit = " or ".join(f"{n:g}" for n in sorted({one.limit for one in results.latest.values()}))
     parts = [
         _HEAD,
-        f"Measured on the core with digest {cores}, for up to {limit} CPU seconds per cell.",
+        _MEASURED.format(around=len(TIER_1_AROUND), limit=limit, commits=commits),
         "## Holes\n\nA hole is a bug that was missed, or a control that was flagged.",
         _bullets(holes(MATRIX, results)) or "There are none.",
         _CORE,

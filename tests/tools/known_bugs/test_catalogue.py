@@ -1,6 +1,7 @@
-"""The catalogue fits today's source, and the kill matrix is up to date."""
+"""The catalogue fits today's source, and the kill matrix shows the saved results."""
 
 from collections import Counter
+from dataclasses import replace
 from functools import cache
 
 import pytest
@@ -52,12 +53,20 @@ def test_the_kill_matrix_shows_todays_bugs_and_the_saved_results():
     assert PAGE.read_text("utf-8") == page(Results(RESULTS)), "run make mutants ARGS=--table"
 
 
-def test_the_kill_matrix_was_measured_on_todays_core_and_has_no_hole():
-    results = Results(RESULTS)
-    advice = "run make mutants; ARGS=--enough is faster, and BUG=ID runs one new bug"
+def test_the_saved_results_have_no_hole():
+    assert holes(MATRIX, Results(RESULTS)) == [], "run make mutants BUG=ID for a new bug"
 
-    assert {one.core for one in results.latest.values()} == {digests.of_core()}, advice
-    assert holes(MATRIX, results) == [], advice
+
+def test_the_page_names_the_commit_of_each_result_and_does_not_depend_on_todays_core(monkeypatch):
+    results = Results(RESULTS)
+    first = next(iter(results.latest.values()))
+    results.latest[first.row, first.layer] = replace(first, commit="0123abcd+")
+    before = page(results)
+    monkeypatch.setattr(digests, "of_core", lambda: "another")
+
+    assert "| `0123abcd+` | 1 |" in before
+    assert page(results) == before
+    assert not results.is_current(first.row, first.layer)
 
 
 def test_the_monitor_alone_kills_nine_in_ten_of_its_bugs_and_each_miss_is_explained():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from huffleraft.core.invariants import InvariantViolation
 from tests.tools.known_bugs import digests
 from tests.tools.known_bugs.layers import LAYERS
+from tests.tools.known_bugs.layers.budget import Budget
 from tests.tools.known_bugs.outcome import Verdict, judge
 from tests.tools.known_bugs.results import Result, Results
 from tests.tools.known_bugs.running import run_all, run_layers
@@ -48,6 +50,14 @@ def test_each_layer_catches_a_typical_bug(row: str, layer: str, by: str) -> None
     (one,) = run_layers(row, [layer], seconds=60)
 
     assert (one.verdict, one.by) == ("killed", by)
+
+
+def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> None:
+    (searched,) = run_layers("R08", ["simulation"], steps=100_000)
+    (repeated,) = run_layers("R08", ["simulation"], steps=1, first_seed=searched.seed)
+
+    assert (repeated.verdict, repeated.seed) == ("killed", searched.seed)
+    assert list(islice(Budget(first_seed=3).seeds(1), 4)) == [3, 1, 2, 4]
 
 
 def test_the_remaining_layers_are_skipped_once_enough_have_killed_a_bug() -> None:

@@ -4,15 +4,25 @@ from __future__ import annotations
 
 import math
 import time
+from collections.abc import Iterator
+from itertools import count
 
 
 class Budget:
     """Seconds of this process's CPU, or steps of the core: the same on a machine of any speed."""
 
-    def __init__(self, seconds: float = math.inf, steps: float = math.inf) -> None:
-        """Begin to count."""
-        self.seconds, self.steps = seconds, steps
+    def __init__(
+        self, seconds: float = math.inf, steps: float = math.inf, first_seed: int | None = None
+    ) -> None:
+        """Start counting. *first_seed* is a seed that has caught the bug before."""
+        self.seconds, self.steps, self.first_seed = seconds, steps, first_seed
         self._began = time.process_time()
+
+    def seeds(self, start: int) -> Iterator[int]:
+        """Yield the first seed, if there is one, and then all others from *start* on."""
+        if self.first_seed is not None:
+            yield self.first_seed
+        yield from (seed for seed in count(start) if seed != self.first_seed)
 
     def spent(self) -> float:
         """Seconds of CPU so far."""

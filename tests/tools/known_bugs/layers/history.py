@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import cycle
+from itertools import count, cycle
 
 from tests.properties.any_schedule import AnySchedule
 from tests.properties.healing import heal
@@ -17,7 +17,7 @@ from tests.properties.recorded import LINEARIZABLE
 from tests.tools.core_simulator.running import Judge
 from tests.tools.known_bugs.layers.budget import Budget
 from tests.tools.known_bugs.layers.schedules import FIRST, MACHINES, look_away, nobody_looks, tell
-from tests.tools.known_bugs.layers.simulation import simulated
+from tests.tools.known_bugs.layers.simulation import FIRST_SEED, simulated
 from tests.tools.known_bugs.outcome import Outcome, Verdict, judge
 
 
@@ -59,7 +59,7 @@ def _noticed(row: str) -> Iterator[tuple[str | None, int]]:
     machines = cycle((family, family, MACHINES["any size"]))
     share = 5 if row.startswith("Q") else 1
     turn, simulated_for, told_for = 0, 0, 0
-    for found, steps in simulated(Judge.HISTORY):
+    for _, found, steps in simulated(Judge.HISTORY, count(FIRST_SEED)):
         yield (found.broken if found else None), steps
         simulated_for += steps
         while told_for < share * simulated_for:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import count
-
 from tests.tools.known_bugs.layers.budget import Budget
 from tests.tools.known_bugs.outcome import Outcome, Verdict
 from tests.tools.node_simulator.system import install
@@ -15,11 +13,11 @@ def look(_row: str, budget: Budget, *, alone: bool = False) -> Outcome:
     from tests.tools.node_simulator.apart import run_apart  # noqa: PLC0415 - once time is replaced
 
     steps, seconds = 0, 0.0
-    for seed in count(1):
+    for seed in budget.seeds(1):
         told = run_apart(seed, clock, alone=alone)
         steps, seconds = steps + told.steps, seconds + told.seconds
         if told.verdict is not Verdict.SURVIVED:
-            return Outcome(told.verdict, f"{told.by} with seed {seed}", steps, seconds)
+            return Outcome(told.verdict, told.by, steps, seconds, seed)
         if steps >= budget.steps or seconds >= budget.seconds:
             break
     return Outcome(Verdict.SURVIVED, "", steps, seconds)

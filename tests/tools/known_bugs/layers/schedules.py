@@ -83,13 +83,14 @@ def machines_for(row: str) -> list[str]:
 
 def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
     """Let every machine tell schedules in turn, with *looks_at* in place of what it has."""
-    steps, turn, names = 0, 0, machines_for(row)
-    while not budget.is_empty(steps):
+    steps, names = 0, machines_for(row)
+    for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
         steps += taken
-        turn += 1
         if found is not None:
-            return Outcome(*judge(found), steps, budget.spent())
+            return Outcome(*judge(found), steps, budget.spent(), turn)
+        if budget.is_empty(steps):
+            break
     return Outcome(Verdict.SURVIVED, "", steps, budget.spent())
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from tests.tools.core_simulator.running import Finding, Judge, Tally, run
 from tests.tools.known_bugs.layers.budget import Budget
@@ -15,10 +15,10 @@ def look(row: str, budget: Budget) -> Outcome:
     """Simulate until a property does not hold, or does not come to hold once all is healed."""
     steps = 0
     try:
-        for found, taken in simulated(Judge.INVARIANTS):
+        for seed, found, taken in simulated(Judge.INVARIANTS, budget.seeds(FIRST_SEED)):
             steps += taken
             if found is not None:
-                return Outcome(Verdict.KILLED, found.broken, steps, budget.spent())
+                return Outcome(Verdict.KILLED, found.broken, steps, budget.spent(), seed)
             if budget.is_empty(steps):
                 break
     except Exception as error:  # noqa: BLE001 - whatever it is, it is judged
@@ -26,11 +26,9 @@ def look(row: str, budget: Budget) -> Outcome:
     return Outcome(Verdict.SURVIVED, "", steps, budget.spent())
 
 
-def simulated(judge: Judge) -> Iterator[tuple[Finding | None, int]]:
-    """What each simulation of the seeds from `FIRST_SEED` on has found, and its steps."""
-    seed = FIRST_SEED
-    while True:
+def simulated(judge: Judge, seeds: Iterable[int]) -> Iterator[tuple[int, Finding | None, int]]:
+    """Simulate each of *seeds*, and yield the seed, what was found, and the number of steps."""
+    for seed in seeds:
         tally = Tally()
         found = run(seed, 0, judge, tally=tally)
-        yield found, tally.steps
-        seed += 1
+        yield seed, found, tally.steps
