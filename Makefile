@@ -1,6 +1,6 @@
 # Development tasks. Run `make` with no target to list them.
 #
-# Every target that needs the virtual environment creates it first, so no other setup is needed.
+# Each target first installs what it needs into .venv, so no other setup is needed.
 
 SHELL := /bin/bash
 PYTHON ?=
@@ -12,7 +12,8 @@ ARGS ?=
 CYCLES ?= 100
 IMAGES ?= 20000
 FOR ?= 10m
-JOBS ?= 6
+JOBS ?= 4
+CORES ?= 2
 PROFILE ?= fresh
 CPU ?= 300
 WORLD ?= all
@@ -29,22 +30,32 @@ INSTALL ?=
 QUICK_STATES := 20000
 DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-11s %s\n", $$1, $$2 }'
 
-# Test files that have a make target of their own.
+# `make quick` runs these tests, except for those that are marked `slow` or `deep`.
+IN_MEMORY := tests/core
+
+# `make properties` runs the deep tests in these paths. They must not depend on real time.
+COMPUTING := $(addprefix tests/,codec core detection driver kv proof properties scripts site spec tools) \
+	$(addprefix tests/jepsen_lite/,catalogue checkers history replay simulation test_canaries.py) \
+	$(wildcard tests/machine/test_generated_*.py) tests/store/test_damage.py \
+	$(addprefix tests/playground/test_,api.py lessons.py moves.py safety.py stories.py)
+
+# The deep tests in these paths have a target of their own. `make realtime` runs all the others.
 HOSTILE := tests/http/test_hostile.py tests/runtime/test_hostile_frames.py tests/tls/test_hostile_callers.py
 NAMESPACES := tests/jepsen_lite/test_links_set_down.py tests/test_production.py
 PATRONI := tests/test_patroni.py
 BROWSER_TESTS := tests/playground/test_browser.py
 DASK := tests/jepsen_lite/campaign/test_dask.py
 EMBEDDINGS := tests/embeddings tests/conformance
+OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS)
 
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest test chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test realtime chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
 
 # The targets that `make help` lists first.
-EVERYDAY := test pytest format chaos site
+EVERYDAY := quick test format chaos site
 
 help: ## list the targets
 	@echo "Everyday targets:"
@@ -52,141 +63,155 @@ help: ## list the targets
 	@printf '\nOther targets:\n'
 	@grep -v $(foreach target,$(EVERYDAY),-e '^$(target):') Makefile | $(DESCRIBE)
 
-venv: ## create or update the virtual environment in .venv (PYTHON=)
-	@PYTHON="$(PYTHON)" .ci/venv
+venv: with-dev ## create or update .venv, with all development tools (PYTHON=)
 
-constraints: venv ## update the pinned versions in constraints.txt after a change to the dependencies (ARGS=--upgrade for all)
+# `with-NAME` installs the extra NAME of pyproject.toml, and the extra `test` before it.
+.PHONY: with-test
+with-test:
+	@PYTHON="$(PYTHON)" .ci/venv test
+
+with-%: with-test
+	@PYTHON="$(PYTHON)" .ci/venv $*
+
+constraints: with-test ## update the pinned versions in constraints.txt after a change to the dependencies (ARGS=--upgrade for all)
 	@# The three extra names are the installer and the build backend.
 	printf '%s\n' uv hatchling editables | $(BIN)/uv pip compile --quiet pyproject.toml - --all-extras --universal \
 		--python-version 3.11 --no-annotate --custom-compile-command 'make constraints' -o constraints.txt $(ARGS)
 
-format: venv ## format the code and apply ruff's automatic fixes
+format: with-test ## format the code and apply ruff's automatic fixes
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
-lint: venv ## check the formatting and run the linter
+lint: with-test ## check the formatting and run the linter
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 
-types: venv ## type-check the source with mypy in strict mode
+types: with-test ## type-check the source with mypy in strict mode
 	$(BIN)/mypy
 
-contracts: venv ## check the import rules in pyproject.toml
+contracts: with-test ## check the import rules in pyproject.toml
 	$(BIN)/lint-imports --no-logo
 
-pytest: venv ## run only the tests, in JOBS= processes (most tests spend their time waiting)
+pytest: with-test ## run only the tests, in JOBS= processes (most tests spend their time waiting)
 	@# Compile the tests once, so that each worker need not. The real run reports any errors.
 	@[ -d tests/core/__pycache__ ] || $(BIN)/python -m pytest --collect-only -qq >/dev/null || true
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
-test: venv ## run all required checks: formatting, lint, types, import rules and tests
+quick: with-test ## run the tests that need no process and no port, in under half a minute
+	$(BIN)/python -m pytest -q -p tests.quick -n $(CORES) --dist worksteal -m 'not deep and not slow' $(IN_MEMORY) $(ARGS)
+
+test: with-test ## run all required checks: formatting, lint, types, import rules and tests
 	@$(MAKE) --no-print-directory -j 2 lint types contracts pytest
 
-chaos: venv ## run five real nodes under faults and check the history (SEED=, TIME_LIMIT=, NODES=)
+chaos: with-test ## run five real nodes under faults and check the history (SEED=, TIME_LIMIT=, NODES=)
 	$(BIN)/jepsen-lite run --nodes $(NODES) --time-limit $(TIME_LIMIT) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-campaign: venv ## run simulated chaos tests seed after seed; report failures and situations never reached (FOR=, SEED=)
+campaign: with-test ## run simulated chaos tests seed after seed; report failures and situations never reached (FOR=, SEED=)
 	$(BIN)/jepsen-lite campaign --simulated --jobs 2 --for $(FOR) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-dask: venv ## check that a campaign on a Dask cluster equals a local one, and survives the death of workers
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --constraints constraints.txt --requirements pyproject.toml --extra dask
+dask: with-dask ## check that a campaign on a Dask cluster equals a local one, and survives the death of workers
 	$(BIN)/python -m pytest -m deep $(DASK) $(ARGS)
 
-canaries: venv ## check that each planted bug is caught by the check meant to catch it (SEED=)
+canaries: with-test ## check that each planted bug is caught by the check meant to catch it (SEED=)
 	$(BIN)/python -m jepsen_lite.canaries $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-kills: venv ## check that kill -9 never loses or repeats an acknowledged write (CYCLES=)
+kills: with-test ## check that kill -9 never loses or repeats an acknowledged write (CYCLES=)
 	$(BIN)/python -m jepsen_lite.kills --cycles $(CYCLES) $(ARGS)
 
-powerloss: venv ## check that a power loss never loses an acknowledged write or keeps a node from starting (SEED=, IMAGES=)
+powerloss: with-test ## check that a power loss never loses an acknowledged write or keeps a node from starting (SEED=, IMAGES=)
 	$(BIN)/python -m tests.tools.power_loss --images $(IMAGES) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-checker: venv ## check that the linearizability checker agrees with brute force on every small history
+checker: with-test ## check that the linearizability checker agrees with brute force on every small history
 	$(BIN)/python -m tests.jepsen_lite.checkers.exhaustive
 
-properties: venv ## run the slow tests, and check that breaking each rule of the core fails that rule's test
-	$(BIN)/python -m pytest -n 4 --dist worksteal -m deep $(addprefix --ignore=,$(HOSTILE) $(NAMESPACES) \
-		$(PATRONI) $(DASK) $(BROWSER_TESTS) $(EMBEDDINGS)) $(ARGS)
+properties: with-proof with-spec ## run the CPU-bound deep tests, and check that breaking each rule of the core fails that rule's test
+	$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m deep $(COMPUTING) $(addprefix --ignore=,$(OWN_TARGET)) $(ARGS)
 
-coverage: venv ## check that the core's tests reach every branch of the core through step() and recover() alone
+realtime: with-etcd3gw with-targets ## run the deep tests that depend on real time: clusters, commands, browsers and trio
+	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m deep tests $(addprefix --ignore=,$(COMPUTING) $(OWN_TARGET)) $(ARGS)
+
+coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone
 	HYPOTHESIS_PROFILE=brief $(BIN)/python -m coverage run -m pytest -q tests/core \
 		--ignore tests/core/test_every_message.py --ignore tests/core/test_patches.py $(ARGS)
 	$(BIN)/python -m coverage report
 
-mutation: venv ## check that the tests catch at least 90% of small mutations (PART=core|checkers|evidence, SEED=, COUNT=)
+mutation: with-mutation ## check that the tests catch at least 90% of small mutations (PART=core|checkers|evidence, SEED=, COUNT=)
 	$(BIN)/python -m tests.tools.mutmut --part $(PART) --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-schedules: venv ## test the core on random event schedules, with a new seed or with many examples (PROFILE=fresh|long)
+schedules: with-test ## test the core on random event schedules, with a new seed or with many examples (PROFILE=fresh|long)
 	HYPOTHESIS_PROFILE=$(PROFILE) $(BIN)/python -m pytest -n 2 -m "" tests/properties/test_any_schedule.py $(ARGS)
 
-simulation: venv ## run the simulators of the core, of nodes and of clients (SEED=, CPU= seconds for each)
+simulation: with-test ## run the simulators of the core, of nodes and of clients (SEED=, CPU= seconds for each)
 	$(BIN)/python -m tests.tools.core_simulator --cpu $(CPU) $(if $(SEED),--seed $(SEED)) $(ARGS)
 	$(BIN)/python -m tests.tools.node_simulator --alone --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 	$(BIN)/python -m tests.tools.node_simulator --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 	$(BIN)/python -m tests.tools.client_simulator --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 
-worlds: venv ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)
+worlds: with-test ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)
 	$(BIN)/python -m tests.tools.state_explorer --world $(WORLD) --bound $(BOUND) $(ARGS)
 
-spec: venv ## model-check the TLA+ specification, and check that removing a rule makes it fail (QUICK=1)
+spec: with-spec ## model-check the TLA+ specification, and check that removing a rule makes it fail (QUICK=1)
 	$(BIN)/huffleraft spec check --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
 	$(BIN)/huffleraft spec mutants --checked --jobs 2 $(if $(QUICK),--quick) $(ARGS)
 	$(BIN)/huffleraft spec simulate everything --depth 1000 --seed 2 --behaviours $(if $(QUICK),10,30) $(ARGS)
 
-spec-deep: venv ## model-check the deep tier, which has millions of states and is not part of CI
+spec-deep: with-spec ## model-check the deep tier, which has millions of states and is not part of CI
 	$(BIN)/huffleraft spec check --deep --jobs 2 $(ARGS)
 
-proof: venv ## check the proof that the protocol is safe for any number of servers, and that it needs every rule (SEED=)
+proof: with-proof ## check the proof that the protocol is safe for any number of servers, and that it needs every rule (SEED=)
 	$(BIN)/python -m spec.proof $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-traces: venv ## check traces of the core, from simulations and real processes, against the TLA+ specification (TRACES=)
+traces: core-traces node-traces ## check both kinds of trace against the TLA+ specification
+
+core-traces: with-spec ## check traces of simulated cores against the TLA+ specification (TRACES=)
 	$(BIN)/python -m tests.tools.trace_check --count $(TRACES) --jobs 2 --each-action $$(($(TRACES) / 20)) \
 		--each-rare $$(($(TRACES) / 10))
+
+node-traces: with-spec ## check traces of real nodes against the TLA+ specification
 	$(BIN)/jepsen-lite run --trace --time-limit 15 --runs runs/traced || [ $$? -eq 2 ]
 	$(BIN)/huffleraft spec trace runs/traced/latest/nodes --most 100 --at-least 50 --jobs 2
 
-mutants: venv ## check that the tests catch known bugs of Raft implementations and accept harmless changes (BUG=, LAYER=, TIER=1)
+mutants: with-test ## check that the tests catch known bugs of Raft implementations and accept harmless changes (BUG=, LAYER=, TIER=1)
 	$(BIN)/python -m tests.tools.known_bugs --bug $(BUG) --layer $(LAYER) --tier $(TIER) $(ARGS)
 
-clientbugs: venv ## check that a general check catches each planted bug in locks, watches and retries
+clientbugs: with-test ## check that a general check catches each planted bug in locks, watches and retries
 	$(BIN)/python -m tests.tools.client_simulator.planted_bugs $(ARGS)
 
-hostile: venv ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
+hostile: with-fuzzing ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
 	HUFFLERAFT_FRAMES=$(FRAMES) $(BIN)/python -m pytest -m deep $(HOSTILE) $(ARGS)
 
-namespaces: venv ## in network namespaces, check linearizability while links are down, and the procedures in docs/operate/deploy.md
+namespaces: with-test ## in network namespaces, check linearizability while links are down, and the procedures in docs/operate/deploy.md
 	$(BIN)/python -m pytest -m deep $(NAMESPACES) $(ARGS)
 
-patroni: venv ## check that PostgreSQL under Patroni loses no commit when the primary or the huffleraft leader dies
+patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit when the primary or the huffleraft leader dies
 	$(BIN)/python -m pytest -m deep $(PATRONI) $(ARGS)
 
-targets: venv ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL, and no others (SEED=, QUICK=1)
+targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL, and no others (SEED=, QUICK=1)
 	$(BIN)/python -m tests.tools.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-detection: venv ## measure how often the default run of the chaos suite catches each bug of a small Raft service; not part of CI (JOBS=)
+detection: with-test ## measure how often the default run of the chaos suite catches each bug of a small Raft service; not part of CI (JOBS=)
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)
 
-embeddings: venv ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)
+embeddings: with-embeddings ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)
 	$(BIN)/python -m pytest -n 4 --dist worksteal -m "" $(EMBEDDINGS) $(ARGS)
 	$(BIN)/python -m tests.tools.interpreters $(if $(INSTALL),--install $(INSTALL))
 
-site: venv ## build the book, the playground, the guides and the API reference in build/site (needs npm)
+site: with-site ## build the book, the playground, the guides and the API reference in build/site (needs npm)
 	$(BIN)/python -m docs.site
 
-playground: venv ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --constraints constraints.txt --requirements pyproject.toml --extra browser
+playground: with-browser ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)
 	$(BIN)/python -m pytest -m deep $(BROWSER_TESTS) $(ARGS)
 
-wheel: venv ## check that the wheel installs in an empty environment, serves requests and passes the core's tests
+wheel: with-test ## check that the wheel installs in an empty environment, serves requests and passes the core's tests
 	$(BIN)/python .ci/wheel.py
 
-newest: venv ## run the version-sensitive tests with the newest Python installed on this machine
+newest: with-test ## run the version-sensitive tests with the newest Python installed on this machine
 	$(BIN)/python .ci/newest.py
 
-lowest: venv ## run the library-sensitive tests with the lowest dependency versions that pyproject.toml allows
+lowest: with-test ## run the library-sensitive tests with the lowest dependency versions that pyproject.toml allows
 	$(BIN)/uv venv --quiet --clear --python $(BIN)/python build/lowest
 	$(BIN)/uv pip install --quiet --python build/lowest --resolution lowest-direct --editable '.[trio]'
-	$(BIN)/uv pip install --quiet --python build/lowest --editable '.[dev]'
+	$(BIN)/uv pip install --quiet --python build/lowest --editable '.[test]'
 	HYPOTHESIS_PROFILE=brief build/lowest/bin/python -m pytest -n $(JOBS) -W default \
 		tests/client tests/raftstore tests/tls tests/http/test_http_protocol.py tests/http/test_framing.py \
 		tests/runtime/test_clusters.py \

@@ -73,7 +73,7 @@ def pytest_collection_finish() -> None:
 def anyio_backend(request: pytest.FixtureRequest) -> object:
     """Run each asynchronous test on asyncio and on trio.
 
-    The trio run is marked `deep`, so only `make properties` runs it. Folders in which both event
+    The trio run is marked `deep`, so `make test` leaves it out. Folders in which both event
     loops matter most override this fixture.
     """
     return request.param

@@ -15,7 +15,6 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # A test that needs a missing program, such as etcd, is skipped in this job.
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 30
@@ -34,10 +33,14 @@ jobs:
 
   # .ci/run installs Debian packages and creates network namespaces, so it runs as root in a
   # privileged container.
-  all-stages:
+  group:
     if: github.event_name != 'pull_request'
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [tests, core, spec, chaos, packaging]
     container:
       image: python:3.11-bookworm
       options: --init --privileged
@@ -46,5 +49,4 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - run: apt-get update -qq && apt-get install -y -qq iproute2
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.group }}
