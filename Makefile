@@ -31,7 +31,8 @@ QUICK_STATES := 20000
 DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-11s %s\n", $$1, $$2 }'
 
 # `make quick` runs these tests, except for those that are marked `slow` or `deep`.
-IN_MEMORY := tests/core
+IN_MEMORY := $(addprefix tests/,client codec core driver http kv runtime) \
+	$(addprefix tests/jepsen_lite/,catalogue checkers history)
 
 # `make properties` runs the deep tests in these paths. They must not depend on real time.
 COMPUTING := $(addprefix tests/,codec core detection driver kv proof properties scripts site spec tools) \

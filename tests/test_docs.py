@@ -314,6 +314,7 @@ LENIENCE = '# mypy: disable-error-code="exhaustive-match"'
 """Turns off a check that the project adds to `mypy --strict`."""
 
 
+@pytest.mark.deep
 @pytest.mark.skipif(
     not (ROOT / ".mypy_cache").exists(), reason="`make types` has not run here, so this takes long"
 )

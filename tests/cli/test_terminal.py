@@ -46,6 +46,7 @@ def run(*args: str, env: dict[str, str] | None = None) -> subprocess.CompletedPr
     )
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("args", HELP, ids=" ".join)
 def test_help_waits_for_no_library_that_only_a_node_needs(args: list[str]) -> None:
     """What costs time is what is imported, and that can be counted on any machine."""
@@ -81,6 +82,7 @@ def imported(args: list[str]) -> tuple[str, set[str]]:
     return code, set(modules)
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("args", [["--help"], ["inspect", "verify", "no-such-place"]])
 def test_a_pipe_sees_no_colours(args: list[str]) -> None:
     told = run("-m", "huffleraft", *args, env={"TERM": "xterm-256color", "FORCE_COLOR": ""})
@@ -89,6 +91,7 @@ def test_a_pipe_sees_no_colours(args: list[str]) -> None:
     assert "\x1b" not in told.stdout + told.stderr
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("no_color", ["", "1"])
 def test_no_color_is_obeyed_on_a_terminal(no_color: str, tmp_path: Path) -> None:
     """`dev` colours the names of its nodes, unless NO_COLOR says not to."""
@@ -116,6 +119,7 @@ def test_no_color_is_obeyed_on_a_terminal(no_color: str, tmp_path: Path) -> None
     assert coloured == (no_color == ""), told.decode("utf-8", "replace")
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "shell,said", [("bash", "COMPREPLY"), ("zsh", "#compdef huffleraft"), ("fish", "--no-files")]
 )

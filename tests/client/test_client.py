@@ -12,7 +12,7 @@ from tests.client.bad_nodes import unused_address
 from tests.client.both_clients import PINNED, SWIFT, Connect
 from tests.http.server import open_server
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("key", ["a", "a/b", "..", ".", "a%2Fb", "ä\n?#&", " ", "\x00"])

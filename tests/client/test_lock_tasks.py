@@ -20,7 +20,7 @@ from tests.http.access.test_revocation import TOKEN, change, rules
 from tests.http.access.wire import Call, exchange, open_node
 from tests.raftstore.stores import PATIENCE
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 TTL = 600
 NO_WATCHES = HttpSettings(streams=0)

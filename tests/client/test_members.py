@@ -10,7 +10,7 @@ from tests.client.bad_nodes import LOST, bad_node, said
 from tests.client.both_clients import HASTY, PINNED, SWIFT, AnyClient, Connect
 from tests.http.server import open_server
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 HERE = "127.0.0.1:2"
 

@@ -18,7 +18,7 @@ from tests.http.server import Server, open_server
 from tests.tls import certificates
 from tests.tls.test_credentials import put, tls
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 RIGHTS = """
 [callers.alice]

@@ -14,7 +14,7 @@ from tests.client.both_clients import HASTY, SWIFT, AnyClient, Connect
 from tests.http.server import open_server
 from tests.http.single_node import SingleNodeStore
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 async def test_a_definite_refusal_is_tried_again_until_the_time_is_up(connect: Connect) -> None:

@@ -30,6 +30,7 @@ def address():
         yield store.address
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group, words", COMMANDS, ids=[words for _, words in COMMANDS])
 def test_a_missing_ca_is_named(address, monkeypatch, group, words):
     monkeypatch.setattr(security, "_given", [])

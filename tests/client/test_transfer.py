@@ -12,7 +12,7 @@ from tests.client.both_clients import HASTY, PINNED, SWIFT, Connect
 from tests.client.test_members import HERE
 from tests.http.server import Server, open_server
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 def with_n2(server: Server) -> None:

@@ -138,6 +138,7 @@ def compare_all(longest: int, terms: tuple[int, ...], *, snapshots: bool) -> Non
     assert outcomes == {(False, False), (True, False), (True, True)}
 
 
+@pytest.mark.slow
 def test_appends_follow_the_figure_for_logs_of_three_entries() -> None:
     compare_all(3, (TERM,), snapshots=False)
 

@@ -18,6 +18,7 @@ def test_every_patch_is_killed_by_the_test_named_after_its_rule() -> None:
     assert run.returncode == 0, f"{' '.join(command)}\n{run.stdout}{run.stderr}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "old,new",
     [

@@ -13,6 +13,7 @@ REACHED = {
 }
 
 
+@pytest.mark.slow
 def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
 

@@ -11,7 +11,7 @@ from huffleraft.kv.limits import VALUE_BYTES_MAX
 from tests.http.callers import Callers
 from tests.http.server import Server, open_server, response
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 @pytest.fixture

@@ -21,6 +21,7 @@ pytestmark = [
     pytest.mark.skipif(
         CURL is None and os.environ.get("HUFFLERAFT_CI") != "1", reason="there is no curl here"
     ),
+    pytest.mark.slow,
 ]
 
 OFFER = ("-H", "Connection: Upgrade, HTTP2-Settings", "-H", "Upgrade: h2c")

@@ -131,6 +131,7 @@ async def test_alerts_are_raised_on_metrics_that_are_served() -> None:
     assert named <= set(re.findall(r"\bhuffleraft_\w+", page))
 
 
+@pytest.mark.deep
 @pytest.mark.skipif(which("promtool") is None, reason="promtool is not installed")
 @pytest.mark.parametrize(
     "command, file", [("check", ALERTS), ("test", Path(__file__).with_name("alerts_test.yml"))]
@@ -150,6 +151,7 @@ async def test_several_nodes_of_one_program_count_apart() -> None:
     assert not (await scraped(second))["huffleraft_http_requests"].samples
 
 
+@pytest.mark.slow
 def test_a_node_tells_what_it_is_and_what_happened_to_it(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         assert ask("PUT", f"http://{address}/v1/kv/a", b"1")[0] == 200
@@ -171,6 +173,7 @@ def test_a_node_tells_what_it_is_and_what_happened_to_it(tmp_path: Path) -> None
     assert disk["write_ahead_log"] > 0
 
 
+@pytest.mark.slow
 async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     """One of two founders, alone: what it sends meets no link."""
     founders = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}

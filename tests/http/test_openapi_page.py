@@ -43,6 +43,7 @@ async def test_every_operation_stands_there_with_its_parameters_and_answers() ->
             assert one["description"].replace("`", "") in shown(section)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     shutil.which("curl") is None and "HUFFLERAFT_CI" not in os.environ, reason="there is no curl"
 )
@@ -67,6 +68,7 @@ def test_text_stays_text() -> None:
     assert _text("`<b>` & <i>") == "<code>&lt;b&gt;</code> &amp; &lt;i&gt;"
 
 
+@pytest.mark.deep
 async def test_in_a_browser_the_lines_name_the_node_that_serves_the_page(tmp_path: Path) -> None:
     async with open_server() as server:
         url = f"http://{server.address}/v1/openapi.html"

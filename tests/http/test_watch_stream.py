@@ -21,7 +21,7 @@ from huffleraft.service.coordination import Coordination
 from huffleraft.store.memory import MemoryDisk
 from tests.raftstore.stores import PATIENCE
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 class Watcher:

@@ -49,6 +49,7 @@ async def test_a_page_is_small_and_may_load_and_run_nothing_else(path: str, size
     assert not re.findall(rb"(?:src|href)=.?(?!data:)\w", told.body)
 
 
+@pytest.mark.deep
 async def test_a_browser_shows_who_leads_and_what_the_node_knows(
     store: RaftStore, tmp_path: Path
 ) -> None:
@@ -61,6 +62,7 @@ async def test_a_browser_shows_who_leads_and_what_the_node_knows(
     assert f"this node, {store.address}" in page
 
 
+@pytest.mark.deep
 async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
     tmp_path: Path,
 ) -> None:
@@ -75,6 +77,7 @@ async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
     assert "n1" not in page
 
 
+@pytest.mark.slow
 async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_in_the_clear(
     tmp_path: Path,
 ) -> None:

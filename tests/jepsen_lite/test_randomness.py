@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from jepsen_lite.randomness import derive_rng
 
 
+@pytest.mark.deep
 @given(st.integers(0, 2**64), st.text(max_size=8))
 def test_the_same_seed_and_path_throw_the_same(seed: int, path: str) -> None:
     assert derive_rng(seed, path).random() == derive_rng(seed, path).random()

@@ -40,6 +40,7 @@ def run(seed):
     anyio.run(run_replicas, Random(seed), ENTRIES)
 
 
+@pytest.mark.slow
 @settings(  # no shrinking: a smaller seed is not a simpler case
     max_examples=settings().max_examples // 2, phases=[Phase.reuse, Phase.generate]
 )
@@ -49,6 +50,7 @@ def test_results_reads_and_watches_are_those_of_the_model(seed):
         run(seed)
 
 
+@pytest.mark.slow
 def test_a_few_runs_reach_every_limit():
     REACHED.clear()
     with small_limits():

@@ -65,6 +65,7 @@ async def lead(store: SqliteStore | MemoryStore, one: KvStateMachine, log: list[
             await one.flush()
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(logs(), logs(), st.integers(0, 6), kinds, kinds, st.booleans())
@@ -103,6 +104,7 @@ def test_a_receiver_has_its_senders_state_hash_and_keeps_it(
         anyio.run(scenario, Path(directory))
 
 
+@pytest.mark.deep
 @pytest.mark.anyio
 async def test_a_restore_that_is_cancelled_is_done_or_not_done(tmp_path: Path) -> None:
     """Jobs of the store take turns, so each write beside the restore lets it go one step."""

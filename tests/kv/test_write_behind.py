@@ -76,6 +76,7 @@ steps = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(logs(), steps)
 def test_flushes_failures_and_crashes_leave_the_state_of_the_log(
     log: list[Entry], steps: list[tuple[str, object]]
@@ -129,6 +130,7 @@ async def flush(one: KvStateMachine, rows: MemoryRows, end: str) -> None:
 # Many tasks.
 
 
+@pytest.mark.deep
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=3 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(
@@ -194,6 +196,7 @@ def test_reads_flushes_and_hashes_beside_apply_see_whole_batches(
 # Sessions at their limit.
 
 
+@pytest.mark.slow
 @settings(  # each is slow
     max_examples=1 + settings().max_examples // 8, phases=set(Phase) - {Phase.explain, Phase.shrink}
 )

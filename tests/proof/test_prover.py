@@ -43,10 +43,12 @@ def test_the_command_names_the_step_that_needs_a_rule(capsys):
     assert "Proved for" not in output.out
 
 
+@pytest.mark.deep
 def test_every_rule_has_a_counterexample():
     assert set(prover.rules()) == set(COUNTEREXAMPLES)
 
 
+@pytest.mark.deep
 def test_a_step_fails_at_the_limit():
     step = lemma_step(lemmas.quorums_overlap)
     work = step.check()
@@ -54,11 +56,13 @@ def test_a_step_fails_at_the_limit():
     assert step.check(limit=work // 2) is None
 
 
+@pytest.mark.deep
 def test_the_facts_of_an_action_are_not_contradictory():
     for step in prover.action_steps([protocol.restart]):
         assert replace(step, goal=z3.BoolVal(False)).check(limit=20_000) is None, step.name
 
 
+@pytest.mark.deep
 def test_a_false_lemma_is_not_proved(monkeypatch):
     def logs_never_diverge(s, one: Entry, other: Entry):
         return one.contains(other) | other.contains(one)
@@ -67,6 +71,7 @@ def test_a_false_lemma_is_not_proved(monkeypatch):
     assert lemma_step(logs_never_diverge).check() is None
 
 
+@pytest.mark.deep
 def test_a_lemma_cannot_use_itself(monkeypatch):
     circular = {theorems.log_matching: outline.Lemma((theorems.log_matching,))}
     monkeypatch.setattr(prover, "LEMMAS", circular)
@@ -74,12 +79,14 @@ def test_a_lemma_cannot_use_itself(monkeypatch):
         list(prover.lemma_steps())
 
 
+@pytest.mark.deep
 def test_a_theorem_cannot_be_left_out(monkeypatch):
     monkeypatch.delitem(outline.LEMMAS, theorems.state_machine_safety)
     with pytest.raises(ValueError, match="does not prove state_machine_safety"):
         next(prover.steps())
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "arguments, message",
     [

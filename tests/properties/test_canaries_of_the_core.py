@@ -68,6 +68,7 @@ def run_canary(canary: Arguments) -> str:
     return run.stdout.splitlines()[-1]
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("canary,broken", CAUGHT, ids=name)
 def test_a_planted_bug_is_caught(canary: Arguments, broken: str) -> None:
     line = run_canary(canary)

@@ -76,6 +76,7 @@ ROUND = replace(COMMIT, read_round=1)
 OTHER = a_message("n1", 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sent,heard",
     [

@@ -42,6 +42,7 @@ async def is_silent(stream: SocketStream) -> None:
         await stream.receive()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "answer",
     [

@@ -25,6 +25,8 @@ from tests.runtime.hostile import Forge
 from tests.runtime.judge import Judge
 from tests.seed import SEED, told_how_to_repeat
 
+pytestmark = pytest.mark.slow
+
 FEW = 1_000
 MANY = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000)
 CALLER = "n4"

@@ -31,7 +31,7 @@ from tests.runtime.peers import (
     until_closed,
 )
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 class Log(logging.Handler):

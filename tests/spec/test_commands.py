@@ -55,6 +55,7 @@ def test_a_sound_model_has_the_counts_recorded(
     assert (copy / "counts.json").read_text() == (COUNTERS / "counts.json").read_text()
 
 
+@pytest.mark.deep
 def test_a_counterexample_names_its_actions(copy: Path, capsys: pytest.CaptureFixture[str]) -> None:
     change(copy / "Counters.tla", "/\\ log' = SelectSeq", "/\\ log' = log \\* SelectSeq")
 
@@ -116,6 +117,7 @@ def test_without_java_one_sentence_says_what_to_install(
     assert (out, len(err.splitlines())) == ("", 1)
 
 
+@pytest.mark.deep
 def test_an_unknown_name_is_told_with_the_known(
     copy: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -48,6 +48,7 @@ def test_a_trace_that_is_not_allowed_is_explained(
     assert err == "huffleraft: the specification does not allow 1 of 1 traces\n"
 
 
+@pytest.mark.deep
 def test_too_few_traces_are_no_success(
     trace: Path, tlc: Tools, capsys: pytest.CaptureFixture[str]
 ) -> None:

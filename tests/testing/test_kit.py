@@ -129,6 +129,7 @@ def disk_under(broken: type[Altered], *, boots: bool = True) -> Callable[[], Dis
     return Broken
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "broken,promise",
     [

@@ -17,7 +17,7 @@ from tests.http.server import open_server
 from tests.tls import certificates
 from tests.tls.test_credentials import tls
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 KEY, TOKEN = "shop/a/price", "shop.test"
 BY_TOKEN = f'token-sha256 = "{hash_token(TOKEN.encode())}"'

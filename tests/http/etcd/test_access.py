@@ -18,7 +18,7 @@ from tests.http.etcd.stories import ALL, Document, Teller, b
 from tests.raftstore.stores import CALM, PATIENCE, free_addresses
 from tests.tls import certificates
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from tests.http.test_metrics import families
 from tests.raftstore.test_levels import unpacked
 from tests.seed import SEED, told_how_to_repeat
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 async def test_numbers_are_signed_64_bit_integers_and_base64_may_have_line_breaks() -> None:

@@ -16,7 +16,7 @@ from tests.http.etcd.stories import ALL, Document, Teller, b
 from tests.raftstore.stores import CALM, PATIENCE, SWIFT, stores
 from tests.raftstore.test_levels import unpacked
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
 @pytest.fixture

@@ -26,6 +26,7 @@ from tests.jepsen_lite.checkers.wrong_rules import WRONG_RULES, wrong_search
 SEED = 20_260_101
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("length", [1, 2, 3])
 def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_calls(
     length: int,
@@ -112,6 +113,7 @@ def test_a_long_linearizable_history_takes_about_one_node_a_write(load: Load) ->
     assert replay(calls, outcome.order) is None
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "load",
     [
@@ -131,6 +133,7 @@ def test_a_stale_read_in_a_long_history_is_found_within_few_nodes(load: Load) ->
     assert outcome.nodes < 20 * load.calls
 
 
+@pytest.mark.slow
 def test_a_history_deeper_than_the_interpreters_stack_is_judged() -> None:
     depth = 20_000
     # Every read is of the first value, so nothing can be forgotten on the way.

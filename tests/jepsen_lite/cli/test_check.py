@@ -65,6 +65,7 @@ def burdened(key: str) -> bytes:
     )
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "lines,options,code,said",
     [

@@ -33,6 +33,7 @@ from tests.jepsen_lite.cluster.three import PATIENCE, all_agree, stand_ins
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.deep
 async def test_a_cluster_starts_elects_and_stops_in_good_order(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(), tmp_path) as cluster:
         await cluster.ready(within=PATIENCE)
@@ -144,6 +145,7 @@ async def test_a_node_that_never_says_ready_is_not_left_running(tmp_path: Path) 
     assert is_gone(started.pid)
 
 
+@pytest.mark.deep
 async def test_the_run_folder_tells_of_every_process_and_every_poll(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(2), tmp_path) as cluster:
         await cluster.ready(within=PATIENCE)

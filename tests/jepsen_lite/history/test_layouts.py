@@ -98,6 +98,7 @@ def test_what_is_no_edn_is_refused(text: bytes) -> None:
     assert refusal_of(text + b"\n").startswith("line 1: expected one EDN map: ")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("indent", [None, 1])
 def test_a_history_of_any_length_may_be_one_list(indent: int | None) -> None:
     """Longer than what is read at a time, with records that are longer than that as well."""
@@ -110,6 +111,7 @@ def test_a_history_of_any_length_may_be_one_list(indent: int | None) -> None:
     assert all(one.completion is not None for one in history.operations)
 
 
+@pytest.mark.slow
 def test_wherever_a_kill_tears_the_last_line_it_is_left_out_and_the_verdict_says_so() -> None:
     """So that a read of 3, which nobody wrote, is either judged or told not to be."""
     whole = text_of((*SOUND, invoke(1, "read")))

@@ -305,6 +305,7 @@ def test_a_field_that_is_missing_is_named(name: str) -> None:
     assert refusal("register", wrong) == f"line 1: the field '{name}' is missing"
 
 
+@pytest.mark.slow
 def test_what_is_just_within_the_bounds_is_taken() -> None:
     nested = b"[" * (NESTING_MAX - 1) + b"]" * (NESTING_MAX - 1)
     many = b"[" + b",".join([b"[]"] * 100) + b"]"

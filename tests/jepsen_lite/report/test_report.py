@@ -132,6 +132,7 @@ def test_a_run_that_left_nothing_is_still_reported(tmp_path: Path) -> None:
     assert "<dt>operations</dt><dd>0</dd>" in page
 
 
+@pytest.mark.deep
 def test_a_browser_opens_it_without_an_error_or_a_request(tmp_path: Path) -> None:
     page = write_report(make_run(tmp_path / "run", stale_read(seen="old")))
     net_log = tmp_path / "net.json"
@@ -149,6 +150,7 @@ def test_a_browser_opens_it_without_an_error_or_a_request(tmp_path: Path) -> Non
     assert not asked
 
 
+@pytest.mark.deep
 def test_on_a_phone_the_page_fits_and_drawings_scroll_at_a_size_that_can_be_read(
     tmp_path: Path, false_page: str
 ) -> None:

@@ -96,6 +96,7 @@ def broken_disks(plan: Plan, _folder: Path) -> Schedule:
     return Schedule(process_count(plan.nodes + 1), break_disks)
 
 
+@pytest.mark.deep
 def test_a_node_ends_when_its_disk_fails_and_comes_back_with_all_it_acknowledged(
     tmp_path: Path,
 ) -> None:
@@ -109,6 +110,7 @@ def test_a_node_ends_when_its_disk_fails_and_comes_back_with_all_it_acknowledged
     assert all(one.bit.gone == dict.fromkeys(one.target, DISK_FAILED) for one in ends)
 
 
+@pytest.mark.deep
 def test_what_only_real_processes_can_do_is_refused(tmp_path: Path) -> None:
     for options, words in (
         (("--simulated", "--tls"), "--simulated cannot be combined with --tls or --trace"),

@@ -75,6 +75,7 @@ def digest(seed: int) -> str:
     return told.hexdigest()
 
 
+@pytest.mark.deep
 def test_a_seed_gives_the_same_run_in_any_process() -> None:
     script = "from tests.tools.core_simulator.test_simulation import digest; print(digest(7))"
     others = [

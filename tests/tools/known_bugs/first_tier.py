@@ -1,4 +1,4 @@
-"""The part of the kill matrix that CI runs: the worst bugs, some outside the core, and all controls.
+"""The sample of the kill matrix for CI: the worst bugs, some outside the core, and all controls.
 
 Limits count steps of the core, so a slow machine takes longer and gets the same results. Each bug
 starts with the layers and seeds that caught it when the matrix was last measured.

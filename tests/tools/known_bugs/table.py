@@ -49,8 +49,8 @@ the check that failed, its seed, the number of steps, the CPU time and the commi
 _MEASURED = """\
 **The table describes the code that it was measured on, which may be older than this checkout.** It
 is measured again before a release, and not after each change. `make mutants ARGS=--table` prints
-how many cells are out of date. CI runs only the bugs in bold, {around} bugs outside the core, and the
-controls. Each cell had up to {limit} CPU seconds. A + marks a commit with uncommitted changes.
+how many cells are out of date. CI runs only the bugs in bold, {around} bugs outside the core, and
+the controls. Each cell had up to {limit} CPU seconds. A + marks uncommitted changes.
 
 | Commit | Cells |
 |--|--:|

@@ -37,6 +37,7 @@ def test_a_kill_is_saved_and_does_not_need_another_run(tmp_path: Path) -> None:
     assert again.suffices("E01", "check_step", 30)
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "row,layer,by",
     [

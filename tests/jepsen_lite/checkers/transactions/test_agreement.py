@@ -78,6 +78,7 @@ def compare_with_brute_force(sample, seeds, levels=COMPLETE):
     return verdicts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", ["lists", "registers", "blind-writes"])
 @pytest.mark.parametrize("count", [15, pytest.param(120 * ROUNDS, marks=pytest.mark.deep)])
 def test_the_verdict_is_that_of_brute_force(sample, count):
