@@ -16,7 +16,7 @@ from tests.tools.known_bugs.running import run_layers, say
 from tests.tools.known_bugs.table import holes_of
 
 STEPS_OF_A_BUG = (30_000, 300_000)
-"""First a short look in every layer, for most bugs are noticed at once; then a long one."""
+"""The limits of two passes over the layers. Most bugs are caught in the first, short one."""
 STEPS_OF_A_CONTROL = 3_000
 STEPS_AROUND = 5_000
 """The limit for a control outside the core: one or two clusters, or four machines alone."""
@@ -29,7 +29,7 @@ to a node changes which seeds do.
 
 
 def misses(jobs: int) -> list[str]:
-    """Which bugs two layers have not noticed, and which controls one has."""
+    """Return the bugs that too few layers have caught, and the controls that were flagged."""
     results, saved = Results(), Results(RESULTS)
     controls = [row for row, one in MATRIX.items() if one.breaks is Breaks.NOTHING]
     with ThreadPoolExecutor(jobs) as pool:

@@ -1,4 +1,4 @@
-"""The process of one mutant, which parts into one for each layer."""
+"""The process for one bug, which forks once for each layer."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from tests.tools.known_bugs.catalogue import BUGS
 from tests.tools.known_bugs.layers.budget import Budget
 
 MEMORY = 2 << 30
-"""Bytes that a mutant may take; one that makes lists for ever is to end before the machine does."""
+"""The memory limit in bytes, which stops a bug that allocates in an endless loop."""
 MOST_SECONDS = 600
-"""Of CPU, where steps are counted: one that hangs within a step is to end, too."""
+"""The limit on CPU seconds if the budget is in steps, which stops a bug that hangs in a step."""
 
 
 def try_out(
@@ -26,11 +26,11 @@ def try_out(
     first_seed: int | None,
     answers: Connection,
 ) -> None:
-    """Patch the core, and only then import what looks at it; *answers* what came of each layer.
+    """Plant the bug, then import and run each layer, and send its outcome to *answers*.
 
-    A layer that ends otherwise than by its answer is passed over.
+    Nothing is sent for a layer whose process dies.
     """
-    os.setsid()  # so that whoever has heard enough can end all that is forked here
+    os.setsid()  # so that the parent can kill this process and its forks together
     nowhere = os.open(os.devnull, os.O_RDWR)
     for stream in (0, 1, 2):
         os.dup2(nowhere, stream)
@@ -39,7 +39,7 @@ def try_out(
     resource.setrlimit(resource.RLIMIT_CPU, (most, most))
     install(row, BUGS[row].patches)
     for layer in layers:
-        # Imported here, what layers share is imported once.
+        # Import before the fork, so that shared modules are imported only once.
         look = import_module(f"tests.tools.known_bugs.layers.{layer}").look
         if child := os.fork():
             os.waitpid(child, 0)

@@ -1,4 +1,4 @@
-"""What became of one mutant in one layer."""
+"""The outcome of running one bug against one layer."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ OWN_CODE = "/huffleraft/core/"
 
 
 class Verdict(Enum):
-    """What one layer says of one mutant."""
+    """A layer's verdict on a bug."""
 
     KILLED = "killed"
     SURVIVED = "survived"
     CRASHED = "crashed"
-    """It raised what is no assertion: it is noticed, but no property has seen what is wrong."""
+    """An exception other than an assertion: the bug was noticed, but not by a check."""
     BROKEN = "broken"
-    """The run itself came to nothing: it says nothing of the mutant."""
+    """The run itself failed, so it says nothing about the bug."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The verdict, by which property, after how many steps of the core and seconds of CPU."""
+    """A verdict, the check that gave it, and the steps and CPU seconds that it took."""
 
     verdict: Verdict
     by: str
@@ -37,10 +37,10 @@ class Outcome:
 
 
 def judge(error: BaseException) -> tuple[Verdict, str]:
-    """What it means that a layer ended with *error*.
+    """Return the verdict and a description for a layer that raised *error*.
 
-    A property that does not hold has a name.  An assertion of the core itself is one too: it says
-    that this program is wrong.  Whatever else is raised is a crash.
+    A violated invariant or a failed assertion, even one in the core itself, is a kill. An error in
+    the patch or the harness means that the run is broken. Any other exception is a crash.
     """
     if isinstance(error, Flaky | ImportError | SyntaxError | NameError | MemoryError):
         return Verdict.BROKEN, _said(error)

@@ -1,7 +1,7 @@
-"""Runs mutants in layers, each pair in a process of its own, and keeps what came of it.
+"""Runs each pair of bug and layer in its own process, and saves the results.
 
-Processes are forked from one that has imported what no patch is for: a bug that is killed within a
-tenth of a second is not to cost a second more.
+The processes are forked from a server that has already imported the libraries, because many bugs
+are killed in a tenth of the time that those imports take.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ def run_layers(
     steps: float = math.inf,
     first_seed: int | None = None,
 ) -> Iterator[Result]:
-    """Try *row* in *layers*, in each for so many *seconds* of CPU, or so many *steps*."""
+    """Run the bug *row* in *layers*, each for at most *seconds* of CPU time or *steps* steps."""
     answers, end = _PROCESSES.Pipe(duplex=False)
     arguments = (row, layers, seconds, steps, first_seed, end)
     process = _PROCESSES.Process(target=try_out, args=arguments, daemon=True)
@@ -107,13 +107,13 @@ def run_layers(
                 silent.remove(layer)
                 yield _result(row, layer, seconds, *outcome)
     finally:
-        _end(process)  # if nobody wants to know the rest
+        _end(process)  # the caller may have stopped early
     for layer in silent:
         yield _result(row, layer, seconds, Verdict.BROKEN.value, "a process that died", 0, 0.0)
 
 
 def _end(process: BaseProcess) -> None:
-    """End *process*, and what it has forked."""
+    """Kill *process* and its forks."""
     assert process.pid, "it was started"
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""What is known is kept, is used of the same code only, and says nothing it has not seen."""
+"""Results are saved and reused for unchanged code, and gaps in them are reported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a layer may spend on a mutant."""
+"""The limit on what a layer may spend on one bug."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from itertools import count
 
 
 class Budget:
-    """Seconds of this process's CPU, or steps of the core: the same on a machine of any speed."""
+    """A limit on CPU seconds, or on steps of the core, which do not depend on the machine."""
 
     def __init__(
         self, seconds: float = math.inf, steps: float = math.inf, first_seed: int | None = None
@@ -25,13 +25,13 @@ class Budget:
         yield from (seed for seed in count(start) if seed != self.first_seed)
 
     def spent(self) -> float:
-        """Seconds of CPU so far."""
+        """Return the CPU seconds used so far."""
         return time.process_time() - self._began
 
     def is_empty(self, steps: int) -> bool:
-        """Whether no more is to be spent, after so many *steps*."""
+        """Whether the budget is used up after *steps* steps."""
         return steps >= self.steps or self.spent() >= self.seconds
 
     def share(self, of: int) -> Budget:
-        """An equal part of what is left, if *of* are to come."""
+        """Return one of *of* equal parts of the remaining budget."""
         return Budget(max(0.0, self.seconds - self.spent()) / of, self.steps / of)

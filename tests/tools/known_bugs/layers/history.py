@@ -1,7 +1,7 @@
-"""The judge of histories: it knows what clients asked and were told, and nothing else.
+"""The check of the clients' history, with all other checks switched off.
 
-Half of the time it hears the clients of simulations, half of the time those of any schedule; most
-of the time of schedules full of reads, where a bug is one of reads.
+Half of the steps are simulations, and half are generated schedules. For a bug in reads, most are
+schedules with many reads.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from tests.tools.known_bugs.outcome import Outcome, Verdict, judge
 
 
 def _judged(self: AnySchedule) -> None:
-    """Heal, as far as it goes, and judge what clients were told until then."""
+    """Heal the cluster if possible, and check the history."""
     leader = None
     if sys.exception() is None:
         with suppress(AssertionError):
@@ -39,7 +39,7 @@ _LOOKS_AT = {
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Listen to clients until what they were told cannot be."""
+    """Run until a history fails the check, or the budget is spent."""
     steps = 0
     try:
         for by, taken in _noticed(row):
@@ -54,7 +54,7 @@ def look(row: str, budget: Budget) -> Outcome:
 
 
 def _noticed(row: str) -> Iterator[tuple[str | None, int]]:
-    """Simulations, and some schedules after each: what the judge says, and the steps taken."""
+    """Alternate simulations and schedules. Yield each one's violation, if any, and its steps."""
     family = MACHINES[FIRST.get(row[0], ("plain",))[0]]
     machines = cycle((family, family, MACHINES["any size"]))
     share = 5 if row.startswith("Q") else 1
@@ -67,6 +67,6 @@ def _noticed(row: str) -> Iterator[tuple[str | None, int]]:
             turn, told_for = turn + 1, told_for + steps
             if error is not None and not isinstance(error, AssertionError):
                 raise error
-            # Whatever else is wrong nobody was to look at.
+            # Other violations do not count in this layer.
             is_history = getattr(error, "name", "") == LINEARIZABLE
             yield (LINEARIZABLE if is_history else None), steps

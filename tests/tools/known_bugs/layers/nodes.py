@@ -1,4 +1,4 @@
-"""Whole nodes in simulated time, one seed after the other."""
+"""The simulator of whole nodes, run on consecutive seeds."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.tools.node_simulator.system import install
 
 
 def look(_row: str, budget: Budget, *, alone: bool = False) -> Outcome:
-    """Run until something is found.  This process is a simulation from then on."""
+    """Run until a check fails. This turns the process into a simulation permanently."""
     clock = install()
     from tests.tools.node_simulator.apart import run_apart  # noqa: PLC0415 - once time is replaced
 

@@ -1,4 +1,4 @@
-"""Any schedule, of which only what is visible between servers is looked at, and its end."""
+"""Generated schedules, with the invariants between servers and the checks after healing."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ FIRST = {
     "S": ("snapshots",),
     "T": ("transfers",),
 }
-"""By family, whose schedules have what it is about.  The others have their turn as well."""
+"""The machines that suit each family of bugs, by its letter. The others also get turns."""
 EXAMPLES = 40
-"""Schedules a machine tells before the next one has its turn."""
+"""The number of schedules that a machine generates in one turn."""
 _SETTINGS = settings(
     max_examples=EXAMPLES,
     stateful_step_count=40,
@@ -57,12 +57,12 @@ _SETTINGS = settings(
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Tell schedules until something between servers is wrong, or does not heal."""
+    """Run schedules until an invariant is violated, or a cluster does not recover."""
     return search(row, budget, {"check_steps": False})
 
 
 def look_away(self: AnySchedule) -> None:
-    """Look at nothing: it takes the place of an invariant."""
+    """Do nothing. This replaces a check that is switched off."""
 
 
 @invariant()
@@ -82,7 +82,7 @@ def machines_for(row: str) -> list[str]:
 
 
 def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
-    """Let every machine tell schedules in turn, with *looks_at* in place of what it has."""
+    """Run the machines in turn, with their attributes overridden by *looks_at*."""
     steps, names = 0, machines_for(row)
     for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
@@ -97,7 +97,7 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 def tell(
     base: type[AnySchedule], turn: int, looks_at: Mapping[str, object]
 ) -> tuple[Exception | None, int]:
-    """Some schedules of *base*: what was raised, if anything was, and steps of the core."""
+    """Run some schedules of *base*. Return the exception, if any, and the number of steps."""
     made: list[AnySchedule] = []
 
     def counted(self: AnySchedule) -> None:

@@ -1,4 +1,4 @@
-"""Random simulations, one seed after the other: every step and every moment is looked at."""
+"""The core simulator with its invariants, run on consecutive seeds."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ FIRST_SEED = 1
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Simulate until a property does not hold, or does not come to hold once all is healed."""
+    """Simulate until an invariant is violated, or a cluster does not recover."""
     steps = 0
     try:
         for seed, found, taken in simulated(Judge.INVARIANTS, budget.seeds(FIRST_SEED)):
