@@ -78,6 +78,7 @@ async def test_tasks_are_told_the_same() -> None:
         assert all([await asked.delete("k")])
 
 
+@pytest.mark.slow
 def test_what_is_missing_has_no_value(store: SyncRaftStore) -> None:
     """So that `get(key).value` may be asked, and checked by types, wherever `get` is."""
     missing = store.get("k")

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from spec.proof import lemmas, protocol, theorems
+from spec.proof import protocol, theorems
 from spec.proof.__main__ import main
 from spec.proof.counterexamples import COUNTEREXAMPLES
 from spec.proof.logic import Entry
 
 z3 = pytest.importorskip("z3")
 
-from spec.proof import outline, prover  # noqa: E402
+from spec.proof import lemmas, outline, prover  # noqa: E402
 
 ENOUGH = prover.LIMIT // 5
 
