@@ -119,7 +119,7 @@ def test_exactly_one_stage_runs_the_deep_tests_of_each_file():
 
 def pytest_commands(arguments):
     """Return the words of each pytest command that make would run for *arguments*."""
-    own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+    own = {"PATH": os.environ["PATH"]}  # without the variables of the make that runs this test
     printed = subprocess.check_output(["make", "-n", *arguments], cwd=ROOT, env=own, text=True)
     lines = printed.replace("\\\n", "").splitlines()
     return [shlex.split(line) for line in lines if " -m pytest " in line]

@@ -63,6 +63,7 @@ def test_pysyncobj_refuses_only_a_command_that_reached_no_log(error, raised):
                 client.write("key", "value")
 
 
+@pytest.mark.deep
 def test_postgres_is_checked_against_what_its_manual_promises():
     run = new_run("postgres", workload="list-append", options={"isolation": "REPEATABLE READ"})
     assert run.model_options["consistency"] == "snapshot-isolation"
