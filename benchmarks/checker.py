@@ -25,10 +25,10 @@ from rich.table import Table
 
 from benchmarks.sets import reference_ms
 from jepsen_lite.checkers import NODES_MAX
-from jepsen_lite.checkers.calls import Call
-from jepsen_lite.checkers.one_key import check_key
-from jepsen_lite.checkers.search import Found, Refuted
-from jepsen_lite.checkers.shrink import shrink
+from jepsen_lite.checkers.linearizability.calls import Call
+from jepsen_lite.checkers.linearizability.one_key import check_key
+from jepsen_lite.checkers.linearizability.search import Found, Refuted
+from jepsen_lite.checkers.linearizability.shrink import shrink
 from jepsen_lite.models import Read
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 

@@ -26,7 +26,7 @@ from typing import Annotated
 import typer
 
 from benchmarks.checker import with_unknown
-from jepsen_lite.checkers.calls import Call
+from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.models import Read, Write
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING
 from huffleraft.version import __version__
 
 if TYPE_CHECKING:
+    from huffleraft.classes.methods import command, query
+    from huffleraft.classes.tables import Table
     from huffleraft.client import Client, OperationFailed, SyncClient
     from huffleraft.errors import HuffleraftError
     from huffleraft.machine.commands import SessionStamp
-    from huffleraft.machine.methods import At, command, query
-    from huffleraft.machine.tables import Table
+    from huffleraft.machine.methods import At
     from huffleraft.raftstore import MemoryCluster, RaftMachine, RaftStore
     from huffleraft.runtime.memory_network import MemoryHub
     from huffleraft.settings import NodeSettings
@@ -59,10 +60,10 @@ _HOMES = {
     "RaftStore": "huffleraft.raftstore",
     "SessionStamp": "huffleraft.machine.commands",
     "SyncClient": "huffleraft.client",
-    "Table": "huffleraft.machine.tables",
+    "Table": "huffleraft.classes.tables",
     "TlsFiles": "huffleraft.tls.files",
-    "command": "huffleraft.machine.methods",
-    "query": "huffleraft.machine.methods",
+    "command": "huffleraft.classes.methods",
+    "query": "huffleraft.classes.methods",
 }
 
 

@@ -10,8 +10,8 @@ into a `plan`. A `run` starts a `cluster` in one of the `networks`. The client p
 and completion is recorded in a `history`, which the `checkers` compare with a model. `verdicts`
 applies all checks to a whole run, and `report` presents it.
 
-Only huffleraft can run in a `simulation`, where a failure can be shrunk by `replay`. `canaries` are
-runs of huffleraft with `planted_bugs`, which the checks must catch. `kills` counts the writes that
+Only huffleraft can run in simulated time, where a failure can be shrunk by `replay`. `canaries` are
+runs of huffleraft with planted bugs, which the checks must catch. `kills` counts the writes that
 are lost or applied twice when its nodes are killed with SIGKILL.
 
 The public names are imported on first use, so that the suite's helper processes start quickly.

@@ -34,11 +34,11 @@ from huffleraft.client import Client, OperationFailed, Patience
 from jepsen_lite.cli.clean import kill_leftovers
 from jepsen_lite.cli.exits import INTERRUPTED
 from jepsen_lite.cluster import ClusterNotReady
-from jepsen_lite.folders import new_temporary_folder
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.folders import new_temporary_folder
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 
 CLIENTS: Final = 6
 READY_SECONDS: Final = 30.0

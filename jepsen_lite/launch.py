@@ -14,21 +14,21 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from jepsen_lite import folders
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import MalformedHistory
-from jepsen_lite.hooks import is_raised_by_target, mistake
-from jepsen_lite.loading import class_named, construct, name_of_class
 from jepsen_lite.networks import NETWORKS
 from jepsen_lite.plan import InvalidPlan, RunPlan, read_settings
-from jepsen_lite.progress import Progress
 from jepsen_lite.report.summary import summarize_run
 from jepsen_lite.run import Run
-from jepsen_lite.spelling import misspelled_members
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.support import folders
 from jepsen_lite.target import Target, defines, options_of
-from jepsen_lite.target_run import TargetRun
 from jepsen_lite.targets import SHIPPED
+from jepsen_lite.user_code.hooks import is_raised_by_target, mistake
+from jepsen_lite.user_code.loading import class_named, construct, name_of_class
+from jepsen_lite.user_code.spelling import misspelled_members
 from jepsen_lite.verdict import Check, Finding, Verdict
 from jepsen_lite.verdicts import check_run
 from jepsen_lite.workload.catalogue import Workload

@@ -16,7 +16,7 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
-from jepsen_lite.values import Observed, Value
+from jepsen_lite.support.values import Observed, Value
 
 INITIAL: Final[Value] = None
 """The initial value of every register."""

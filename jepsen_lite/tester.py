@@ -17,12 +17,12 @@ from typing import Any, Final, NoReturn
 
 import pytest
 
-from jepsen_lite import folders
 from jepsen_lite.errors import TargetError
 from jepsen_lite.launch import RunResult, run_target
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.support import folders
+from jepsen_lite.support.values import printable, printable_lines
 from jepsen_lite.target import Target
-from jepsen_lite.values import printable, printable_lines
 from jepsen_lite.verdict import Verdict
 
 __all__ = ["Tester"]

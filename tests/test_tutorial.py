@@ -18,7 +18,8 @@ VARIES = re.compile(r"\.\.\.$|$| +[\d.]+ s  | +Of the | +and \d+ more ")
 """Matches the lines of the output that depend on the schedule of the faults, or are left out."""
 
 CONFTEST = """
-from jepsen_lite import Target, target_run, tester
+from jepsen_lite import Target, tester
+from jepsen_lite.run import target_run
 from jepsen_lite.nemeses import nemesis
 
 tester.TIME_LIMIT = 2

@@ -43,7 +43,7 @@ operation of `SyncClient`.
 
 from typing import TYPE_CHECKING
 
-from huffleraft.client.lock_sync import SyncLock
+from huffleraft.client.locking.sync_lock import SyncLock
 from huffleraft.client.outcomes import (
     Attempt,
     CasOutcome,
@@ -83,7 +83,7 @@ from huffleraft.service.values import Member, Newcomer, Readiness
 
 if TYPE_CHECKING:
     from huffleraft.client.asynchronous import Client
-    from huffleraft.client.lock_async import Lock
+    from huffleraft.client.locking.async_lock import Lock
 
 __all__ = [
     "Acquire",

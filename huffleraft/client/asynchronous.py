@@ -14,11 +14,14 @@ from urllib.parse import quote
 import msgspec
 
 from huffleraft import wire
-from huffleraft.client import coordination_requests, lock_async
+from huffleraft.classes.json import encode_json
+from huffleraft.classes.methods import Method
+from huffleraft.client import coordination_requests
 from huffleraft.client.arguments import check_lease, check_page, check_watch
 from huffleraft.client.async_transport import Http
 from huffleraft.client.cluster_operations import ClusterOperations
-from huffleraft.client.lock_async import Lock
+from huffleraft.client.locking import async_lock
+from huffleraft.client.locking.async_lock import Lock
 from huffleraft.client.messages import Request, Response, key_path
 from huffleraft.client.outcomes import (
     CasOutcome,
@@ -39,8 +42,6 @@ from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.changes import Change
 from huffleraft.kv.limits import check_key, check_value
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
-from huffleraft.machine.class_json import encode_json
-from huffleraft.machine.methods import Method
 from huffleraft.tls.files import TlsFiles
 
 Arguments = ParamSpec("Arguments")
@@ -329,7 +330,7 @@ class Client(ClusterOperations):
         running.
         """
         run = self._http.run
-        return lock_async.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
+        return async_lock.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
 
     @overload
     async def call(

@@ -13,9 +13,12 @@ from urllib.parse import quote
 import msgspec
 
 from huffleraft import wire
-from huffleraft.client import coordination_requests, lock_sync
+from huffleraft.classes.json import encode_json
+from huffleraft.classes.methods import Method
+from huffleraft.client import coordination_requests
 from huffleraft.client.arguments import check_lease, check_page, check_watch
-from huffleraft.client.lock_sync import SyncLock
+from huffleraft.client.locking import sync_lock
+from huffleraft.client.locking.sync_lock import SyncLock
 from huffleraft.client.messages import Request, Response, key_path
 from huffleraft.client.outcomes import (
     CasOutcome,
@@ -45,8 +48,6 @@ from huffleraft.kv.change_iterators import iterate_changes
 from huffleraft.kv.changes import Change
 from huffleraft.kv.limits import check_key, check_value
 from huffleraft.kv.transactions import Add, Compare, Delete, Step
-from huffleraft.machine.class_json import encode_json
-from huffleraft.machine.methods import Method
 from huffleraft.service.values import Member, Newcomer, Readiness
 from huffleraft.tls.files import TlsFiles
 
@@ -538,7 +539,7 @@ class SyncClient(SyncClusterOperations):
         running.
         """
         run = self._http.run
-        return lock_sync.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
+        return sync_lock.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
 
     @overload
     def call(

@@ -1,4 +1,4 @@
-"""The parts that all replicated state machines share, and the support for replicated classes.
+"""The parts that all replicated state machines share.
 
 A state machine stores its data as rows (a key with a value and a version). It also has client
 sessions, is flushed to disk from time to time, and can be replaced by a snapshot. Read the modules
@@ -8,5 +8,6 @@ in this order:
 2. `sessions`, `former_members` and `transitions` define how those messages change the state.
 3. `cache`, `memtable`, `flush_index` and `engine` keep the state in one node's memory and on its
    disk.
-4. `methods`, `class_machine` and `table_machine` turn a user's class into a state machine.
+
+The state machines themselves are in `huffleraft.kv` and `huffleraft.classes`.
 """

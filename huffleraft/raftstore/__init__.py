@@ -9,8 +9,8 @@ The modules `node`, `operations` and `machine_operations` define the async metho
 `lifecycle` opens, runs and closes a node. `restore` builds a new cluster from a backup.
 """
 
-from huffleraft.client.lock_async import Lock
-from huffleraft.client.lock_sync import SyncLock
+from huffleraft.client.locking.async_lock import Lock
+from huffleraft.client.locking.sync_lock import SyncLock
 from huffleraft.consistency import Consistency, Staleness
 from huffleraft.kv.change_iterators import AsyncChanges
 from huffleraft.kv.changes import Change, KeyValue

@@ -23,8 +23,9 @@ from typing import Final, TypeVar
 
 import anyio
 
-from huffleraft.client import async_transport, lock_async, lock_sync, messages, sync_transport
-from huffleraft.client.lock_queue import waiters
+from huffleraft.client import async_transport, messages, sync_transport
+from huffleraft.client.locking import async_lock, sync_lock
+from huffleraft.client.locking.queue import waiters
 from huffleraft.client.outcomes import Attempt, OperationFailed
 from huffleraft.client.retries import Send, Steps
 from huffleraft.client.state import ClientState, Patience
@@ -58,16 +59,16 @@ class LocalLocks(async_transport.Transport):
 
     def hold(
         self, key: str, ttl: int, value: bytes, timeout: float | None
-    ) -> AbstractAsyncContextManager[lock_async.Lock]:
+    ) -> AbstractAsyncContextManager[async_lock.Lock]:
         """Implement `RaftStore.lock`."""
-        return lock_async.hold(self._state, self.run, key, ttl=ttl, value=value, timeout=timeout)
+        return async_lock.hold(self._state, self.run, key, ttl=ttl, value=value, timeout=timeout)
 
     def hold_in_thread(
         self, portal: Portal, key: str, ttl: int, value: bytes, timeout: float | None
-    ) -> AbstractContextManager[lock_sync.SyncLock]:
+    ) -> AbstractContextManager[sync_lock.SyncLock]:
         """Implement `SyncRaftStore.lock`. *portal* runs calls in the node's event loop."""
         run = _PortalTransport(self, portal).run
-        return lock_sync.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
+        return sync_lock.hold(self._state, run, key, ttl=ttl, value=value, timeout=timeout)
 
     async def leave_queues(self) -> None:
         """Remove this node's waiters from the lock queues, by ending their leases.

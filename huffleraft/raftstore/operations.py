@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager
 
 from huffleraft.client.arguments import check_lease, check_page, check_steps, check_watch
-from huffleraft.client.lock_async import Lock
+from huffleraft.client.locking.async_lock import Lock
 from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex
 from huffleraft.kv.change_iterators import AsyncChanges

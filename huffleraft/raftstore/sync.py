@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Concatenate, Generic, overload
 
-from huffleraft.client.lock_sync import SyncLock
+from huffleraft.client.locking.sync_lock import SyncLock
 from huffleraft.consistency import Consistency
 from huffleraft.core import LogIndex, NodeId, Server
 from huffleraft.kv.change_iterators import iterate_changes

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from huffleraft import errors
-from huffleraft.consistency import Consistency, consistency_of
-from huffleraft.machine import results
-from huffleraft.machine.class_encoding import STRICT_SINCE
-from huffleraft.machine.class_machine import ClassMachine
-from huffleraft.machine.class_messages import (
+from huffleraft.classes.encoding import STRICT_SINCE
+from huffleraft.classes.machine import ClassMachine
+from huffleraft.classes.messages import (
     Call,
     Raised,
     RaisedWithMessage,
@@ -15,9 +13,11 @@ from huffleraft.machine.class_messages import (
     StrictCall,
     decode_result,
 )
+from huffleraft.classes.methods import Method
+from huffleraft.consistency import Consistency, consistency_of
+from huffleraft.machine import results
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.format import encode
-from huffleraft.machine.methods import Method
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.results import ApiOutcome
 from huffleraft.service.retries import Retries

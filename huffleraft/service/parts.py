@@ -7,10 +7,10 @@ import socket
 from dataclasses import dataclass
 from pathlib import Path
 
+from huffleraft.classes.machine import ClassMachine
 from huffleraft.core import Server
 from huffleraft.errors import MemberRemoved, StateNotSaved, StorageFull
 from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine.class_machine import ClassMachine
 from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.node import Node
 from huffleraft.runtime.peers.dialling import identify_newcomer

@@ -20,11 +20,8 @@ from hypothesis import given, reject
 from hypothesis import strategies as st
 from hypothesis.errors import Flaky
 
-from huffleraft.codec import levels
-from huffleraft.core import Configuration, Entry
-from huffleraft.errors import BadRequest, MachineMismatch, MethodRaised, StateNotSaved
-from huffleraft.machine.class_machine import ClassMachine
-from huffleraft.machine.class_messages import (
+from huffleraft.classes.machine import ClassMachine
+from huffleraft.classes.messages import (
     Call,
     Result,
     Returned,
@@ -32,9 +29,12 @@ from huffleraft.machine.class_messages import (
     encode_entry,
     without_message,
 )
+from huffleraft.classes.methods import Method, methods_of
+from huffleraft.classes.table_machine import select_machine_class
+from huffleraft.codec import levels
+from huffleraft.core import Configuration, Entry
+from huffleraft.errors import BadRequest, MachineMismatch, MethodRaised, StateNotSaved
 from huffleraft.machine.format import encode
-from huffleraft.machine.methods import Method, methods_of
-from huffleraft.machine.table_machine import select_machine_class
 from huffleraft.store.identity import Founding
 from huffleraft.store.memory import MemoryStore, open_memory
 from huffleraft.testing.verdict import NotConforming, check_settings, require, require_equal

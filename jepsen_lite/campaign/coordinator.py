@@ -25,7 +25,7 @@ from jepsen_lite.campaign.process_pool import ProcessPool
 from jepsen_lite.campaign.results import HARNESS, WORKER, FinishedRun, run_without_verdict, totals
 from jepsen_lite.campaign.version import read_version
 from jepsen_lite.campaign.worker import Request, Response, run_on_worker, stop_simulations
-from jepsen_lite.jsonl import Lines, read_lines
+from jepsen_lite.support.jsonl import Lines, read_lines
 from jepsen_lite.targets.huffleraft.plan import Plan
 
 FILE: Final = "campaign.jsonl"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.plan import Plan
 
 SIZES: Final = (3, 3, 5)

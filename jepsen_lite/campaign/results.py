@@ -13,10 +13,10 @@ import msgspec
 
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FILE as FAULTS
-from jepsen_lite.replicated_class.observed import FILE as CALLS
-from jepsen_lite.simulation.figures import Figures
-from jepsen_lite.simulation.rare_events import EXPECTED_HOURS, FORMER_WORDING
 from jepsen_lite.targets.huffleraft.plan import Plan, command
+from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE as CALLS
+from jepsen_lite.targets.huffleraft.simulation.figures import Figures
+from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPECTED_HOURS, FORMER_WORDING
 from jepsen_lite.verdict import Verdict, listed
 from jepsen_lite.verdicts import check_run
 from jepsen_lite.verdicts.record import HISTORY

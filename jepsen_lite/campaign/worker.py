@@ -27,9 +27,13 @@ from jepsen_lite.campaign.results import (
     run_without_verdict,
 )
 from jepsen_lite.campaign.version import read_version
-from jepsen_lite.folders import new_temporary_folder
-from jepsen_lite.simulation.subprocesses import ForkServer, SimulationFailed, SimulationKilled
+from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
+    ForkServer,
+    SimulationFailed,
+    SimulationKilled,
+)
 
 IDLE_SECONDS: Final = 3.0
 """How long a fork server waits for another run. A worker cannot see when a campaign is done."""

@@ -20,9 +20,9 @@ from jepsen_lite.canaries.run import problem_with, run_canary
 from jepsen_lite.canaries.schedules import SCHEDULES
 from jepsen_lite.cli.clean import kill_leftovers
 from jepsen_lite.cli.exits import INTERRUPTED
-from jepsen_lite.folders import TRACEBACK, new_temporary_folder
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.report import write_report
+from jepsen_lite.support.folders import TRACEBACK, new_temporary_folder
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 
 
 def run_one(name: str, seed: int, folder: Path, *, simulated: bool = False) -> tuple[bool, str]:

@@ -20,7 +20,7 @@ from jepsen_lite.cluster import ClusterNotReady
 from jepsen_lite.former_names import former_attribute
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connections, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient

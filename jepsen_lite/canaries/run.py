@@ -11,13 +11,13 @@ from typing import Any, Final
 from jepsen_lite.canaries.context import PROCESSES_PER_NODE, CanaryRun
 from jepsen_lite.canaries.schedules import SCHEDULES
 from jepsen_lite.cluster import ClusterNotReady
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
-from jepsen_lite.progress import Progress
-from jepsen_lite.simulation.subprocesses import simulate_in_subprocess
+from jepsen_lite.run.progress import Progress
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.targets.huffleraft.run import perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 from jepsen_lite.targets.huffleraft.workload.places import shared_count
 from jepsen_lite.verdict import Verdict
 from jepsen_lite.verdicts import Results, check_run

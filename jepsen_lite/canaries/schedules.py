@@ -15,7 +15,11 @@ from typing import Final, TypeAlias
 from jepsen_lite.canaries.context import CanaryRun
 from jepsen_lite.clients import Request
 from jepsen_lite.nemeses import Cut, Delay, Kill, Transfer, halves, isolation
-from jepsen_lite.planted_bugs.catalogue import (
+from jepsen_lite.proxy import Link
+from jepsen_lite.shared_keys.leases import LOCK
+from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.targets.huffleraft.nemeses import injected
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import (
     EARLY_DURABLE,
     FORGOTTEN_CONFIGURATION,
     FORGOTTEN_VOTE,
@@ -26,7 +30,7 @@ from jepsen_lite.planted_bugs.catalogue import (
     SNAPSHOT_WITHOUT_SESSIONS,
     STALE_READS,
 )
-from jepsen_lite.planted_bugs.coordination import (
+from jepsen_lite.targets.huffleraft.planted_bugs.coordination import (
     COORDINATION_BUGS,
     EARLY_FLOOR,
     FORGOTTEN_HISTORY,
@@ -34,10 +38,6 @@ from jepsen_lite.planted_bugs.coordination import (
     OLD_END,
     UNCONFIRMED_RENEWAL,
 )
-from jepsen_lite.proxy import Link
-from jepsen_lite.randomness import derive_rng
-from jepsen_lite.shared_keys.leases import LOCK
-from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.workload.shared_keys import LEASE_SECONDS, Holder
 from jepsen_lite.workload import HOT_KEYS
 

@@ -14,30 +14,23 @@ read.
 
 Suggested reading order:
 
-- `calls`: the input of the search.
-- `brute`: a simple brute-force search, used as a reference.
-- `layout`, `chains` and `search`: the fast search.
-- `replay`: verifies a linearization that the search found.
-- `window`: subsets of a history that are enough to refute it.
-- `one_key`: combines the modules above to check one key.
-- `shrink`, `sentence` and `violation`: minimize and explain a counterexample.
-- `zones` and `decide`: a faster method for long histories whose values do not repeat.
-- `linearizable`: checks a whole history.
-- `lost_writes` and `registers`: turn the result into findings.
-- `mutation`: measures how sensitive the check was.
-- `any_search`, `any_model` and `objects`: linearizability for a model that is given as a function.
+- `linearizability`: registers, and any model that is given as a function.
 - `evidence` and `keys`: helpers for the checkers that follow.
 - `sets`, `bank`, `counter`, `queues`, `locks`, `unique_ids` and `echo`: checkers without a search.
 - `transactions`: isolation levels.
 """
 
-from jepsen_lite.checkers.any_model import check_model
-from jepsen_lite.checkers.any_search import Call
-from jepsen_lite.checkers.linearizable import KeyResult, LinearizableResult, check_linearizable
-from jepsen_lite.checkers.mutation import MutationScore, mutation_score
+from jepsen_lite.checkers.linearizability.any_model import check_model
+from jepsen_lite.checkers.linearizability.any_search import Call
+from jepsen_lite.checkers.linearizability.linearizable import (
+    KeyResult,
+    LinearizableResult,
+    check_linearizable,
+)
+from jepsen_lite.checkers.linearizability.mutation import MutationScore, mutation_score
+from jepsen_lite.checkers.linearizability.search import NODES_MAX
+from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.checkers.registry import check_history, load_history
-from jepsen_lite.checkers.search import NODES_MAX
-from jepsen_lite.checkers.violation import Violation
 from jepsen_lite.models import Illegal
 from jepsen_lite.verdict import CannotCheck
 

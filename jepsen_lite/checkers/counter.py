@@ -28,7 +28,7 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.checkers.final_reads import check_with_final_reads
 from jepsen_lite.history import History, MalformedHistory, Operation
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
 
 PROOF_ADDS_MAX: Final = 6

@@ -15,7 +15,7 @@ from jepsen_lite.checkers.evidence import (
     result_of,
 )
 from jepsen_lite.history import History, Operation
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check
 
 ERROR_RESPONSE: Final = "the node responded with "

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Final, NoReturn
 
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding, Verdict
 
 SAMPLE_MAX: Final = 100

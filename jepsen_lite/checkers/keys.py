@@ -7,7 +7,7 @@ from typing import Final, cast
 
 from jepsen_lite.history import Event, EventType, History, MalformedHistory, Operation
 from jepsen_lite.history.keyed import split_keyed
-from jepsen_lite.values import Key, show
+from jepsen_lite.support.values import Key, show
 from jepsen_lite.verdict import Check, Finding, Verdict
 
 _KEYS_SHOWN: Final = 5

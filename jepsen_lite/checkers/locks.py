@@ -26,7 +26,7 @@ from jepsen_lite.checkers.evidence import (
     named,
 )
 from jepsen_lite.history import History, MalformedHistory, Operation
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
 
 NOT_HELD: Final = "not-held"

@@ -30,7 +30,7 @@ from jepsen_lite.checkers.evidence import (
     value_of,
 )
 from jepsen_lite.history import History, Operation
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
 
 EMPTY_ERRORS: Final = ("empty", "exhausted")

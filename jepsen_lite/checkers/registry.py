@@ -16,14 +16,14 @@ from typing import Any, Final
 
 import msgspec
 
-from jepsen_lite.checkers.any_model import check_model
-from jepsen_lite.checkers.any_search import Step
 from jepsen_lite.checkers.keys import check_each_key, has_keyed_values, with_keys_from_values
+from jepsen_lite.checkers.linearizability.any_model import check_model
+from jepsen_lite.checkers.linearizability.any_search import Step
+from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.memory import out_of_memory
-from jepsen_lite.checkers.search import NODES_MAX
 from jepsen_lite.history import History, read_history
 from jepsen_lite.models import CAS_REGISTER, KV, KV_APPEND, REGISTER, Model
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import CannotCheck, Check
 
 
@@ -45,18 +45,23 @@ def _free_form(name: str, *functions: str) -> Model:
 _QUEUE: Final = ("enqueue", "dequeue", "drain")
 
 CHECKERS: Final = (
-    Checker(REGISTER, "jepsen_lite.checkers.registers:check", ("knossos-register",)),
+    Checker(
+        REGISTER, "jepsen_lite.checkers.linearizability.registers:check", ("knossos-register",)
+    ),
     Checker(
         CAS_REGISTER,
-        "jepsen_lite.checkers.registers:check",
+        "jepsen_lite.checkers.linearizability.registers:check",
         ("knossos-cas-register", "linearizable-register", "lin-kv"),
     ),
-    Checker(KV, "jepsen_lite.checkers.registers:check"),
-    Checker(KV_APPEND, "jepsen_lite.checkers.objects:check_kv_append"),
-    Checker(_free_form("multi-register"), "jepsen_lite.checkers.objects:check_multi_register"),
+    Checker(KV, "jepsen_lite.checkers.linearizability.registers:check"),
+    Checker(KV_APPEND, "jepsen_lite.checkers.linearizability.objects:check_kv_append"),
+    Checker(
+        _free_form("multi-register"),
+        "jepsen_lite.checkers.linearizability.objects:check_multi_register",
+    ),
     Checker(
         _free_form("mutex", "acquire", "release"),
-        "jepsen_lite.checkers.objects:check_mutex",
+        "jepsen_lite.checkers.linearizability.objects:check_mutex",
         ("knossos-mutex",),
     ),
     Checker(_free_form("set", "add", "read"), "jepsen_lite.checkers.sets:check", ("jepsen-set",)),

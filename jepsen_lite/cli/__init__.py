@@ -26,7 +26,7 @@ from jepsen_lite.cli.run import run
 from jepsen_lite.cli.shrink import shrink
 from jepsen_lite.cli.streams import guarded
 from jepsen_lite.errors import TargetError
-from jepsen_lite.values import printable_lines
+from jepsen_lite.support.values import printable_lines
 
 app = typer.Typer(
     name="jepsen-lite",

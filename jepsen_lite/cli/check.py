@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from jepsen_lite.cli.exits import UsageError
-from jepsen_lite.values import printable
+from jepsen_lite.support.values import printable
 
 if TYPE_CHECKING:
     from jepsen_lite.history import History

@@ -214,7 +214,7 @@ def _add_options(flags: Mapping[str, object], options: Sequence[str]) -> dict[st
 def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
     """Kill the processes that earlier runs left behind, and create the folder of this run."""
     from jepsen_lite.cli.clean import kill_leftovers  # noqa: PLC0415
-    from jepsen_lite.folders import new_run_folder  # noqa: PLC0415
+    from jepsen_lite.support.folders import new_run_folder  # noqa: PLC0415
 
     kill_leftovers(runs)
     try:
@@ -232,8 +232,8 @@ def _test(
 ) -> tuple[int, bool]:
     """Run *performing* and print the results. Return the exit code, and whether there were any."""
     from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
-    from jepsen_lite.folders import in_use  # noqa: PLC0415
     from jepsen_lite.launch import conclude  # noqa: PLC0415
+    from jepsen_lite.support.folders import in_use  # noqa: PLC0415
     from jepsen_lite.verdict import Verdict  # noqa: PLC0415
     from jepsen_lite.verdicts.record import HISTORY  # noqa: PLC0415
 
@@ -261,8 +261,8 @@ def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
     `KeyboardInterrupt` if a signal aborted the run.
     """
     from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
-    from jepsen_lite.folders import TRACEBACK  # noqa: PLC0415
     from jepsen_lite.launch import supervised  # noqa: PLC0415
+    from jepsen_lite.support.folders import TRACEBACK  # noqa: PLC0415
     from jepsen_lite.verdicts.record import ENDING  # noqa: PLC0415
 
     try:
@@ -294,7 +294,7 @@ async def _perform_with_status(chosen: "Run[Any]", folder: Path, console: "Conso
     - a Ctrl-C before recording has started;
     - SIGTERM or SIGHUP.
     """
-    from jepsen_lite.progress import Progress  # noqa: PLC0415
+    from jepsen_lite.run.progress import Progress  # noqa: PLC0415
 
     progress = Progress(say=console.print)
     running = asyncio.current_task()

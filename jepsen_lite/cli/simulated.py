@@ -7,10 +7,13 @@ from pathlib import Path
 
 from rich.console import Console
 
-from jepsen_lite.folders import new_temporary_folder
-from jepsen_lite.simulation.subprocesses import first_difference, simulate_in_subprocess
+from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import RaftRun
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
+    first_difference,
+    simulate_in_subprocess,
+)
 
 
 def plan_of(run: object) -> Plan:

@@ -7,7 +7,7 @@ from typing import Any, Final, Protocol
 
 from jepsen_lite.former_names import former_arguments
 from jepsen_lite.history import EventType
-from jepsen_lite.values import Observed, Value
+from jepsen_lite.support.values import Observed, Value
 
 DEADLINE_SECONDS: Final = 0.8
 """The client-side timeout for a whole operation, including all its attempts."""

@@ -16,14 +16,14 @@ from typing import Any, Final, TypeAlias
 from jepsen_lite.clients.request import REFUSED, Outcome, Request
 from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import EventType
-from jepsen_lite.hooks import (
+from jepsen_lite.target import Node, Target
+from jepsen_lite.user_code.hooks import (
     Worker,
     describe,
     name_of,
     raise_if_loop_is_blocked,
     reporting_mistakes,
 )
-from jepsen_lite.target import Node, Target
 
 Perform: TypeAlias = Callable[[Callable[..., Awaitable[Any]], Request], Awaitable[Outcome]]
 """The type of `Workload.perform`."""

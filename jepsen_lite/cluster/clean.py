@@ -35,7 +35,7 @@ from jepsen_lite.cluster.process_events import (
     signal_group,
 )
 from jepsen_lite.cluster.short_paths import restore_abandoned, restore_run
-from jepsen_lite.jsonl import Lines, read_lines
+from jepsen_lite.support.jsonl import Lines, read_lines
 
 HARNESS_FILE: Final = "harness.jsonl"
 """The file that records the harness and proxy processes, in the format of `processes.jsonl`."""

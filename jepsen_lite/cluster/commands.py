@@ -10,7 +10,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any, Final, Self
 
-from jepsen_lite.clock import RunClock
 from jepsen_lite.cluster.clean import HARNESS, recorded, tagging_children
 from jepsen_lite.cluster.command_process import CommandProcess
 from jepsen_lite.cluster.forming import form_cluster
@@ -21,9 +20,10 @@ from jepsen_lite.cluster.process import State
 from jepsen_lite.cluster.process_events import UnexpectedEnd
 from jepsen_lite.cluster.short_paths import data_directories
 from jepsen_lite.errors import TargetError
-from jepsen_lite.hooks import call_hook, describe, name_of, try_hook
 from jepsen_lite.networks import NodeNetwork, open_network
+from jepsen_lite.support.clock import RunClock
 from jepsen_lite.target import Node, Target, defines
+from jepsen_lite.user_code.hooks import call_hook, describe, name_of, try_hook
 
 STOP_SECONDS: Final = 2.0
 """How long a node may take to exit after SIGTERM at the end of a run. It is then killed."""

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.hooks import describe, name_of, raise_if_loop_is_blocked, try_hook
 from jepsen_lite.target import Node, Target
+from jepsen_lite.user_code.hooks import describe, name_of, raise_if_loop_is_blocked, try_hook
 
 RETRY_SECONDS: Final = 0.1
 

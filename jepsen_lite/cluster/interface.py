@@ -11,11 +11,11 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.clock import RunClock
 from jepsen_lite.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.cluster.process_events import PROCESSES_FILE, UnexpectedEnd
-from jepsen_lite.jsonl import Lines
 from jepsen_lite.proxy.network import Network
+from jepsen_lite.support.clock import RunClock
+from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.target import Node
 
 PROXY_REPORT: Final = "proxy.json"

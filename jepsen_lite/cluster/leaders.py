@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.hooks import name_of, try_hook
-from jepsen_lite.jsonl import Lines
+from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.target import Node, Target
+from jepsen_lite.user_code.hooks import name_of, try_hook
 
 LEADERS_FILE: Final = "leaders.jsonl"
 POLL_SECONDS: Final = 0.25

@@ -9,7 +9,7 @@ from typing import Final
 
 from jepsen_lite.cluster.command_process import FOREGROUND
 from jepsen_lite.cluster.interface import BaseCluster
-from jepsen_lite.values import printable_lines
+from jepsen_lite.support.values import printable_lines
 
 END_BYTES: Final = 16_384
 """How much is read from each end of a log."""

@@ -14,7 +14,7 @@ from typing import Final
 
 from jepsen_lite.cluster.family import POLL_SECONDS, Family
 from jepsen_lite.cluster.process_events import ProcessEvent, UnexpectedEnd
-from jepsen_lite.values import printable_lines
+from jepsen_lite.support.values import printable_lines
 
 TAIL_BYTES: Final = 4_096
 PAUSE_POLLS: Final = 2_000

@@ -15,7 +15,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from jepsen_lite.jsonl import read_lines
+from jepsen_lite.support.jsonl import read_lines
 
 PROCESSES_FILE: Final = "processes.jsonl"
 

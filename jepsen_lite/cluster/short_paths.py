@@ -19,7 +19,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.folders import in_use
+from jepsen_lite.support.folders import in_use
 
 DIRECTORY_BYTES_MAX: Final = 60
 """The longest path of a node's directory. A socket's path has at most 103 to 107 bytes."""

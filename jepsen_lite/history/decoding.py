@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 
 DIGITS_MAX: Final = 4_300
 """The maximum number of digits in an integer. Python and msgspec have the same limit."""

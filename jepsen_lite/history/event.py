@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final, TypeAlias
 
-from jepsen_lite.values import Key, Observed
+from jepsen_lite.support.values import Key, Observed
 
 Process: TypeAlias = int | str
 """The id of a single-threaded client, which has at most one operation in flight."""

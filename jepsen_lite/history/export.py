@@ -16,7 +16,7 @@ from typing import Final
 
 from jepsen_lite.history.event import EventType, Process
 from jepsen_lite.history.reader import History
-from jepsen_lite.values import Key
+from jepsen_lite.support.values import Key
 
 _KEYWORD: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_?!*+.-]*")
 _INTEGER: Final = re.compile(r"0|-?[1-9][0-9]*")

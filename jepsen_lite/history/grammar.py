@@ -27,7 +27,7 @@ from jepsen_lite.history.malformed import MalformedHistory
 from jepsen_lite.history.operation import Operation
 from jepsen_lite.history.plain import plain_lines
 from jepsen_lite.models import Model
-from jepsen_lite.values import is_value, show
+from jepsen_lite.support.values import is_value, show
 
 _TYPES: Final = {kind.value: kind for kind in EventType}
 _INVOKE, _OK, _FAIL, _INFO = EventType

@@ -5,7 +5,7 @@ Such a test runs one workload on many keys, and records each value as `[key valu
     {:process 0, :type :ok, :f :cas, :value [7 [1 2]]}   ; a cas from 1 to 2 on the key 7
 """
 
-from jepsen_lite.values import Key
+from jepsen_lite.support.values import Key
 
 
 def split_keyed(f: str, value: object) -> tuple[Key, object] | None:

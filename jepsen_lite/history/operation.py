@@ -10,7 +10,7 @@ from typing import cast
 
 from jepsen_lite.history.event import MISMATCH, Event, EventType, Process
 from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
-from jepsen_lite.values import Key, Value
+from jepsen_lite.support.values import Key, Value
 
 
 @dataclass(slots=True)

@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 
 from jepsen_lite.history.event import EventType, Process
-from jepsen_lite.values import Key
+from jepsen_lite.support.values import Key
 
 
 class PlainLine(msgspec.Struct, gc=False):

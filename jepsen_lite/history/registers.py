@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from jepsen_lite.history.event import MISMATCH
 from jepsen_lite.history.malformed import MalformedHistory
 from jepsen_lite.models import AS_ASKED
-from jepsen_lite.values import Observed, is_value, show
+from jepsen_lite.support.values import Observed, is_value, show
 
 
 def argument(line: int, f: str, value: object) -> object:

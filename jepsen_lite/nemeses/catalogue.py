@@ -9,7 +9,6 @@ from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.errors import TargetError
-from jepsen_lite.hooks import mistake
 from jepsen_lite.nemeses.custom import Action
 from jepsen_lite.nemeses.faults import (
     Custom,
@@ -42,6 +41,7 @@ from jepsen_lite.nemeses.kinds import (
 from jepsen_lite.nemeses.series import churn, crash, freeze
 from jepsen_lite.nemeses.tracks import Track, majority, spare
 from jepsen_lite.target import Target, defines
+from jepsen_lite.user_code.hooks import mistake
 
 LOSS_PROBABILITY: Final = (0.1, 0.3)
 """The lowest and highest probability that `loss` drops a message."""

@@ -8,8 +8,8 @@ from functools import wraps
 from typing import Any, Final, TypeAlias
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.hooks import HOOK_SECONDS, call_hook, describe, name_of, try_hook
 from jepsen_lite.target import Node
+from jepsen_lite.user_code.hooks import HOOK_SECONDS, call_hook, describe, name_of, try_hook
 
 Action: TypeAlias = Callable[[Node, Sequence[Node]], Any]
 """A target's function that applies a fault to a node. It also receives all nodes."""

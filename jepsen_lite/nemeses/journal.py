@@ -8,9 +8,9 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.jsonl import Lines, read_lines
 from jepsen_lite.nemeses.faults import Fault, MemberChange
 from jepsen_lite.proxy import Link
+from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"
 

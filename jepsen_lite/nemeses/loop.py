@@ -17,12 +17,12 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final
 
-from jepsen_lite.clock import seconds
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, fits
 from jepsen_lite.nemeses.rounds import FaultQueue, Pace, PlannedFault, fault_rounds
 from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.support.clock import seconds
 
 MOST: Final = 1.5
 """By default, no fault starts after the nemesis has run for this multiple of its time limit."""

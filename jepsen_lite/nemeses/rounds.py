@@ -14,7 +14,7 @@ from typing import Final
 
 from jepsen_lite.nemeses.kinds import Kind, fits
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 
 FAULT_SECONDS: Final = 3.2
 FAULT_TIMEOUTS: Final = 2.5

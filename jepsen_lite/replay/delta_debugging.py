@@ -1,8 +1,8 @@
 """Delta debugging (Zeller and Hildebrandt 2002), with several candidates tested in parallel.
 
-`jepsen_lite.checkers.shrink` minimizes histories in a similar way, but does not use this module,
-for two reasons. It must not remove an operation that other operations depend on, and its candidates
-are cheap enough to test one at a time.
+`jepsen_lite.checkers.linearizability.shrink` minimizes histories in a similar way, but does not use
+this module, for two reasons. It must not remove an operation that other operations depend on, and
+its candidates are cheap enough to test one at a time.
 """
 
 from __future__ import annotations

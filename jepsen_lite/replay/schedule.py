@@ -16,8 +16,8 @@ import msgspec
 
 from jepsen_lite.clients import Client
 from jepsen_lite.nemeses import Fault, MemberChange
-from jepsen_lite.randomness import derive_rng
 from jepsen_lite.replay.steps import Step, TimedFault, TimedOperation
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (

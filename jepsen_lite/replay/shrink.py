@@ -17,7 +17,6 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from jepsen_lite.folders import new_temporary_folder
 from jepsen_lite.nemeses import Cut
 from jepsen_lite.proxy import CLIENTS
 from jepsen_lite.replay.delta_debugging import minimize
@@ -30,8 +29,9 @@ from jepsen_lite.replay.steps import (
     shorten_gaps,
 )
 from jepsen_lite.replay.subprocesses import Replays
-from jepsen_lite.simulation.subprocesses import SimulationFailed
+from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import SimulationFailed
 from jepsen_lite.verdict import Verdict
 
 T = TypeVar("T")

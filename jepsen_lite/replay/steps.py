@@ -15,12 +15,12 @@ from typing import Any, TypeAlias
 import msgspec
 
 from jepsen_lite.clients import Request
-from jepsen_lite.clock import seconds
 from jepsen_lite.nemeses import Fault, MemberChange, read_faults
 from jepsen_lite.plan import FILE as PLAN
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.values import show
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.verdicts.run_data import all_operations
-from jepsen_lite.values import show
 from jepsen_lite.workload.recorder import FINAL
 
 

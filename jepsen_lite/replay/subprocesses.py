@@ -10,8 +10,11 @@ import msgspec
 
 from jepsen_lite.replay.schedule import FILE, recorded
 from jepsen_lite.replay.steps import Steps
-from jepsen_lite.simulation.subprocesses import Simulations, simulate_in_subprocess
 from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
+    Simulations,
+    simulate_in_subprocess,
+)
 from jepsen_lite.verdicts import Results, check_run
 
 SCHEDULE: Final = f"{recorded.__module__}:{recorded.__name__}"

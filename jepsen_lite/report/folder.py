@@ -16,7 +16,6 @@ import msgspec
 from jepsen_lite.checkers.registry import model_named
 from jepsen_lite.cluster.process_events import Phase, ProcessEvent, read_processes
 from jepsen_lite.history import read_history
-from jepsen_lite.jsonl import read_lines
 from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.plan import read_settings
 from jepsen_lite.report.data import (
@@ -29,6 +28,7 @@ from jepsen_lite.report.data import (
 )
 from jepsen_lite.report.results import RunResults
 from jepsen_lite.report.wording import describe_exit
+from jepsen_lite.support.jsonl import read_lines
 
 _DEFAULTS: Final = {"target": "huffleraft", "model": "kv"}
 """The settings that `run.toml` may lack. Older versions could test only huffleraft's own keys."""

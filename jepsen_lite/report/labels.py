@@ -11,7 +11,7 @@ from typing import Final
 from unicodedata import east_asian_width
 
 from jepsen_lite.report.markup import Element, el, titled
-from jepsen_lite.values import printable
+from jepsen_lite.support.values import printable
 
 CHARACTER: Final = 6.8
 """An upper bound on the width of a character. Monospaced fonts of 11 px need at most 6.7 px."""

@@ -22,7 +22,7 @@ from jepsen_lite.report.wording import (
     figure,
     seconds,
 )
-from jepsen_lite.values import printable
+from jepsen_lite.support.values import printable
 from jepsen_lite.verdict import Finding, Verdict
 
 _MEANINGS: Final = {

@@ -12,10 +12,10 @@ from typing import Final
 import msgspec
 
 from huffleraft.kv.transactions import Put, Transaction
-from jepsen_lite.clock import seconds
 from jepsen_lite.history import Operation
 from jepsen_lite.shared_keys.changes import Changes, identify
 from jepsen_lite.shared_keys.order import Order, as_transaction, decode_response, is_ok
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.recorder import SHARED
 
 LOCK: Final = f"{SHARED}lock/"

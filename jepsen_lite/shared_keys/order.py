@@ -24,7 +24,7 @@ from huffleraft.kv.transactions import Compare, Done, Get, Put, Transaction, ite
 from jepsen_lite.history import MISMATCH, EventType, Operation
 from jepsen_lite.shared_keys.changes import Changes, identify
 from jepsen_lite.shared_keys.model import Model
-from jepsen_lite.values import Value
+from jepsen_lite.support.values import Value
 
 
 class TxnResponse(msgspec.Struct, frozen=True):

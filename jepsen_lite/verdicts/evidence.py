@@ -12,11 +12,11 @@ from math import inf
 from typing import Final
 
 from jepsen_lite.clients.request import REFUSED
-from jepsen_lite.clock import seconds
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses import FaultRecord
 from jepsen_lite.nemeses.nemesis import NO_PEER_TRAFFIC
-from jepsen_lite.values import show
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Verdict, listed
 from jepsen_lite.verdicts.fault_evidence import missed_servers, missing_failovers, outages
 from jepsen_lite.verdicts.record import BROKEN_OFF, TargetEnd

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from jepsen_lite.clock import seconds
 from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.support.clock import seconds
 
 
 def missed_servers(faults: Sequence[FaultRecord]) -> str:

@@ -18,7 +18,7 @@ _CAUSES: Final = ("alive", "recovery", "load", "faults", "final")
 class Results:
     """The results of all checks on a run.
 
-    If the history is linearizable, they include its mutation score (see `checkers.mutation`).
+    If the history is linearizable, they include its mutation score (see `mutation_score`).
     """
 
     checks: tuple[Check, ...]

@@ -16,7 +16,7 @@ from typing import Final, Protocol
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.former_names import former_arguments
 from jepsen_lite.history import EventType
-from jepsen_lite.values import Value
+from jepsen_lite.support.values import Value
 
 HOT_KEYS: Final = tuple(f"hot/{number}" for number in range(1, 6))
 """The keys that most operations use. There are only five, so each is always contended."""

@@ -14,10 +14,10 @@ from jepsen_lite.clients.request import REFUSED
 from jepsen_lite.clients.target_client import TargetClient
 from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import EventType
-from jepsen_lite.hooks import describe, reporting_mistakes
-from jepsen_lite.randomness import derive_rng
-from jepsen_lite.spelling import misspelled_client_methods
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node, Target, defines
+from jepsen_lite.user_code.hooks import describe, reporting_mistakes
+from jepsen_lite.user_code.spelling import misspelled_client_methods
 from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.catalogue.base import Call, Repeat
 from jepsen_lite.workload.processes import PlacedProcess, Process

@@ -168,13 +168,13 @@ def test_a_signal_ends_the_wait_and_leaves_the_queue(job, client):
 DISCARD_THE_EXIT = """
 import contextlib, signal
 from huffleraft.cli import main
-from huffleraft.client import lock_waiting
+from huffleraft.client.locking import waiting
 
 def discard_the_exit(*_):
     with contextlib.suppress(SystemExit):
         signal.raise_signal(signal.SIGTERM)
 
-lock_waiting.check_argument = discard_the_exit
+waiting.check_argument = discard_the_exit
 main()
 """
 

@@ -122,7 +122,7 @@ def test_a_lock_that_is_heard_of_too_late_is_taken_again(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     times = chain([0.0], repeat(11.0))  # the machine slept until the answer came
-    monkeypatch.setattr("huffleraft.client.locks._now", lambda: next(times))
+    monkeypatch.setattr("huffleraft.client.locking.locks._now", lambda: next(times))
     with client.lock("late", ttl=10) as lock:
         assert lock.is_held
         assert client.get("late").version == 1
@@ -132,7 +132,7 @@ def test_a_lock_that_is_heard_of_too_late_is_not_waited_for_beyond_the_timeout(
     client: SyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     times = chain([0.0, 0.0], repeat(11.0))
-    monkeypatch.setattr("huffleraft.client.locks._now", lambda: next(times))
+    monkeypatch.setattr("huffleraft.client.locking.locks._now", lambda: next(times))
     with pytest.raises(TimeoutError), client.lock("late", ttl=10, timeout=5):
         pass
     assert client.get("late").value is None

@@ -13,7 +13,7 @@ from anyio.lowlevel import checkpoint
 
 from huffleraft import Client, OperationFailed
 from huffleraft.client import Grant, Patience, Put
-from huffleraft.client.locks import Deadline
+from huffleraft.client.locking.locks import Deadline
 from huffleraft.errors import LockLost
 from huffleraft.http.limits import HttpSettings
 from tests.http.access.test_revocation import TOKEN, change, rules
@@ -170,7 +170,7 @@ async def test_a_thousand_waiters_share_one_client():
 
 
 async def test_only_the_first_waiters_of_a_client_hold_connections(monkeypatch):
-    monkeypatch.setattr("huffleraft.client.lock_queue.POLLING_WAITERS", 3)
+    monkeypatch.setattr("huffleraft.client.locking.queue.POLLING_WAITERS", 3)
     async with open_node(None) as node, connect(node) as client:
         ask, polls, most = client._http.ask, [], 0
 
@@ -190,7 +190,7 @@ async def test_only_the_first_waiters_of_a_client_hold_connections(monkeypatch):
 
 @pytest.mark.deep
 async def test_waiters_keep_their_places_for_longer_than_their_ttl(monkeypatch):
-    monkeypatch.setattr("huffleraft.client.lock_queue.POLLING_WAITERS", 1)
+    monkeypatch.setattr("huffleraft.client.locking.queue.POLLING_WAITERS", 1)
     async with open_node(None) as node, connect(node) as client:
         await client.transact(Put("job", b"", ttl=6))
         async with anyio.create_task_group() as tasks:

@@ -14,18 +14,8 @@ import msgspec
 import pytest
 
 from huffleraft import OperationFailed, RaftStore, SyncClient
-from huffleraft.client import (
-    Add,
-    Compare,
-    Delete,
-    End,
-    Get,
-    Patience,
-    Put,
-    Transaction,
-    locks,
-    messages,
-)
+from huffleraft.client import Add, Compare, Delete, End, Get, Patience, Put, Transaction, messages
+from huffleraft.client.locking import locks
 from huffleraft.client.retries import Send
 from huffleraft.errors import InvalidKey, LockLost, ValueTooLarge
 from huffleraft.kv.limits import STEPS_MAX, VALUE_BYTES_MAX

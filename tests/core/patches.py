@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 
 from huffleraft.playground.patching import Patch, PatchRefused
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 
 SCRIPTS = "scripts"
 """Used in place of a test file when the test is a golden script."""

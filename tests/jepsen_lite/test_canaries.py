@@ -11,8 +11,8 @@ import pytest
 from jepsen_lite.canaries import SCHEDULES, problem_with
 from jepsen_lite.canaries.__main__ import run_one
 from jepsen_lite.cluster import read_processes
-from jepsen_lite.folders import TRACEBACK
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
+from jepsen_lite.support.folders import TRACEBACK
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.verdict import Verdict
 from jepsen_lite.verdicts import Check, Results
 

@@ -2,7 +2,14 @@
 
 from pathlib import Path
 
-from jepsen_lite.folders import KEPT, LATEST, in_use, new_run_folder, remove_data, run_folders
+from jepsen_lite.support.folders import (
+    KEPT,
+    LATEST,
+    in_use,
+    new_run_folder,
+    remove_data,
+    run_folders,
+)
 
 
 def test_a_new_folder_is_the_latest(tmp_path: Path) -> None:

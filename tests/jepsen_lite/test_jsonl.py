@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.clock import RunClock, seconds
-from jepsen_lite.jsonl import Lines, read_lines
+from jepsen_lite.support.clock import RunClock, seconds
+from jepsen_lite.support.jsonl import Lines, read_lines
 
 
 @dataclass(frozen=True)

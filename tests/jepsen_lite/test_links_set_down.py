@@ -19,11 +19,11 @@ import pytest
 from huffleraft.naming import parse_endpoint
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.clients.request import DEADLINE_SECONDS
-from jepsen_lite.clock import RunClock
 from jepsen_lite.history import EventType, HistoryWriter, Operation, read_history
 from jepsen_lite.models import KV
-from jepsen_lite.randomness import derive_rng
 from jepsen_lite.shared_keys import Changes, Order
+from jepsen_lite.support.clock import RunClock
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig, NodeProcess
 from jepsen_lite.targets.huffleraft.cluster.config import founding
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller

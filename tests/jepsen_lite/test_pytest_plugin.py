@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite import RunResult, Verdict, folders, tester
+from jepsen_lite import RunResult, Verdict, tester
 from jepsen_lite.cluster import left_behind
+from jepsen_lite.support import folders
 from jepsen_lite.verdict import Finding
 
 pytest_plugins = ["pytester"]
@@ -236,7 +237,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
 
         def test_correct(jepsen, monkeypatch):
             # Give a slow machine 100 seconds to reach the minimum load.
-            monkeypatch.setattr("jepsen_lite.target_run.OVERTIME_FACTOR_MAX", 1000)
+            monkeypatch.setattr("jepsen_lite.run.target_run.OVERTIME_FACTOR_MAX", 1000)
 
             async def main():
                 jepsen.assert_passes(InThisFile, time_limit=0.1)
@@ -244,7 +245,8 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
             asyncio.run(main())
 
         def test_forgetful(jepsen, monkeypatch):
-            monkeypatch.setattr("jepsen_lite.target_run.EVENTUAL_MODELS", ())  # They never agree.
+            # They never agree.
+            monkeypatch.setattr("jepsen_lite.run.target_run.EVENTUAL_MODELS", ())
 
             class Local(Toy):
                 pass

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 
 
 @given(st.integers(0, 2**64), st.text(max_size=8))

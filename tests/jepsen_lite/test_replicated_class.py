@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.replicated_class.checker import check_calls
-from jepsen_lite.replicated_class.observed import FILE
-from jepsen_lite.simulation.subprocesses import simulate_in_subprocess
 from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
+from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
 from jepsen_lite.verdict import Check, Verdict
-from tests.jepsen_lite.simulation.test_runs import run
+from tests.jepsen_lite.targets.huffleraft.simulation.test_runs import run
 
 
 def broken(folder: Path, kind: str, *, seed: int, seconds: float) -> Check:

@@ -20,13 +20,13 @@ import pytest
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
 from jepsen_lite.canaries.context import CanaryRun
 from jepsen_lite.cluster import ProcessEvent, clean_all, left_behind
-from jepsen_lite.folders import TRACEBACK
 from jepsen_lite.history import read_history
-from jepsen_lite.jsonl import read_lines
 from jepsen_lite.models import KV
 from jepsen_lite.nemeses import Kill, read_faults
-from jepsen_lite.progress import Progress
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.support.folders import TRACEBACK
+from jepsen_lite.support.jsonl import read_lines
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import perform

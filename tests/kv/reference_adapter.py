@@ -18,7 +18,7 @@ from huffleraft.machine.former_members import Members, MembersAtLevel
 from huffleraft.machine.results import Refused
 from huffleraft.machine.sessions import kept
 from huffleraft.ports import Row, SessionRow
-from jepsen_lite.small_limits import SMALL, counted, value_of
+from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, value_of
 
 FULL_SIZE = (
     "kv.limits.CONDITIONS_MAX",

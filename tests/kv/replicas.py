@@ -1,7 +1,7 @@
 """Replicas in memory that apply one random log at their own pace, each compared with the model.
 
 They flush, restart and install each other's snapshots at different moments, and are read and
-watched meanwhile. The limits must be small already: `jepsen_lite.small_limits`.
+watched meanwhile. The limits must be small already: `jepsen_lite.targets.huffleraft.small_limits`.
 """
 
 from contextlib import ExitStack
@@ -18,7 +18,7 @@ from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine.format import encode
 from huffleraft.machine.memtable import Bounds
 from huffleraft.machine.ranges import Range
-from jepsen_lite.small_limits import SMALL
+from jepsen_lite.targets.huffleraft.small_limits import SMALL
 from tests.kv.memory_rows import MemoryRows
 from tests.kv.referee import LEASE_ID_LIMIT, Referee
 from tests.kv.reference.commands import empty_state

@@ -12,7 +12,7 @@ from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
 import huffleraft
-from jepsen_lite.small_limits import REACHED, SMALL, small_limits
+from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, small_limits
 from tests.kv import reference
 from tests.kv.reference_adapter import FULL_SIZE
 from tests.kv.replicas import REACHABLE, run_replicas

@@ -9,15 +9,15 @@ from typing import Any, Self
 
 import anyio
 
+from huffleraft.classes.machine import ClassMachine
+from huffleraft.classes.messages import Call, Result, StrictCall, decode_result, encode_entry
+from huffleraft.classes.methods import methods_of
+from huffleraft.classes.table_machine import select_machine_class
 from huffleraft.codec import levels
 from huffleraft.core import Configuration, Entry, Snapshot
 from huffleraft.errors import StateNotSaved
-from huffleraft.machine.class_machine import ClassMachine
-from huffleraft.machine.class_messages import Call, Result, StrictCall, decode_result, encode_entry
 from huffleraft.machine.commands import Register, SessionStamp
 from huffleraft.machine.format import encode
-from huffleraft.machine.methods import methods_of
-from huffleraft.machine.table_machine import select_machine_class
 from tests.kv.memory_rows import Copied, MemoryRows
 from tests.seed import SEED, told_how_to_repeat
 

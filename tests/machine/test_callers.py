@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from huffleraft import At, Client, MemoryDisk, RaftMachine, SessionStamp, command, query
+from huffleraft.classes.messages import Raised, decode_entry
 from huffleraft.errors import BadRequest, MethodRaised
-from huffleraft.machine.class_messages import Raised, decode_entry
 from huffleraft.machine.results import Refused
 from tests.machine.replica import Replica, call
 

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from huffleraft import Table, command, query
+from huffleraft.classes.messages import Returned
 from huffleraft.core import Snapshot
 from huffleraft.errors import ConfigurationInvalid, MachineMismatch, StateNotSaved
-from huffleraft.machine.class_messages import Returned
 from tests.kv.memory_rows import Copied
 from tests.machine.replica import Replica, call
 

@@ -13,6 +13,9 @@ import anyio
 import pytest
 
 from huffleraft import MemoryDisk, NodeSettings, RaftMachine, RaftStore, command, query
+from huffleraft.classes.machine import PIECE_BYTES, ClassMachine
+from huffleraft.classes.messages import TIME, Call
+from huffleraft.classes.methods import methods_of
 from huffleraft.core import Configuration, Entry
 from huffleraft.errors import (
     BadRequest,
@@ -23,11 +26,8 @@ from huffleraft.errors import (
     StateNotSaved,
     StorageFailed,
 )
-from huffleraft.machine.class_machine import PIECE_BYTES, ClassMachine
-from huffleraft.machine.class_messages import TIME, Call
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.machine.format import encode
-from huffleraft.machine.methods import methods_of
 from huffleraft.store.memory import open_memory
 from huffleraft.testing import NotConforming, check_machine
 from tests.machine.classes import Counter, Notes

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from huffleraft import Table, command
+from huffleraft.classes import table_machine
 from huffleraft.errors import MachineMismatch
-from huffleraft.machine import table_machine
 from tests.machine.generated import Generator, Money, describe
 from tests.machine.replica import Replica, call, for_many_seeds
 

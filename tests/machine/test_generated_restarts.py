@@ -13,9 +13,9 @@ import msgspec
 import pytest
 
 from huffleraft import At, Table, command, query
+from huffleraft.classes.messages import Raised, RaisedWithMessage, Returned
+from huffleraft.classes.methods import methods_of
 from huffleraft.errors import MethodRaised, StateNotSaved
-from huffleraft.machine.class_messages import Raised, RaisedWithMessage, Returned
-from huffleraft.machine.methods import methods_of
 from huffleraft.testing import NotConforming, check_machine
 from tests.machine.generated import SCALARS, TYPES, Generator, describe, named_parts, rebuilt
 from tests.machine.replica import Replica, for_many_seeds

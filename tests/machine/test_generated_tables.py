@@ -10,8 +10,9 @@ import msgspec
 import pytest
 
 from huffleraft import Table, command, query
-from huffleraft.machine import row_reader, table_rows
-from huffleraft.machine.class_messages import Result, Returned
+from huffleraft.classes import table_rows
+from huffleraft.classes.messages import Result, Returned
+from huffleraft.machine import row_reader
 from tests.machine.replica import Replica, for_many_seeds
 
 ROWS_MAX = 6

@@ -2,14 +2,14 @@
 
 import pytest
 
+from huffleraft.classes.messages import TIME, decode_result
+from huffleraft.classes.table_machine import TableMachine
 from huffleraft.core.log import Entry
 from huffleraft.kv.commands import Delete, Set, encode_command
 from huffleraft.kv.queries import Select, decode_answer, encode_query
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine import row_reader
-from huffleraft.machine.class_messages import TIME, decode_result
 from huffleraft.machine.memtable import Bounds
-from huffleraft.machine.table_machine import TableMachine
 from tests.kv.memory_rows import MemoryRows
 from tests.machine.test_tables import METHODS, Bank, packed
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 import subprocess
 import sys
 import time
@@ -213,3 +214,17 @@ def test_check_machine_finds_what_a_node_cannot_notice(kind: type, why: str) -> 
 @pytest.mark.deep
 def test_check_machine_accepts_subclasses_of_dict() -> None:
     check_machine(Poll, examples=5)
+
+
+PICKLED_BY_0_3_0 = (
+    b"(lp0\nccopy_reg\n_reconstructor\np1\n(chuffleraft.machine.methods\nAt\np2\nc__builtin__\n"
+    b"object\np3\nNtp4\nRp5\n(lp6\nI7\naF1.5\naF1000000000.0\naba."
+)
+
+
+def test_a_class_that_pickles_its_state_exchanges_it_with_earlier_releases() -> None:
+    """`At` is the only class of ours that a command receives, and a pickle names its module."""
+    state = [At(7, 1.5, 1e9)]
+
+    assert pickle.loads(PICKLED_BY_0_3_0) == state
+    assert pickle.dumps(state, protocol=0) == PICKLED_BY_0_3_0

@@ -8,13 +8,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from huffleraft import At, MemoryDisk, RaftMachine, Table, command, query
+from huffleraft.classes.messages import TIME, Call, Raised, Returned, decode_result
+from huffleraft.classes.methods import methods_of
+from huffleraft.classes.table_machine import TableMachine
 from huffleraft.core.log import Entry
 from huffleraft.errors import ConfigurationInvalid, MethodRaised
-from huffleraft.machine.class_messages import TIME, Call, Raised, Returned, decode_result
 from huffleraft.machine.format import encode
 from huffleraft.machine.memtable import Bounds
-from huffleraft.machine.methods import methods_of
-from huffleraft.machine.table_machine import TableMachine
 from huffleraft.testing import check_machine
 from tests.kv.memory_rows import MemoryRows
 

@@ -13,7 +13,7 @@ import time
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
 
 

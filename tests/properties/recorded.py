@@ -27,7 +27,7 @@ from jepsen_lite import history
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import EventType, History
 from jepsen_lite.models import KV
-from jepsen_lite.values import Value
+from jepsen_lite.support.values import Value
 from jepsen_lite.verdict import Verdict
 from jepsen_lite.workload import ONCE
 

@@ -16,7 +16,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS, select
 from tests.tools.known_bugs.checks import Spec
 from tests.tools.trace_check.detection import notices

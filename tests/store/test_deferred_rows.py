@@ -27,7 +27,7 @@ from huffleraft.store.identity import Founding
 from huffleraft.store.inspection import inspect
 from huffleraft.store.memory import open_memory
 from huffleraft.store.sqlite import open_sqlite
-from jepsen_lite.small_limits import small_limits
+from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.raftstore.test_levels import unpacked
 from tests.store.directories import in_memory
 from tests.store.strategies import CONFIGURATION, SMALL_STORE

@@ -15,7 +15,7 @@ from huffleraft.store.group_commit import merged
 from huffleraft.store.memory import MemoryDisk, open_memory
 from huffleraft.store.snapshots.memory import MemoryStaged, write_copy
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
-from jepsen_lite.small_limits import small_limits
+from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.store.strategies import (
     FOUNDING,
     KEYS,

@@ -39,7 +39,7 @@ _NAMES = {
     "__aexit__": "__exit__",
     "aclose": "close",
     "async_transport": "sync_transport",
-    "lock_async": "lock_sync",
+    "async_lock": "sync_lock",
 }
 
 # A blocking watch starts in the call to `watch`, since it has no `async with` to start it.

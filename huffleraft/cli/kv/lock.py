@@ -26,7 +26,7 @@ from huffleraft.cli.kv import lock_processes
 from huffleraft.cli.kv.lock_processes import GRACE_SECONDS, ProcessTree
 from huffleraft.cli.kv.requests import client_for
 from huffleraft.client import SyncLock
-from huffleraft.client.locks import seconds_left
+from huffleraft.client.locking.locks import seconds_left
 from huffleraft.errors import LockLost, TransactionRefused
 
 _STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from shlex import quote
 
+from huffleraft.classes.loading import class_named
 from huffleraft.cli.common.exits import fail
-from huffleraft.machine.loading import class_named
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.raftstore.restore.survivor import restore_survivor
 from huffleraft.store.identity import Identity

@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING
 import anyio
 import uvloop
 
+from huffleraft.classes.loading import class_named
 from huffleraft.cli.serve import log_lines
 from huffleraft.cli.serve.trace import tracing
 from huffleraft.cli.serve.validation import build_settings, build_tls_files, check_options
 from huffleraft.http.limits import raise_limit
-from huffleraft.machine.loading import class_named
 from huffleraft.system.asyncio_loop import DaemonLookupMixin
 
 if TYPE_CHECKING:

@@ -14,10 +14,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 
+from huffleraft.classes.methods import name_of
 from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, NodeId
 from huffleraft.errors import ConfigurationInvalid, IdentityMismatch, MachineMismatch
-from huffleraft.machine.methods import name_of
 from huffleraft.naming import check_advertised, check_node_id
 from huffleraft.ports import Recovered
 from huffleraft.store.identity import Founding, Identity

@@ -20,13 +20,13 @@ from typing import TypedDict
 
 import anyio
 
+from huffleraft.classes.machine import ClassMachine
+from huffleraft.classes.methods import name_of
+from huffleraft.classes.table_machine import select_machine_class
 from huffleraft.core import NodeId
 from huffleraft.errors import ConfigurationInvalid, MemberRemoved
 from huffleraft.http.access import Access
 from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.machine.class_machine import ClassMachine
-from huffleraft.machine.methods import name_of
-from huffleraft.machine.table_machine import select_machine_class
 from huffleraft.naming import check_advertised, parse_endpoint, stored_address
 from huffleraft.ports import Recovered
 from huffleraft.raftstore.lifecycle.bootstrap import (

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterator
 from jepsen_lite.checkers.transactions.findings import anomaly, show_list
 from jepsen_lite.checkers.transactions.lists import Elements, ListHistory, Lists
 from jepsen_lite.checkers.transactions.transaction import Transaction
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Finding
 
 

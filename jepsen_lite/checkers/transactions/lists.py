@@ -13,7 +13,7 @@ from jepsen_lite.checkers.transactions.cycles import Cycle
 from jepsen_lite.checkers.transactions.findings import Reason, show_list
 from jepsen_lite.checkers.transactions.graph import RW, WR, WW, WW_IF_COMMITTED, Edge, Graph
 from jepsen_lite.checkers.transactions.transaction import Transaction, Write, index_writes
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 
 Elements = tuple[Hashable, ...]
 

@@ -20,7 +20,7 @@ from jepsen_lite.checkers.transactions.findings import Reason, anomaly
 from jepsen_lite.checkers.transactions.graph import RW, WR, WW, Edge, Graph, Kind, Order
 from jepsen_lite.checkers.transactions.transaction import Transaction, Write, index_writes
 from jepsen_lite.history import Process
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Finding
 
 _RW_BY_PROCESS: Final = RW._replace(order=Order.PROCESS)

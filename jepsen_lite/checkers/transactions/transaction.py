@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation, Process
-from jepsen_lite.values import show
+from jepsen_lite.support.values import show
 
 
 class Step(NamedTuple):

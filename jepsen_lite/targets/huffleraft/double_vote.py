@@ -37,7 +37,7 @@ from huffleraft.settings import NodeSettings
 from huffleraft.tls.stream import TlsStream
 from jepsen_lite.cluster import NodeNotStarted
 from jepsen_lite.cluster.process_events import PROCESSES_FILE
-from jepsen_lite.jsonl import Lines
+from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
 from jepsen_lite.targets.huffleraft.cluster import NodeProcess

@@ -22,8 +22,8 @@ import msgspec
 
 from jepsen_lite.clients import Request
 from jepsen_lite.clients.request import DEADLINE_SECONDS
-from jepsen_lite.clock import seconds
 from jepsen_lite.history import EventType
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, forget
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX

@@ -62,11 +62,11 @@ class Plan:
     replicated_class: str | None = None
     """See `ClusterConfig.replicated_class`."""
     simulated: bool = False
-    """Whether the nodes, the network and time are simulated. See `jepsen_lite.simulation`."""
+    """Whether the nodes, the network and time are simulated. See `simulation`."""
     rate: float = SIMULATED_RATE
     """The operations per second that clients send in a simulated run."""
     values: bool = False
-    """Whether simulated messages skip serialization. See `jepsen_lite.simulation.values`."""
+    """Whether simulated messages skip serialization. See `simulation.values`."""
     hash_every: int | None = HASH_EVERY
     """See `ClusterConfig.hash_every`."""
     settle_timeouts: int = 2 * TIMEOUTS_MAX

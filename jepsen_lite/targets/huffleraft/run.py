@@ -19,8 +19,8 @@ from typing import Any, TypeAlias
 from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.cluster.clean import HARNESS, recorded
 from jepsen_lite.history import HistoryWriter
-from jepsen_lite.progress import Progress
 from jepsen_lite.run import Run
+from jepsen_lite.run.progress import Progress
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
 from jepsen_lite.targets.huffleraft.double_vote import try_double_vote
 from jepsen_lite.targets.huffleraft.host import Host, explain_adaptation, start_adapted_cluster

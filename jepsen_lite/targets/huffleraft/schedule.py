@@ -20,8 +20,8 @@ from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal
 from jepsen_lite.nemeses.loop import MOST
-from jepsen_lite.progress import Progress
-from jepsen_lite.run import STOPPED, unless_stopped
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stages import STOPPED, unless_stopped
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, run_nemesis
 from jepsen_lite.targets.huffleraft.plan import Plan, command

@@ -18,14 +18,14 @@ import msgspec
 from huffleraft import __version__
 from huffleraft.client import Client, OperationFailed, Patience
 from jepsen_lite.plan import InvalidPlan, RunPlan
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.run import Run
+from jepsen_lite.run.target_run import TargetRun
 from jepsen_lite.target import Node, Target
-from jepsen_lite.target_run import TargetRun
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, needing_mixed
 from jepsen_lite.targets.huffleraft.plan import SIMULATED_RATE, WORKLOAD, Plan
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.targets.huffleraft.run import RaftRun
 from jepsen_lite.verdicts.record import TargetEnd
 
@@ -176,8 +176,8 @@ def _check_class(name: str) -> None:
         raise InvalidPlan("--machine needs Hypothesis: pip install 'huffleraft[testing]'")
     from hypothesis.errors import HypothesisException  # noqa: PLC0415
 
+    from huffleraft.classes.loading import class_named  # noqa: PLC0415
     from huffleraft.errors import ConfigurationInvalid  # noqa: PLC0415
-    from huffleraft.machine.loading import class_named  # noqa: PLC0415
     from jepsen_lite.targets.huffleraft.workload.class_callers import drawn_calls  # noqa: PLC0415
 
     try:

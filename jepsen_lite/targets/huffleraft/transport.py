@@ -15,7 +15,7 @@ from huffleraft.tls.client import client_context
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.files import TlsFiles
 from huffleraft.tls.peers import SHOW_CALLER
-from jepsen_lite.folders import CERTIFICATES
+from jepsen_lite.support.folders import CERTIFICATES
 
 _CLIENT: Final = "client"
 _ACCESS: Final = "access.toml"

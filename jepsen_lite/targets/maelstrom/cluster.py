@@ -12,13 +12,13 @@ from typing import Final, Self
 
 import msgspec
 
-from jepsen_lite.clock import RunClock
 from jepsen_lite.cluster.clean import HARNESS, recorded
 from jepsen_lite.cluster.command_process import CommandProcess
 from jepsen_lite.cluster.interface import BaseCluster
 from jepsen_lite.cluster.process_events import UnexpectedEnd
 from jepsen_lite.errors import TargetError
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.clock import RunClock
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node
 from jepsen_lite.targets.maelstrom.client import Client
 from jepsen_lite.targets.maelstrom.connection import Connection

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.errors import TargetError
-from jepsen_lite.values import printable, printable_lines
+from jepsen_lite.support.values import printable, printable_lines
 
 QUOTED_BYTES: Final = 300
 LOG_LINES: Final = 15

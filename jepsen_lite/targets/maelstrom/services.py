@@ -14,9 +14,9 @@ from random import Random
 from typing import Final, NamedTuple, TypeAlias
 
 from jepsen_lite.checkers.evidence import identity
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.support.values import show
 from jepsen_lite.targets.maelstrom.protocol import Body, Code, error_body
-from jepsen_lite.values import show
 
 Service: TypeAlias = Callable[[str, Body], Body]
 """Takes the sender and the body of a request, and returns the body of the response."""

@@ -20,11 +20,11 @@ from jepsen_lite.nemeses.kinds import Stage, View
 from jepsen_lite.nemeses.nemesis import NO_PEER_TRAFFIC
 from jepsen_lite.nemeses.tracks import Track, spare
 from jepsen_lite.plan import InvalidPlan, RunPlan
-from jepsen_lite.progress import Progress
-from jepsen_lite.randomness import derive_rng
-from jepsen_lite.run import unless_stopped
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.run.target_run import NO_LEADER, TargetRun
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node, Target
-from jepsen_lite.target_run import NO_LEADER, TargetRun
 from jepsen_lite.targets.maelstrom.arrivals import RandomArrivals
 from jepsen_lite.targets.maelstrom.client import Client
 from jepsen_lite.targets.maelstrom.cluster import MaelstromCluster

@@ -17,7 +17,7 @@ from huffleraft.codec.levels import NEWEST
 from huffleraft.http.access_file import Role, create_token
 from huffleraft.http.table import RULES
 from huffleraft.kv.transactions import Step
-from jepsen_lite.small_limits import small_limits
+from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.http.access.generated import ABOUT_THE_NODE, Requests
 from tests.http.access.planted_bugs import PLANTED_BUGS
 from tests.http.access.wire import Call, exchange, open_node

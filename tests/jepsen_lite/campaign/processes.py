@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 import psutil
 
 from jepsen_lite.campaign import FILE, FinishedRun
-from jepsen_lite.jsonl import read_lines
+from jepsen_lite.support.jsonl import read_lines
 
 PLANT = "unchecked-transaction"
 SHORT = ("--seed=1", "--for=0.1s", "--time-limit=1", "--values", f"--plant={PLANT}")
@@ -20,7 +20,8 @@ ENDLESS = ("--seed=1", "--time-limit=3600")
 
 _KILLER = """
 import os, sys
-if "jepsen_lite.simulation" in sys.orig_argv and not os.path.exists(__file__ + ".killed"):
+simulates = "jepsen_lite.targets.huffleraft.simulation" in sys.orig_argv
+if simulates and not os.path.exists(__file__ + ".killed"):
     if {once}:
         open(__file__ + ".killed", "w").close()
     os.kill(os.getppid(), 9)

@@ -93,7 +93,7 @@ def test_a_cluster_that_loses_a_worker_has_the_results_of_a_local_campaign(tmp_p
 def test_a_worker_that_joins_with_other_code_is_refused_and_the_other_stops(tmp_path, scheduler):
     good, other = tmp_path / "good", tmp_path / "other"
     shutil.copytree(Path(jepsen_lite.__file__).parent, other / "jepsen_lite")
-    with (other / "jepsen_lite" / "randomness.py").open("a") as file:
+    with (other / "jepsen_lite" / "support" / "randomness.py").open("a") as file:
         file.write("# changed\n")
     with worker(good, scheduler) as first, on_cluster(tmp_path, scheduler, *ENDLESS) as client:
         processes.wait_for_a_simulation(good)

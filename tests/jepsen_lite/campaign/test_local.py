@@ -55,8 +55,8 @@ def test_nothing_outlives_a_campaign(tmp_path, number):
 @pytest.mark.deep
 def test_a_simulation_stops_when_its_worker_is_killed(tmp_path):
     program = (
-        "import jepsen_lite.campaign as c, jepsen_lite.folders as f\n"
-        "from jepsen_lite.simulation.subprocesses import ForkServer\n"
+        "import jepsen_lite.campaign as c, jepsen_lite.support.folders as f\n"
+        "from jepsen_lite.targets.huffleraft.simulation.subprocesses import ForkServer\n"
         "plan = c.plan_for_seed(1, 3600)\n"
         "ForkServer(plan).run(plan, f.new_temporary_folder('campaign'), lambda: False)"
     )

@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from jepsen_lite.checkers.brute import is_linearizable
-from jepsen_lite.checkers.calls import Call
-from jepsen_lite.checkers.replay import replay
-from jepsen_lite.checkers.search import Exhausted, Found, search
+from jepsen_lite.checkers.linearizability.brute import is_linearizable
+from jepsen_lite.checkers.linearizability.calls import Call
+from jepsen_lite.checkers.linearizability.replay import replay
+from jepsen_lite.checkers.linearizability.search import Exhausted, Found, search
 
 
 @dataclass(slots=True)

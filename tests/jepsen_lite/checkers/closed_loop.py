@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 from random import Random
 
-from jepsen_lite.checkers.calls import Call
+from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
-from jepsen_lite.values import Observed, Value
+from jepsen_lite.support.values import Observed, Value
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

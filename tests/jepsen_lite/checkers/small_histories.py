@@ -10,9 +10,9 @@ from itertools import combinations_with_replacement
 from random import Random
 from typing import Final
 
-from jepsen_lite.checkers.calls import Call
+from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
-from jepsen_lite.values import Observed
+from jepsen_lite.support.values import Observed
 
 DEFINITE: Final[tuple[Action, ...]] = (
     *(Write(1), Write(2), Read(1), Read(2), Read(None), Delete(), Cas(1, 2), Cas(2, 1)),

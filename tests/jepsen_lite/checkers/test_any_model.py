@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from jepsen_lite.checkers import Call, CannotCheck, Illegal, check_history, check_model
-from jepsen_lite.checkers.any_search import Timed, search
+from jepsen_lite.checkers.linearizability.any_search import Timed, search
 from jepsen_lite.history import History
 from jepsen_lite.history.grammar import Grammar
 from jepsen_lite.models import FREE_FORM

@@ -5,9 +5,9 @@ from random import Random
 import pytest
 
 from jepsen_lite.checkers import CannotCheck, check_history
-from jepsen_lite.checkers.brute import is_linearizable
-from jepsen_lite.checkers.calls import calls_by_key
-from jepsen_lite.checkers.lost_writes import find_misses
+from jepsen_lite.checkers.linearizability.brute import is_linearizable
+from jepsen_lite.checkers.linearizability.calls import calls_by_key
+from jepsen_lite.checkers.linearizability.lost_writes import find_misses
 from jepsen_lite.history import History
 from jepsen_lite.history.grammar import Grammar
 from jepsen_lite.models import KV

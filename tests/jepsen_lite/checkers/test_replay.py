@@ -2,10 +2,10 @@
 
 import pytest
 
-from jepsen_lite.checkers.calls import Call
-from jepsen_lite.checkers.one_key import check_key
-from jepsen_lite.checkers.replay import replay
-from jepsen_lite.checkers.search import Found
+from jepsen_lite.checkers.linearizability.calls import Call
+from jepsen_lite.checkers.linearizability.one_key import check_key
+from jepsen_lite.checkers.linearizability.replay import replay
+from jepsen_lite.checkers.linearizability.search import Found
 from jepsen_lite.models import Read, Write
 
 CALLS = (
@@ -41,7 +41,7 @@ def test_any_other_order_is_refused_with_its_reason(order: list[int], wrong: str
 
 def test_an_order_that_does_not_stand_is_never_announced(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "jepsen_lite.checkers.one_key.search",
+        "jepsen_lite.checkers.linearizability.one_key.search",
         lambda _calls, nodes_max: Found((0, 1, 2), nodes_max),
     )
 

@@ -4,14 +4,14 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.checkers import one_key
-from jepsen_lite.checkers.brute import is_linearizable
-from jepsen_lite.checkers.calls import Call
-from jepsen_lite.checkers.one_key import check_key
-from jepsen_lite.checkers.replay import replay
-from jepsen_lite.checkers.search import Exhausted, Found, Refuted, search
+from jepsen_lite.checkers.linearizability import one_key
+from jepsen_lite.checkers.linearizability.brute import is_linearizable
+from jepsen_lite.checkers.linearizability.calls import Call
+from jepsen_lite.checkers.linearizability.one_key import check_key
+from jepsen_lite.checkers.linearizability.replay import replay
+from jepsen_lite.checkers.linearizability.search import Exhausted, Found, Refuted, search
 from jepsen_lite.models import Mismatch, Read, Write
-from jepsen_lite.values import Observed
+from jepsen_lite.support.values import Observed
 from tests.jepsen_lite.checkers import exhaustive
 from tests.jepsen_lite.checkers.agreement import compare, disagreement
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read

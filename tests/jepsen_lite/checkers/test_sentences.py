@@ -8,9 +8,9 @@ from typing import Final, TypeAlias
 import pytest
 
 from jepsen_lite.checkers import LinearizableResult, check_linearizable
-from jepsen_lite.checkers.calls import calls_by_key
-from jepsen_lite.checkers.sentence import explain_violation
-from jepsen_lite.checkers.shrink import Core
+from jepsen_lite.checkers.linearizability.calls import calls_by_key
+from jepsen_lite.checkers.linearizability.sentence import explain_violation
+from jepsen_lite.checkers.linearizability.shrink import Core
 from jepsen_lite.verdict import Verdict
 from tests.jepsen_lite.history.lines import Line, history_of, invoke, line, text_of
 

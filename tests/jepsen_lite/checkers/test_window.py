@@ -4,12 +4,12 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.checkers.brute import is_linearizable
-from jepsen_lite.checkers.calls import Call
-from jepsen_lite.checkers.one_key import check_key
-from jepsen_lite.checkers.search import Refuted
-from jepsen_lite.checkers.shrink import shrink
-from jepsen_lite.checkers.window import Windows, prefix
+from jepsen_lite.checkers.linearizability.brute import is_linearizable
+from jepsen_lite.checkers.linearizability.calls import Call
+from jepsen_lite.checkers.linearizability.one_key import check_key
+from jepsen_lite.checkers.linearizability.search import Refuted
+from jepsen_lite.checkers.linearizability.shrink import shrink
+from jepsen_lite.checkers.linearizability.window import Windows, prefix
 from jepsen_lite.models import Delete, Mismatch, Read, Write
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 from tests.jepsen_lite.checkers.small_histories import random_history

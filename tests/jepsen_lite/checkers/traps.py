@@ -8,7 +8,7 @@ search with the rule that the trap is for (`wrong_rules`).
 from dataclasses import dataclass
 from typing import Final
 
-from jepsen_lite.checkers.calls import Call
+from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
 
 

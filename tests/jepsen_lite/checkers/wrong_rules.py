@@ -12,11 +12,11 @@ from types import ModuleType
 from typing import Final
 
 from huffleraft.playground.patching import Patch
-from jepsen_lite.checkers import chains, layout, search
-from jepsen_lite.checkers.calls import Call
+from jepsen_lite.checkers.linearizability import chains, layout, search
+from jepsen_lite.checkers.linearizability.calls import Call
 
 _MODULES: Final = (layout, chains, search)
-_PACKAGE: Final = "jepsen_lite.checkers"
+_PACKAGE: Final = "jepsen_lite.checkers.linearizability"
 
 Search = Callable[[Sequence[Call]], tuple[int, ...] | None]
 """The order that was found, or None if there is said to be none."""

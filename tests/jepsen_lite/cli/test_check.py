@@ -285,7 +285,7 @@ def test_a_fault_of_our_own_exits_255_and_says_where_and_what_to_report(
     def lost(*_: object, **__: object) -> None:
         raise RuntimeError("lost\nin \x1bth\udcffught")
 
-    monkeypatch.setattr("jepsen_lite.checkers.registers.check_linearizable", lost)
+    monkeypatch.setattr("jepsen_lite.checkers.linearizability.registers.check_linearizable", lost)
     text = text_of(SOUND)
 
     told = check.of(text, "--model", "register")

@@ -33,8 +33,8 @@ def history(tmp_path):
     "place, model",
     [
         ("registry.read_history", "register"),
-        ("linearizable.decide", "register"),
-        ("brute.is_linearizable", f"{__name__}:exhausted"),
+        ("linearizability.linearizable.decide", "register"),
+        ("linearizability.brute.is_linearizable", f"{__name__}:exhausted"),
     ],
 )
 def test_the_check_of_a_file_is_unknown(monkeypatch, capsys, history, place, model):
@@ -47,7 +47,7 @@ def test_the_check_of_a_file_is_unknown(monkeypatch, capsys, history, place, mod
 
 def test_the_check_of_a_run_is_unknown(monkeypatch, capsys, tmp_path):
     judged(tmp_path / "run", SOUND)
-    monkeypatch.setattr("jepsen_lite.checkers.linearizable.decide", exhausted)
+    monkeypatch.setattr("jepsen_lite.checkers.linearizability.linearizable.decide", exhausted)
 
     assert invoke(capsys, "check", tmp_path / "run")[0] == 2
     assert json.loads((tmp_path / "run" / "results.json").read_text())["valid"] == "unknown"

@@ -62,7 +62,7 @@ def test_ctrl_c_leaves_nothing_behind_even_while_a_node_is_paused(tmp_path):
 
 @pytest.mark.deep
 def test_the_command_spares_a_live_run_and_a_bystander(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.folders.temporary_folders", list)
+    monkeypatch.setattr("jepsen_lite.support.folders.temporary_folders", list)
     dead, live = tmp_path / "20260101T000000Z-1", tmp_path / "20260101T000000Z-2"
     with harness(dead, "paused") as (process, doomed), harness(live, "paused") as (_, spared):
         process.kill()

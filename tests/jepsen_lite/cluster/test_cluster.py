@@ -263,7 +263,13 @@ def test_a_planted_bug_stands_before_the_command_that_it_is_applied_to(tmp_path:
     addresses = {"n1": "127.0.0.1:1", "n2": "127.0.0.1:2"}
     config = ClusterConfig(size=2, plant="stale-reads")
     command = config.command("n2", addresses["n2"], tmp_path, founding(addresses))
-    assert command[1:6] == ("-m", "jepsen_lite.planted_bugs", "stale-reads", "--", "serve")
+    assert command[1:6] == (
+        "-m",
+        "jepsen_lite.targets.huffleraft.planted_bugs",
+        "stale-reads",
+        "--",
+        "serve",
+    )
     assert "--advertise=127.0.0.1:2" in command
     assert "--bootstrap=n1=127.0.0.1:1,n2=127.0.0.1:2" in command
     assert {"--snapshot-entries=500", "--trailing-entries=50"} <= set(command)

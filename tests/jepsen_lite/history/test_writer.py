@@ -10,7 +10,7 @@ import pytest
 
 from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
 from jepsen_lite.models import KV
-from jepsen_lite.values import Observed
+from jepsen_lite.support.values import Observed
 
 
 def event(kind: EventType, *, observed: Observed | None = None, **extra: object) -> Event:

@@ -9,9 +9,9 @@ from itertools import combinations
 
 import pytest
 
-from jepsen_lite.jsonl import Lines
 from jepsen_lite.report import write_report
 from jepsen_lite.report.labels import measure, shorten
+from jepsen_lite.support.jsonl import Lines
 from tests.browser import browse
 from tests.jepsen_lite.polls import polled
 from tests.jepsen_lite.report.foreign import Run, crowded

@@ -9,8 +9,8 @@ import pytest
 from jepsen_lite import Target, TargetError, run_target
 from jepsen_lite.cli import main
 from jepsen_lite.launch import new_run
-from jepsen_lite.loading import construct
 from jepsen_lite.plan import read_settings, write_settings
+from jepsen_lite.user_code.loading import construct
 from tests.jepsen_lite.toy.targets import LookUp, Toy
 
 TOY = "tests.jepsen_lite.toy.targets:Toy"

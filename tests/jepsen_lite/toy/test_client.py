@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Node, Refused, Request, Target, TargetError
-from jepsen_lite.async_mistakes import LoopWatch
 from jepsen_lite.clients.target_client import BLOCKED_MAX, REFUSALS_MAX, TargetClient
 from jepsen_lite.history import EventType
-from jepsen_lite.hooks import call_hook, raise_if_loop_is_blocked, separate_loop
+from jepsen_lite.user_code.async_mistakes import LoopWatch
+from jepsen_lite.user_code.hooks import call_hook, raise_if_loop_is_blocked, separate_loop
 from jepsen_lite.workload.catalogue import Set
 
 pytestmark = pytest.mark.anyio
@@ -211,7 +211,7 @@ async def test_a_coroutine_that_was_not_needed_is_no_mistake():
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 async def test_a_blocked_event_loop_is_a_mistake(monkeypatch):
-    monkeypatch.setattr("jepsen_lite.async_mistakes.ASLEEP_SECONDS_MAX", 0.3)
+    monkeypatch.setattr("jepsen_lite.user_code.async_mistakes.ASLEEP_SECONDS_MAX", 0.3)
     release = threading.Event()
 
     async def add(element):
@@ -230,8 +230,8 @@ async def test_a_blocked_event_loop_is_a_mistake(monkeypatch):
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 async def test_a_loop_that_waits_for_the_cpu_is_not_blocked(monkeypatch):
-    monkeypatch.setattr("jepsen_lite.async_mistakes.ASLEEP_SECONDS_MAX", 0.002)
-    monkeypatch.setattr("jepsen_lite.async_mistakes.TICK_SECONDS", 0.001)
+    monkeypatch.setattr("jepsen_lite.user_code.async_mistakes.ASLEEP_SECONDS_MAX", 0.002)
+    monkeypatch.setattr("jepsen_lite.user_code.async_mistakes.TICK_SECONDS", 0.001)
     ticks, release = threading.Semaphore(0), threading.Event()
     monkeypatch.setattr(LoopWatch, "_state", lambda _: ticks.release() or (False, 0.0))
 

@@ -28,7 +28,7 @@ SECONDS = 0.1
 
 MAIN = """
 import sys
-from jepsen_lite import target_run
+from jepsen_lite.run import target_run
 from jepsen_lite.cli import main
 target_run.WARM_UP_SECONDS = 0
 try:
@@ -40,13 +40,13 @@ finally:
 
 @pytest.fixture(autouse=True)
 def no_warm_up(monkeypatch):
-    monkeypatch.setattr("jepsen_lite.target_run.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
 
 
 @pytest.fixture
 def patient(monkeypatch):
     """Give a slow machine two minutes to reach the minimum load."""
-    monkeypatch.setattr("jepsen_lite.target_run.OVERTIME_FACTOR_MAX", 120 / SECONDS)
+    monkeypatch.setattr("jepsen_lite.run.target_run.OVERTIME_FACTOR_MAX", 120 / SECONDS)
 
 
 @contextmanager
@@ -73,7 +73,7 @@ def await_load(process, runs, file="history.jsonl"):
 
 
 def test_runs_with_one_seed_can_share_a_folder_from_any_thread(tmp_path, patient, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.target_run.EVENTUAL_MODELS", ())  # The nodes never agree.
+    monkeypatch.setattr("jepsen_lite.run.target_run.EVENTUAL_MODELS", ())  # The nodes never agree.
 
     async def inside_an_event_loop(target):
         return run_target(target, time_limit=SECONDS, seed=7, runs=tmp_path)
@@ -163,7 +163,7 @@ def test_replicas_that_may_not_differ_for_so_long_are_accused(tmp_path, workload
     ],
 )
 def test_a_node_that_never_serves_again_is_not_a_standby(tmp_path, monkeypatch, refused, reason):
-    monkeypatch.setattr("jepsen_lite.target_run.WARM_UP_SECONDS", 3)
+    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 3)
 
     result = run_target(targets.NeverReturns(refused), time_limit=SECONDS, runs=tmp_path)
 

@@ -12,9 +12,9 @@ import pytest
 from huffleraft.codec.peer_messages import HashRequest
 from huffleraft.runtime.state_check.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
-from jepsen_lite.jsonl import Lines
 from jepsen_lite.proxy import PeerConnection, ProxyReport
-from jepsen_lite.run import write_ending
+from jepsen_lite.run.stages import write_ending
+from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
 from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
 from jepsen_lite.targets.huffleraft.verdicts.run_data import QUICK_SECONDS, Ending

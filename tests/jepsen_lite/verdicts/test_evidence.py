@@ -9,7 +9,7 @@ from jepsen_lite import Verdict
 from jepsen_lite.nemeses import FaultRecord
 from jepsen_lite.nemeses.nemesis import NO_PEER_TRAFFIC
 from jepsen_lite.plan import write_settings
-from jepsen_lite.run import write_ending
+from jepsen_lite.run.stages import write_ending
 from jepsen_lite.verdicts import check_run
 from jepsen_lite.verdicts.record import FAULTS, HISTORY, TargetEnd
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok

@@ -12,7 +12,7 @@ import pytest
 from jepsen_lite.clients import Client, Outcome, Request
 from jepsen_lite.history import EventType, HistoryWriter, read_history
 from jepsen_lite.models import KV
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.streaming import StreamingClient
 from jepsen_lite.targets.huffleraft.workload.places import (
     PinnedSource,

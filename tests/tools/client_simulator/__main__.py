@@ -16,8 +16,8 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from jepsen_lite.planted_bugs.patching import install as plant
-from jepsen_lite.simulation import system
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install as plant
+from jepsen_lite.targets.huffleraft.simulation import system
 from tests.tools.client_simulator import blocking_sockets
 from tests.tools.known_bugs.catalogue import BUGS
 
@@ -80,8 +80,8 @@ def _prepare(arguments):
     clock = system.install()
     system.reseed(0)  # some modules draw numbers when they are imported
     time.sleep = blocking_sockets.sleep
-    from jepsen_lite.simulation.loop import StandardError
-    from jepsen_lite.simulation.node import parse_serve_options
+    from jepsen_lite.targets.huffleraft.simulation.loop import StandardError
+    from jepsen_lite.targets.huffleraft.simulation.node import parse_serve_options
     from tests.tools.client_simulator.run import run
 
     parse_serve_options(("serve", "--data-dir=none"))  # import this once, and not in each fork

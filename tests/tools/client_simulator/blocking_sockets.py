@@ -6,7 +6,7 @@ That is enough for `SyncClient` and its own transport, except for what starts a 
 import asyncio
 from types import SimpleNamespace
 
-from jepsen_lite.simulation.sockets import SimulatedSocket
+from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 
 
 def sleep(seconds):

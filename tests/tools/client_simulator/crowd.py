@@ -3,8 +3,8 @@
 import asyncio
 
 from huffleraft.client import Client, OperationFailed
-from jepsen_lite.simulation.incarnation import Incarnation
-from jepsen_lite.simulation.machine_clock import MachineClock
+from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
+from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 
 _FEW, _MANY = 4, 24
 _HOST = "crowd"

@@ -8,7 +8,7 @@ from contextvars import Context
 from enum import IntEnum
 
 from jepsen_lite.proxy.links import CLIENTS, Fate, Link
-from jepsen_lite.simulation.disk import SimulatedDisk
+from jepsen_lite.targets.huffleraft.simulation.disk import SimulatedDisk
 
 SETTLE = 3.0
 """Seconds after a fault in which nodes elect a leader and catch up, and clients find them."""

@@ -3,7 +3,7 @@
 import math
 from dataclasses import dataclass
 
-from jepsen_lite.simulation.incarnation import Incarnation
+from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from tests.tools.client_simulator.world import PROMPT
 
 TTL_MAX = 4

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from huffleraft.client import Compare, Delete, End, OperationFailed, Patience, Put
 from huffleraft.errors import LockLost
-from jepsen_lite.simulation.incarnation import NODE
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.tools.client_simulator.faults import Severity
 from tests.tools.client_simulator.lock_checks import GUARDED, TAMPERED, TTL_MAX, Attempt, LockChecks
 from tests.tools.client_simulator.world import (

@@ -9,10 +9,10 @@ from huffleraft.client import long_polls
 from huffleraft.http import change_streams
 from huffleraft.http.limits import HttpSettings
 from huffleraft.raftstore.lifecycle import bootstrap as founders
-from jepsen_lite.simulation import sockets, system
-from jepsen_lite.simulation.run import simulated_cluster, simulated_runner
-from jepsen_lite.small_limits import REACHED, SMALL, counted, small_limits
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
+from jepsen_lite.targets.huffleraft.simulation import sockets, system
+from jepsen_lite.targets.huffleraft.simulation.run import simulated_cluster, simulated_runner
+from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, counted, small_limits
 from tests.tools.client_simulator import crowd
 from tests.tools.client_simulator.blocking import use_sync_client
 from tests.tools.client_simulator.faults import SETTLE, Severity

@@ -7,7 +7,7 @@ import anyio
 
 from huffleraft.client import OperationFailed
 from huffleraft.errors import HistoryGone
-from jepsen_lite.simulation.incarnation import NODE
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.tools.client_simulator.faults import Severity
 from tests.tools.client_simulator.requests import KEYS
 from tests.tools.client_simulator.world import (

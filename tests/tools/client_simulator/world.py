@@ -9,10 +9,10 @@ from collections import Counter
 import anyio
 
 from huffleraft.client import Client
-from jepsen_lite.randomness import derive_rng
-from jepsen_lite.simulation.incarnation import NODE, Incarnation
-from jepsen_lite.simulation.machine_clock import MachineClock
-from jepsen_lite.simulation.sockets import SimulatedSocket
+from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
+from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
+from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 from tests.tools.client_simulator.change_log import ChangeLog
 from tests.tools.client_simulator.faults import Faults
 

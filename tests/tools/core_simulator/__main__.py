@@ -10,7 +10,7 @@ import argparse
 import secrets
 import sys
 
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
 
 

@@ -10,7 +10,7 @@ from huffleraft.kv.commands import Cas, Delete, KeyCommand, Set, encode_command
 from huffleraft.kv.results import CasMismatch, Changed, Removed, decode_result
 from huffleraft.machine.commands import SessionStamp
 from jepsen_lite.history import MISMATCH, EventType
-from jepsen_lite.values import Key, Observed, Value
+from jepsen_lite.support.values import Key, Observed, Value
 from jepsen_lite.workload import ONCE
 
 HOT_KEYS = ("a", "b", "c")

@@ -18,6 +18,7 @@ _EVERY_LAYER = (
     "tests/tools/known_bugs/layers/budget.py",
     "huffleraft/machine",
     "huffleraft/kv",
+    "huffleraft/classes",
 )
 _NODE = (
     "huffleraft/driver",

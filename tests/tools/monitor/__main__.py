@@ -9,7 +9,7 @@ import sys
 import time
 from pathlib import Path
 
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS, select
 from tests.tools.known_bugs.checks import World
 

@@ -11,7 +11,7 @@ import math
 import sys
 from collections import Counter
 
-from jepsen_lite.planted_bugs.patching import install as plant
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install as plant
 from tests.tools.known_bugs.catalogue import BUGS
 from tests.tools.known_bugs.outcome import Verdict
 from tests.tools.node_simulator.system import install

@@ -29,9 +29,9 @@ from huffleraft.store import metadata
 from huffleraft.store.directory import DATABASE
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import open_sqlite
-from jepsen_lite.simulation.incarnation import NODE, Incarnation
-from jepsen_lite.simulation.loop import SimulatedLoop
-from jepsen_lite.simulation.machine_clock import MachineClock
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
+from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
+from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.kv.referee import Referee
 from tests.kv.replicas import run_replicas, valid_command, valid_query
 from tests.kv.workload import KEYS, Workload

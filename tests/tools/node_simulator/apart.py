@@ -9,8 +9,8 @@ import traceback
 from collections import Counter
 from dataclasses import dataclass, field
 
-from jepsen_lite.simulation.system import Clock
-from jepsen_lite.small_limits import REACHED
+from jepsen_lite.targets.huffleraft.simulation.system import Clock
+from jepsen_lite.targets.huffleraft.small_limits import REACHED
 from tests.tools.known_bugs.outcome import Verdict, judge
 from tests.tools.node_simulator.running import run
 

@@ -27,9 +27,9 @@ from huffleraft.notation import render_server
 from huffleraft.raftstore.lifecycle import bootstrap as founders
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.settings import NodeSettings
-from jepsen_lite.simulation.incarnation import NODE, Incarnation
-from jepsen_lite.simulation.loop import SimulatedLoop
-from jepsen_lite.simulation.machine_clock import MachineClock
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
+from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
+from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.kv.referee import Referee
 from tests.kv.reference.commands import empty_state
 from tests.tools.node_simulator.disks import DISKS, Disk

@@ -15,7 +15,7 @@ from random import Random
 from typing import Final, TypeVar
 
 from huffleraft.errors import StorageFailed, StorageFull
-from jepsen_lite.simulation.incarnation import NODE
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 
 T = TypeVar("T")
 

@@ -16,7 +16,7 @@ from huffleraft.runtime.requests.pending import Answer
 from huffleraft.runtime.step_log import StepLog
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import SqliteStore
-from jepsen_lite.simulation.incarnation import NODE
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.tools.node_simulator.records import Records
 
 

@@ -19,8 +19,8 @@ from huffleraft.core import NodeId
 from huffleraft.core.messages import ReadIndexRequest, ReadIndexResponse
 from huffleraft.ports import Inbox
 from huffleraft.runtime.memory_network import MemoryHub
-from jepsen_lite.simulation.incarnation import NODE, Incarnation
-from jepsen_lite.simulation.loop import SimulatedLoop
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
+from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 
 QUICK = 0.006
 """Seconds that a message takes, at most, on a link that is well."""

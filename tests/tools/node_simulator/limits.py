@@ -18,7 +18,7 @@ from huffleraft.core import (
 from huffleraft.core.effects import Reason, Rejected
 from huffleraft.machine.memtable import Bounds
 from huffleraft.settings import NodeSettings
-from jepsen_lite.small_limits import REACHED, SMALL, counted
+from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, counted
 from tests.kv.reference_adapter import FULL_SIZE
 from tests.kv.replicas import REACHABLE
 from tests.store.strategies import SMALL_STORE

@@ -13,7 +13,7 @@ from huffleraft.kv.queries import decode_answer
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.runtime.requests.api import RequestApi
 from huffleraft.runtime.requests.pending import Answer
-from jepsen_lite.small_limits import REACHED
+from jepsen_lite.targets.huffleraft.small_limits import REACHED
 from tests.kv.referee import Referee
 from tests.kv.reference_adapter import plain_command, plain_query
 from tests.tools.node_simulator.lease_clocks import LeaseClocks

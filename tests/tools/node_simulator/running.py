@@ -18,9 +18,9 @@ from huffleraft.errors import HuffleraftError
 from huffleraft.kv.transactions import Grant, Put
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.service.members import MemberOperations
-from jepsen_lite.simulation import system
-from jepsen_lite.simulation.loop import SimulatedLoop, TimeStandsStill
-from jepsen_lite.small_limits import REACHED, SMALL, small_limits
+from jepsen_lite.targets.huffleraft.simulation import system
+from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop, TimeStandsStill
+from jepsen_lite.targets.huffleraft.small_limits import REACHED, SMALL, small_limits
 from tests.kv.replicas import first_index
 from tests.store.strategies import SMALL_STORE
 from tests.tools.node_simulator.alone import run_alone

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from jepsen_lite.simulation import system
+from jepsen_lite.targets.huffleraft.simulation import system
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection

@@ -13,7 +13,7 @@ from time import process_time
 import anyio
 
 from huffleraft.store.memory import MemoryDisk
-from jepsen_lite.small_limits import small_limits
+from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.store.strategies import SMALL_STORE, included_by
 from tests.store.system_calls import hooked
 from tests.tools.power_loss.disk import Call, Disk, Image

@@ -19,8 +19,8 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from jepsen_lite.doctor import try_target
-from jepsen_lite.folders import LATEST, remove_data
 from jepsen_lite.plan import read_settings
+from jepsen_lite.support.folders import LATEST, remove_data
 from tests.tools.targets.cases import CASES, LIBRARIES, QUICK
 
 OUTCOMES = {0: "clean", 1: "caught", 2: "unknown"}

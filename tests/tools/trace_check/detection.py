@@ -8,7 +8,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from jepsen_lite.planted_bugs.patching import install
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
 
 TRACES = 80

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from jepsen_lite.clients.request import Outcome, Request
 from jepsen_lite.history import MISMATCH, EventType
+from jepsen_lite.support.values import Observed
 from jepsen_lite.targets.huffleraft.clients.http_api import (
     Answer,
     Denied,
@@ -21,7 +22,6 @@ from jepsen_lite.targets.huffleraft.clients.http_api import (
     Refused,
     Unclear,
 )
-from jepsen_lite.values import Observed
 
 
 class Attempts:

@@ -16,7 +16,7 @@ import msgspec
 
 from jepsen_lite.clients.request import Request
 from jepsen_lite.models import AS_ASKED
-from jepsen_lite.values import Value
+from jepsen_lite.support.values import Value
 
 _MISMATCH: Final = "cas-mismatch"
 _NO_KEY: Final = "key-not-found"

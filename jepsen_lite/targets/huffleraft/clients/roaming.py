@@ -26,9 +26,9 @@ from jepsen_lite.clients.request import (
 )
 from jepsen_lite.former_names import former_arguments
 from jepsen_lite.history import MISMATCH, EventType
+from jepsen_lite.support.values import Observed
 from jepsen_lite.targets.huffleraft.clients.http_api import decode_value
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
-from jepsen_lite.values import Observed
 
 
 class RoamingClient:

@@ -10,13 +10,13 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import IO, Final, Self
 
-from jepsen_lite.clock import RunClock
 from jepsen_lite.cluster.clean import HARNESS, recorded
 from jepsen_lite.cluster.interface import PROXY_REPORT, BaseCluster, ClusterNotReady, exit_code
 from jepsen_lite.cluster.process import State
 from jepsen_lite.cluster.process_events import PROCESSES_FILE
-from jepsen_lite.jsonl import Lines
 from jepsen_lite.proxy.network import Network
+from jepsen_lite.support.clock import RunClock
+from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig, founding, joining
 from jepsen_lite.targets.huffleraft.cluster.membership import agreed_voters
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller

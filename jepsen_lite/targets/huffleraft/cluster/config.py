@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from huffleraft.runtime.clock import BoottimeClock
-from jepsen_lite.replicated_class.observed import served_name
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY
+from jepsen_lite.targets.huffleraft.replicated_class.observed import served_name
 
 TRACE = "trace.jsonl"
 RATE_MAX = 300.0
@@ -28,7 +28,7 @@ class ClusterConfig:
 
     The default timeouts are short, so that a run includes many elections.
 
-    - *plant* names a bug from `jepsen_lite.planted_bugs`.
+    - *plant* names a bug from `jepsen_lite.targets.huffleraft.planted_bugs`.
     - *program* replaces everything before the word `serve` in a node's command line.
     - *serve_arguments* are appended to that command line.
     """
@@ -152,7 +152,13 @@ class ClusterConfig:
         if self.program is not None:
             return self.program
         if self.plant is not None:
-            return (sys.executable, "-m", "jepsen_lite.planted_bugs", self.plant, "--")
+            return (
+                sys.executable,
+                "-m",
+                "jepsen_lite.targets.huffleraft.planted_bugs",
+                self.plant,
+                "--",
+            )
         return (sys.executable, "-m", "huffleraft")
 
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.jsonl import read_lines
+from jepsen_lite.support.jsonl import read_lines
 
 STATUSES_FILE: Final = "statuses.jsonl"
 HASH_EVERY: Final = 10

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers import Violation, check_linearizable, mutation_score
-from jepsen_lite.checkers.registers import findings
-from jepsen_lite.replicated_class.checker import check_calls
+from jepsen_lite.checkers.linearizability.registers import findings
+from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
 from jepsen_lite.targets.huffleraft.verdicts.agreement import check_agreement
 from jepsen_lite.targets.huffleraft.verdicts.alive import check_alive
 from jepsen_lite.targets.huffleraft.verdicts.leaders import check_leaders

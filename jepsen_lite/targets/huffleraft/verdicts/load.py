@@ -11,9 +11,9 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.clock import seconds
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses import Span, faulty_spans, quorum_spans
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships, snapshots_installed
 from jepsen_lite.targets.huffleraft.nemeses.kinds import (
     FALL_BEHIND,

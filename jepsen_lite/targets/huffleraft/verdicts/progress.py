@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from jepsen_lite.clock import seconds
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.cluster.membership import snapshots_installed
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
 from jepsen_lite.verdict import Check, Verdict

@@ -11,15 +11,20 @@ import msgspec
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 
+from huffleraft.classes.loading import class_named
+from huffleraft.classes.methods import Method, methods_of
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import BadRequest, MethodRaised
-from huffleraft.machine.loading import class_named
-from huffleraft.machine.methods import Method, methods_of
 from jepsen_lite.clients.request import DEADLINE_SECONDS, NODE_SHARE
-from jepsen_lite.jsonl import Lines
-from jepsen_lite.randomness import derive_rng
-from jepsen_lite.replicated_class.observed import FILE, OBSERVED, CallRecord, Response
+from jepsen_lite.support.jsonl import Lines
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.replicated_class.observed import (
+    FILE,
+    OBSERVED,
+    CallRecord,
+    Response,
+)
 from jepsen_lite.workload.processes import RateLimit
 
 CALLERS: Final = 12

@@ -18,7 +18,7 @@ import msgspec
 from jepsen_lite.clients import Request
 from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.history import EventType
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
 from jepsen_lite.targets.huffleraft.workload.shared_keys import Watcher

@@ -16,7 +16,7 @@ from typing import Any, Final
 from jepsen_lite.clients import Client
 from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.former_names import former_attribute
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.clients.roaming import RoamingClient
 from jepsen_lite.targets.huffleraft.clients.streaming import StreamingClient

@@ -4,8 +4,8 @@ Each module of this package holds the bugs of one topic. A tool finds its own bu
 Nothing here imports a module that a bug changes, because the bug must be planted before that.
 
 Bugs of the kill matrix have ids such as E03; a lowercase suffix marks a variant. The bugs of the
-chaos suite ship with it, in `jepsen_lite.planted_bugs`, and `spec/mutants.toml` has those of the
-TLA+ specification.
+chaos suite ship with it, in `jepsen_lite.targets.huffleraft.planted_bugs`, and
+`spec/mutants.toml` has those of the TLA+ specification.
 """
 
 from importlib import import_module

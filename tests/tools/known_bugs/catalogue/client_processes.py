@@ -9,11 +9,11 @@ STREAMS = "tests/http/test_generated_streams.py"
 
 BUGS = (
     bug("child-releases-a-sync-lock", Processes("lock-exclusive", FORKS),
-        patch("client.lock_sync", "not claim.is_inherited", "True")),
+        patch("client.locking.sync_lock", "not claim.is_inherited", "True")),
     bug("child-releases-an-async-lock", Processes("lock-exclusive", FORKS),
-        patch("client.lock_async", "not claim.is_inherited:\n", "True:\n")),
+        patch("client.locking.async_lock", "not claim.is_inherited:\n", "True:\n")),
     bug("child-reports-is-held", Processes("lock-exclusive", FORKS),
-        patch("client.locks", "if self.is_inherited:", "if False:")),
+        patch("client.locking.locks", "if self.is_inherited:", "if False:")),
     bug("child-cannot-close-the-client", Processes("no-crash", FORKS),
         patch("client.async_transport", "except RuntimeError:", "except ():")),
     bug("signal-ends-only-kv-lock", Processes("lock-exclusive", COMMANDS),

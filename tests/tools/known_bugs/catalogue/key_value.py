@@ -1,6 +1,6 @@
 """Bugs in the key-value store: ranges, pages, leases, locks and watches."""
 
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, patch
 from tests.tools.known_bugs.checks import promise
 

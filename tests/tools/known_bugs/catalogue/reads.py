@@ -1,7 +1,7 @@
 """Bugs in linearizable reads and leader leases."""
 
 from huffleraft.playground.patching import Patch
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, core, playground
 from tests.tools.known_bugs.checks import History, RuleTest, Schedules, Spec, World, control, safety
 

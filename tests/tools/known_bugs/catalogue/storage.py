@@ -1,6 +1,6 @@
 """Bugs in the durability contract between the core and its disk."""
 
-from jepsen_lite.planted_bugs.catalogue import PLANTED_BUGS
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, core, playground
 from tests.tools.known_bugs.checks import History, RuleTest, Schedules, Script, Spec, World, safety
 

@@ -21,11 +21,11 @@ _AROUND = (
     "tests/tools/known_bugs/layers/nodes.py",
     "tests/tools/node_simulator",
     "tests/kv",
-    "jepsen_lite/small_limits.py",
-    "jepsen_lite/simulation/incarnation.py",
-    "jepsen_lite/simulation/loop.py",
-    "jepsen_lite/simulation/machine_clock.py",
-    "jepsen_lite/simulation/system.py",
+    "jepsen_lite/targets/huffleraft/small_limits.py",
+    "jepsen_lite/targets/huffleraft/simulation/incarnation.py",
+    "jepsen_lite/targets/huffleraft/simulation/loop.py",
+    "jepsen_lite/targets/huffleraft/simulation/machine_clock.py",
+    "jepsen_lite/targets/huffleraft/simulation/system.py",
 )
 LAYERS = {  # what notices soonest comes first
     "check_step": Layer(

@@ -1,0 +1,164 @@
+"""Acquiring a lock.
+
+A client normally waits in the lock's queue. Below cluster version 5 there are no queues, so clients
+race to create the lock's key instead.
+
+The lease id is chosen by the client, not by the cluster. So if the client is interrupted before the
+cluster confirms the lease, the client still knows which lease to end.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from huffleraft.client.arguments import check_argument
+from huffleraft.client.coordination_requests import changes, transact
+from huffleraft.client.locking.locks import (
+    RENEW_AFTER,
+    Claim,
+    Deadline,
+    end_lease,
+    refresh,
+    urgently,
+)
+from huffleraft.client.locking.queue import wait_for_turn
+from huffleraft.client.outcomes import OperationFailed, Transacted
+from huffleraft.client.retries import Steps
+from huffleraft.client.state import ClientState
+from huffleraft.errors import (
+    BadRequest,
+    HistoryGone,
+    HuffleraftError,
+    LevelTooLow,
+    TransactionRefused,
+)
+from huffleraft.kv.limits import check_value
+from huffleraft.kv.transactions import Acquire, Compare, Done, Get, Grant, Put, Seconds, Step
+
+lease_ids: random.Random = random.SystemRandom()
+"""The random source for lease ids. Simulations replace it.
+
+The client's own random source is not suitable, because two clients may have the same seed.
+"""
+
+_NO_QUEUE: Final = (LevelTooLow.code, BadRequest.code)
+"""The error codes which mean that the cluster does not support lock queues.
+
+LevelTooLow is returned below cluster version 5. BadRequest is returned by a node that runs an older
+release.
+"""
+
+
+def acquire(state: ClientState, claim: Claim, timeout: float | None) -> Steps[None]:
+    """Wait until *claim* holds its lock. Raise TimeoutError after *timeout* seconds.
+
+    The caller must run `locks.release` afterwards, even if this fails or is cancelled.
+    """
+    check_value(claim.value)
+    check_argument("ttl", claim.ttl, Seconds)
+    deadline = Deadline(math.inf if timeout is None else timeout)
+    attempt = _queue
+    while True:
+        try:
+            yield from attempt(state, claim, deadline)
+        except OperationFailed as failure:
+            if attempt is _race or failure.code not in _NO_QUEUE:
+                raise
+            attempt = _race
+        else:
+            if claim.number and (yield from _is_usable(state, claim, deadline)):
+                return
+            if not deadline.left > 0:
+                raise TimeoutError(f"the lock {claim.key!r} was not free within {timeout:g} s")
+        yield from end_lease(state, claim)
+
+
+def _is_usable(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:
+    """Return whether a newly acquired lock is still held.
+
+    If its lease is about to expire, renew the lease first.
+    """
+    if claim.expiry.left < claim.ttl * RENEW_AFTER and deadline.left > 0:
+        expiry = yield from urgently(refresh(state, claim, Deadline(math.inf)))
+        if expiry is None:
+            return False
+        claim.expiry = expiry
+    return claim.expiry.left > 0
+
+
+def _queue(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:
+    """Wait in the queue until the lock is acquired, *deadline* passes or the lease ends."""
+    lease = _new_lease_id()
+    step = Acquire(claim.key, claim.value, lease)
+    done = yield from _grant(state, claim, lease, [step], [])
+    result = done.steps[-1]
+    while not result.succeeded:
+        if not (yield from wait_for_turn(state, claim, done.index, deadline)):
+            return
+        try:
+            again = yield from urgently(transact(state, [step], [], [], idempotent=True))
+        except TransactionRefused as refusal:
+            if refusal.fault in ("lease-unknown", "lease-taken"):
+                return
+            raise
+        (result,) = again.steps
+    _record_key(claim, result)
+
+
+def _race(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[None]:
+    """Try to acquire the lock by creating its key.
+
+    If the key already exists, wait until it is deleted or until *deadline* passes. Then return
+    without the lock, so that the caller can try again.
+    """
+    lease = _new_lease_id()
+    steps = (Put(claim.key, claim.value, lease), Get(claim.key, values=False))
+    done = yield from _grant(state, claim, lease, steps, [Compare(claim.key, of="created", to=0)])
+    if done.succeeded:
+        _record_key(claim, done.steps[-1])
+        return
+    after = done.index
+    with suppress(HistoryGone, OperationFailed):  # the caller tries again anyway
+        while (left := deadline.left) > 0:
+            found, after = yield from changes(state, claim.key, "", after, left)
+            if any(one.value is None for change in found for one in change.keys):
+                return
+
+
+def _grant(
+    state: ClientState, claim: Claim, lease: int, steps: Sequence[Step], when: Sequence[Compare]
+) -> Steps[Transacted]:
+    """Run one transaction that grants *lease* to *claim* and then performs *steps*.
+
+    The transaction has no effect unless all conditions in *when* hold.
+    """
+    claim.is_granted, claim.number, claim.expiry = False, 0, Deadline(claim.ttl)
+    claim.lease = lease
+    try:
+        done = yield from transact(state, [Grant(claim.ttl, lease), *steps], when, [])
+    except HuffleraftError as error:
+        if error.definite:
+            claim.lease = 0
+        raise
+    if not done.succeeded:
+        claim.lease = 0
+    claim.is_granted = done.succeeded
+    return done
+
+
+def _record_key(claim: Claim, result: Done) -> None:
+    (key,) = result.keys
+    claim.number = claim.checked = key.created
+
+
+def _new_lease_id() -> int:
+    """Return a random lease id.
+
+    The id is small enough to be exact as a JavaScript number, and far above the ids that a new
+    cluster assigns itself.
+    """
+    return lease_ids.randrange(1 << 52, 1 << 53)

@@ -1,5 +1,0 @@
-"""Planted bugs: variants of huffleraft with one known bug each, to prove that the checks can fail.
-
-`python -m jepsen_lite.planted_bugs NAME -- serve ...` runs the `huffleraft` command with bug NAME.
-For each bug, `catalogue` names the anomaly that the bug causes and the check that must catch it.
-"""

@@ -1,0 +1,7 @@
+"""The execution of one run.
+
+`stages` has the sequence that every run follows, and `target_run` fills it in for any target.
+`progress` describes a run while it lasts, and `bypasses` notices nodes that avoid the proxy.
+"""
+
+from jepsen_lite.run.stages import Run as Run

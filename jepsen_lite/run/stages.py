@@ -1,0 +1,137 @@
+"""The sequence of every run: start a cluster, inject faults under load, heal, and read.
+
+`Run.perform` goes through the stages, and a subclass fills them in. `target_run.TargetRun` does so
+for any `Target`.
+
+This module only records; `jepsen_lite.verdicts` does the checking. Once the cluster has become
+ready, the run continues even if the cluster misbehaves. For example, if the cluster does not
+recover, the run records the problem and the checks report it later. A run that is stopped early
+undoes its faults and keeps what it has recorded.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine
+from contextlib import AbstractAsyncContextManager, ExitStack
+from pathlib import Path
+from typing import Any, Final, Generic, TypeVar
+
+import msgspec
+
+from jepsen_lite.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.history import HistoryWriter
+from jepsen_lite.nemeses import Journal, heal_all
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, RunEnd
+from jepsen_lite.workload import Recorder
+
+STOPPED: Final = "the run was stopped"
+
+ClusterT = TypeVar("ClusterT", bound=BaseCluster)
+Result = TypeVar("Result")
+
+
+class Run(ABC, Generic[ClusterT]):
+    """One run. `perform` sets the attributes as it reaches the stages that need them."""
+
+    folder: Path
+    progress: Progress
+    cluster: ClusterT
+    recorder: Recorder
+    journal: Journal
+    is_simulated = False
+    """Whether the run is meant for a simulation instead of real processes."""
+
+    def __init__(self, seed: int, heading: str) -> None:
+        self.seed = seed
+        self.heading = heading
+        """The line that introduces the run to the user."""
+        self.warnings: list[str] = []
+        """Sentences on probable mistakes in the target, which do not stop the run."""
+        self.cut_short = ""
+        """Why the faults stopped early, or an empty string if they did not."""
+        self.healed_ns: int | None = None
+
+    async def perform(self, folder: Path, progress: Progress) -> None:
+        """Execute the run and record it in *folder*.
+
+        Raise `NodeNotStarted` or `ClusterNotReady` if the cluster fails to start, and `TargetError`
+        if the target has a mistake.
+        """
+        self.folder, self.progress = folder, progress
+        async with self.start() as self.cluster:
+            if self.cluster.names_leader:
+                progress.leader = self.cluster.leader
+            with ExitStack() as files:
+                history = files.enter_context(HistoryWriter(folder / HISTORY))
+                self.recorder = progress.recorder = self.new_recorder(history, files)
+                self.journal = progress.journal = files.enter_context(Journal(folder / FAULTS))
+                write_ending(folder, self.ending())  # provisional, in case the harness dies
+                try:
+                    await self.inject_under_load()
+                except ClusterNotReady as failure:
+                    self.cut_short = str(failure)
+                progress.phase = "healing"
+                await heal_all(self.cluster)
+                await self.await_recovery()
+                progress.phase = "final reads"
+                await self.read_finally()
+        await self.after_stop()
+        write_ending(folder, self.ending())
+
+    @abstractmethod
+    def start(self) -> AbstractAsyncContextManager[ClusterT]:
+        """Write `run.toml`, start the cluster, yield it once it is ready, and stop it on exit."""
+
+    @abstractmethod
+    def new_recorder(self, history: HistoryWriter, files: ExitStack) -> Recorder:
+        """Return the recorder that writes to *history*. Register any other file with *files*."""
+
+    @abstractmethod
+    async def inject_under_load(self) -> None:
+        """Run the clients while injecting faults. Then stop the clients and undo the faults."""
+
+    @abstractmethod
+    async def await_recovery(self) -> None:
+        """Set `healed_ns`, and wait for the healed cluster to recover."""
+
+    @abstractmethod
+    async def read_finally(self) -> None:
+        """Send and record the requests that show the final state of the nodes."""
+
+    async def after_stop(self) -> None:  # optional
+        """Do any work that needs the nodes to be stopped."""
+
+    @abstractmethod
+    def ending(self) -> RunEnd:
+        """Return the facts about the run so far that only the harness knows."""
+
+    def exits(self) -> tuple[str, ...]:
+        """Describe each node that exited unexpectedly."""
+        return tuple(f"{end.node} {end.why}" for end in self.cluster.unexpected_ends)
+
+
+def write_ending(folder: Path, ending: RunEnd) -> None:
+    """Save *ending* in the run's *folder*."""
+    (folder / ENDING).write_bytes(msgspec.json.encode(ending))
+
+
+async def unless_stopped(
+    injecting: Coroutine[Any, Any, Result], stop: asyncio.Event
+) -> Result | None:
+    """Await the coroutine *injecting*, which injects the faults, and return its outcome.
+
+    If *stop* is set first, cancel the coroutine and return None. Either way, every fault has been
+    undone when this function returns.
+    """
+    try:
+        async with asyncio.TaskGroup() as tasks:
+            nemesis, stopped = tasks.create_task(injecting), tasks.create_task(stop.wait())
+            await asyncio.wait((nemesis, stopped), return_when=asyncio.FIRST_COMPLETED)
+            nemesis.cancel()
+            stopped.cancel()
+    except ExceptionGroup as failures:
+        raise failures.exceptions[0] from None
+    return None if nemesis.cancelled() else nemesis.result()

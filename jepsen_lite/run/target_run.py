@@ -1,0 +1,380 @@
+"""The stages of a run for any `Target`, with a workload from the catalogue."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, suppress
+from typing import Any, Final
+
+from jepsen_lite.checkers.registry import checker_named, model_named
+from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted
+from jepsen_lite.cluster.commands import CommandCluster
+from jepsen_lite.cluster.logs import describe_start
+from jepsen_lite.cluster.open_ports import not_reopened, open_ports
+from jepsen_lite.errors import TargetError
+from jepsen_lite.history import HistoryWriter
+from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
+from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
+from jepsen_lite.plan import InvalidPlan, RunPlan, write_settings
+from jepsen_lite.run.bypasses import Bypasses
+from jepsen_lite.run.stages import STOPPED, Run, unless_stopped
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.target import Target, defines
+from jepsen_lite.user_code.hooks import call_hook, raise_if_loop_is_blocked, separate_loop
+from jepsen_lite.verdicts.evidence import under_faults_ns
+from jepsen_lite.verdicts.record import TargetEnd
+from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
+from jepsen_lite.workload.activity import Activity
+from jepsen_lite.workload.catalogue import Workload
+from jepsen_lite.workload.choice import checked, model_options_of, workload_named
+from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
+from jepsen_lite.workload.recovery import REQUESTS, await_writes, count_writers
+
+WARM_UP_SECONDS: Final = 1.0
+
+OVERTIME_FACTOR_MAX: Final = 5.0
+"""The longest that faults may be injected, as a multiple of the time limit."""
+
+RESPONSES_MIN: Final = 50
+RESPONSES_SHARE: Final = 0.05
+"""To pass, the system must handle this share of the requests that the rate limit allows.
+
+It must also handle at least `RESPONSES_MIN` requests.
+"""
+
+UNRECOVERED_SECONDS: Final = 2.0
+"""How long the final reads are retried if the cluster has already failed to recover."""
+
+OVERRUN_SECONDS: Final = 10.0
+"""A message is printed if the first round of faults will exceed the time limit by this much."""
+
+NO_LEADER: Final = "No fault was aimed at a leader: the target names none."
+NO_FAILOVER: Final = "No fault made another node take over, so failover was not tested."
+
+EVENTUAL_MODELS: Final = frozenset({"set", "set-full", "g-set", "eventual-counter"})
+"""The models that check only the last final read at each node, unless they are linearizable."""
+
+
+class TargetRun(Run[CommandCluster]):
+    """A run of *target*. The constructor raises `InvalidPlan` if *plan* does not suit the target.
+
+    *kind* is the workload, if it should not be looked up by its name in *plan*. A target whose
+    nodes are not plain commands overrides `start_cluster`.
+    """
+
+    def __init__(self, target: Target, plan: RunPlan, kind: type[Workload] | None = None) -> None:
+        super().__init__(
+            plan.seed,
+            f"{plan.target}, workload {plan.workload}, faults {','.join(plan.faults)}, "
+            f"seed {plan.seed}, {plan.nodes} node{'s' * (plan.nodes > 1)}, {plan.time_limit:g} s",
+        )
+        self.target, self.plan = target, plan
+        self.kind = checked(kind or workload_named(plan.workload, target))
+        self.model_options = model_options_of(self.kind, plan, target)
+        try:
+            self.faults = kinds_named(plan.faults, target)
+        except ValueError as error:
+            raise InvalidPlan(str(error)) from None
+        self.figures: dict[str, float] = {}
+        """Measurements that a subclass wants to show in the report."""
+        self._wants_faults = plan.faults != ("none",)
+        self._responses_min = max(RESPONSES_MIN, int(RESPONSES_SHARE * plan.rate * plan.time_limit))
+        self._faults_begin_ns = 0
+        self._settled_ns: int | None = None
+        self._unready = ""
+        self._unwritten = ""
+        self._stuck = ""
+        self._writers = 0
+        self._open_ports: set[tuple[str, str]] = set()
+        self._unread: dict[str, str] = {}
+        self._without_effect: tuple[str, ...] = ()
+        self._untested: list[str] = []
+        self._bypasses = Bypasses()
+
+    def start_cluster(self) -> AbstractAsyncContextManager[CommandCluster]:
+        """Start the nodes, yield the cluster, and stop it on exit."""
+        plan = self.plan
+        return CommandCluster.start(self.target, plan.nodes, self.folder, network=plan.network)
+
+    def isolate(self, stack: ExitStack) -> None:
+        """Give the target's coroutines their own event loop until *stack* is closed."""
+        stack.enter_context(separate_loop())
+
+    @asynccontextmanager
+    async def start(self) -> AsyncIterator[CommandCluster]:
+        """Start the cluster and set up the workload. Raise `TargetError` if that fails."""
+        with ExitStack() as stack:
+            self.isolate(stack)
+            version = None
+            if defines(self.target, "version"):
+                version = await call_hook(self.target.version, within=self.target.start_seconds)
+            self._write_settings(version)
+            try:
+                async with self.start_cluster() as self.cluster:
+                    await self._set_up()
+                    self._write_settings(version, clients=len(self._placed))
+                    yield self.cluster
+            except (NodeNotStarted, NetworkUnavailable) as failure:
+                raise TargetError(f"the cluster did not start: {failure}") from None
+
+    async def _set_up(self) -> None:
+        self._load = TargetWorkload(self.kind, self.target, self.cluster.members)
+        if why := await self._become_ready(self.target.start_seconds, set_up=True):
+            log = describe_start(self.cluster, self._load.errors)
+            raise TargetError(f"the cluster did not start: {why}\n{log}")
+        for warning in self._load.warnings:
+            self.warnings.append(warning)
+            self.progress.say(f"warning: {warning}")
+        if self.kind.setup is not Workload.setup:  # Every replica must have the initial state.
+            await asyncio.sleep(self.target.settle_seconds)
+        self._placed = self._load.place_processes(self.seed)
+
+    async def _become_ready(self, within: float, *, set_up: bool = False) -> str:
+        """Wait for the nodes to be ready and to serve requests. Return why they do not, or ""."""
+        cluster, load, ends = self.cluster, self._load, len(self.cluster.unexpected_ends)
+        deadline = asyncio.get_running_loop().time() + within
+
+        async def wait() -> str:
+            try:
+                await cluster.ready(within)
+                async with asyncio.timeout_at(deadline):
+                    if set_up:
+                        await load.set_up()
+                    await load.probe()
+            except ClusterNotReady as failure:
+                return str(failure)
+            except TimeoutError:
+                nodes = "; ".join(f"{node} ({why})" for node, why in load.errors.items())
+                if not set_up and load.serving > 1:
+                    nodes += f"; {load.serving} nodes served requests at the start"
+                return f"after {within:g} s, requests still failed at {nodes}"
+            return ""
+
+        def exited() -> bool:
+            return len(cluster.unexpected_ends) > (0 if set_up else ends)
+
+        if why := await _unless(exited, wait()):
+            raise_if_loop_is_blocked()
+        return "; ".join(self.exits()) if why is None or (why and exited()) else why
+
+    def _write_settings(self, version: object, clients: int | None = None) -> None:
+        plan = self.plan
+        settings = {
+            "target": plan.target,
+            "version": None if version is None else str(version).strip(),
+            "workload": plan.workload,
+            "model": self.kind.model,
+            "faults": plan.faults,
+            "network": plan.network,
+            "consistency": self.model_options.get("consistency"),
+            "seed": plan.seed,
+            "repeat": plan.command(),
+            "nodes": plan.nodes,
+            "clients": clients,
+            "faults_seconds": plan.time_limit,
+            "operations_a_second": plan.rate,
+            "options": {name: str(value) for name, value in plan.options.items()},
+            "model_options": self.model_options,
+        }
+        write_settings(self.folder, settings)
+
+    def new_recorder(self, history: HistoryWriter, files: ExitStack) -> Recorder:  # noqa: ARG002
+        """Return a recorder for the workload's client processes."""
+        is_own_model = checker_named(self.kind.model).is_step_function
+        return Recorder(history, self.cluster.now, len(self._placed), exact_results=is_own_model)
+
+    def rate_limit(self) -> RateLimit:
+        """Return what decides when the next operation may start."""
+        return RateLimit(self.plan.rate)
+
+    async def inject_under_load(self) -> None:
+        """Inject faults until the time limit, or longer if the run has not tested enough."""
+        plan, recorder = self.plan, self.recorder
+        target, cluster = self.target, self.cluster
+        activity = recorder.activity = Activity(cluster.now, self._load.workload.is_progress)
+        clients = ClientProcesses(recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS)
+        async with clients.at_work():
+            self.progress.phase = "load"
+            self._writers = await count_writers(cluster, activity, WARM_UP_SECONDS)
+            # On a slow host, the first faults could otherwise come before there is data to lose.
+            await self.cluster.until(lambda: recorder.responses > 0, self.target.operation_seconds)
+            await self._load.count_serving()
+            self._open_ports = open_ports(cluster.members.values())
+            self.progress.phase = "faults" if self._wants_faults else "load"
+            self._faults_begin_ns = self.cluster.now()
+            goal = recorder.responses + self._responses_min
+
+            def is_enough() -> bool:
+                is_hopeless = recorder.responses == 0 and recorder.total >= RESPONSES_MIN
+                since_ns = under_faults_ns(nemesis.outcome().faults, self._faults_begin_ns)
+                is_stalled = recorder.has_stalled_since(since_ns)
+                return is_hopeless or (recorder.responses >= goal and not is_stalled)
+
+            nemesis: Nemesis = Nemesis(
+                self.cluster,
+                self.journal,
+                self.faults,
+                seed=plan.seed,
+                time_limit=plan.time_limit,
+                pace=Pace.lasting(self.target.fault_seconds),
+                most=OVERTIME_FACTOR_MAX,
+                is_enough=is_enough,
+                activity=activity,
+                expected=Expectations(
+                    target.failover_seconds if target.failover else None, target.recovery_seconds
+                ),
+            )
+            if (needed := nemesis.first_round_seconds()) > plan.time_limit + OVERRUN_SECONDS:
+                self.progress.say(
+                    f"trying each kind of fault once can take about {round(needed, -1):.0f} s, "
+                    "which exceeds the time limit; choose fewer with --faults for a shorter run"
+                )
+            try:
+                if await unless_stopped(self._inject(nemesis), self.progress.stop) is None:
+                    self.cut_short = self._bypasses.reason or STOPPED
+            except ClusterNotReady as failure:
+                self.cut_short = self._unwritten = str(failure)
+            self._note(nemesis.outcome())
+            if not self.cut_short:
+                await self._heal_under_load(activity)
+
+    async def _heal_under_load(self, activity: Activity) -> None:
+        """Heal what is left of the faults, and wait until as many nodes accept writes as before."""
+        self.progress.phase = "healing"
+        await heal_all(self.cluster)
+        self.healed_ns = self.cluster.now()
+        requests, within = min(REQUESTS, int(self.plan.rate)), self.target.recovery_seconds
+        waiting = await_writes(
+            self.cluster, activity, writers=self._writers, requests=requests, within=within
+        )
+        missing = await unless_stopped(waiting, self.progress.stop)
+        self._unwritten = STOPPED if missing is None else missing
+
+    async def _inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
+        """Run *nemesis*. Stop it and return None if the nodes can get around its partitions."""
+        cluster = self.cluster
+        partitions = [kind for kind in nemesis.kinds if kind.track is Track.NETWORK]
+        if not (partitions and isinstance(cluster.proxy, NodeNetwork)):
+            return await nemesis.run()
+        watching = asyncio.create_task(self._bypasses.watch(cluster.proxy, cluster.members))
+        try:
+            return await unless_stopped(nemesis.run(), self._bypasses.found)
+        finally:
+            watching.cancel()
+            with suppress(asyncio.CancelledError):
+                await watching
+
+    def _note(self, outcome: NemesisOutcome) -> None:
+        """Note which faults were not tested. One that was asked for by name had no effect then."""
+        effective = {record.track for record in outcome.faults if record.did_bite}
+        missed = [
+            name
+            for name in self.plan.faults
+            if name not in {"all", "none"}
+            and not any(kind.track.value in effective for kind in kinds_named([name], self.target))
+        ]
+        if not self.cut_short:  # otherwise, some faults were interrupted or never started
+            self._without_effect = outcome.unbitten or tuple(missed)
+        self._untested += filter(None, (*outcome.untested, self._bypasses.doubt))
+        has_failed_over = self.target.failover and outcome.leader_changes
+        if self._wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
+            self._untested.append(NO_LEADER)
+        elif self._wants_faults and self.plan.nodes > 1 and not has_failed_over:
+            self._untested.append(NO_FAILOVER)
+
+    async def await_recovery(self) -> None:
+        """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
+        self.healed_ns = self.healed_ns or self.cluster.now()
+        self._unready = await self._become_ready(self.target.recovery_seconds)
+        self._unready = self._unready or await self._await_ports()
+        if not self._unready:
+            self._settled_ns = self.cluster.now() - self.healed_ns
+        await asyncio.sleep(self.target.settle_seconds)
+
+    async def _await_ports(self) -> str:
+        """Wait until the nodes listen on their ports again. Return which do not, or ""."""
+
+        def missing() -> str:
+            return not_reopened(self._open_ports, open_ports(self.cluster.members.values()))
+
+        await self.cluster.until(lambda: not missing(), self.target.recovery_seconds)
+        return missing()
+
+    async def read_finally(self) -> None:
+        """Send the workload's final requests to every node, and confirm that it makes progress."""
+        within = self.target.recovery_seconds
+        if self._unready:
+            within = min(within, UNRECOVERED_SECONDS)
+        standbys = await self._read_until_equal(within)
+        self._unread = self._load.errors
+        if not self._unread:
+            self._stuck = await self._load.confirm_progress(self.recorder, within)
+        if standbys:
+            self._untested.append(
+                f"The final state of {', '.join(standbys)} was not read: requests were refused."
+            )
+
+    async def _read_until_equal(self, within: float) -> tuple[str, ...]:
+        """Repeat the final reads while replicas may still be catching up. Return the standbys."""
+        load, begin_ns, pause = self._load, self.cluster.now(), RETRY_SECONDS
+        while True:
+            standbys = await load.read_finally(self.recorder, within)
+            if load.errors or not load.differ or not self.may_converge_late():
+                return standbys
+            left = within - seconds(self.cluster.now() - begin_ns)
+            if left <= 0 or self.progress.stop.is_set():
+                self._untested.append(
+                    f"The replicas still differed after {within - left:.0f} s of final reads. If "
+                    "they converge later, raise the target's recovery_seconds or settle_seconds."
+                )
+                return standbys
+            await asyncio.sleep(min(pause, left))
+            pause = min(2 * pause, within / 10)  # Each read may add a whole set to the history.
+
+    def may_converge_late(self) -> bool:
+        """Return whether the workload's model allows the replicas to differ for a while."""
+        is_eventual = model_named(self.kind.model).name in EVENTUAL_MODELS
+        return is_eventual and not self.model_options.get("linearizable")
+
+    def ending(self) -> TargetEnd:
+        """Return what the checks need to know about the run so far."""
+        return TargetEnd(
+            seed=self.seed,
+            nodes=tuple(self.cluster.nodes),
+            faults_seconds=self.plan.time_limit,
+            faults_begin_ns=self._faults_begin_ns,
+            healed_ns=self.healed_ns,
+            settled_ns=self._settled_ns,
+            unbitten=self._without_effect,
+            cut_short=self.cut_short,
+            unexpected_ends=self.exits(),
+            responses_min=self._responses_min,
+            wants_faults=self._wants_faults,
+            bypass=self._bypasses.reason,
+            unready=self._unready,
+            unread=self._unread,
+            unwritten=self._unwritten,
+            writers=self._writers,
+            stuck=self._stuck,
+            untested=tuple(self._untested),
+            figures=self.figures,
+        )
+
+
+async def _unless(is_hopeless: Callable[[], bool], work: Coroutine[Any, Any, str]) -> str | None:
+    """Return the result of *work*. Cancel it and return None once *is_hopeless* returns true."""
+    hopeless = asyncio.Event()
+
+    async def watch() -> None:
+        while not is_hopeless():  # noqa: ASYNC110  # there is no event for this
+            await asyncio.sleep(RETRY_SECONDS)
+        hopeless.set()
+
+    watching = asyncio.create_task(watch())
+    try:
+        return await unless_stopped(work, hopeless)
+    finally:
+        watching.cancel()

@@ -1,0 +1,1 @@
+"""Small helpers that the whole suite uses: time, folders, JSON lines, seeds and values."""

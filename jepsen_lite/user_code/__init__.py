@@ -1,0 +1,5 @@
+"""Load and call a user's targets and workloads, and explain their mistakes.
+
+`loading` finds a class by its name, and `hooks` calls its methods. `async_mistakes` and `spelling`
+detect mistakes that would otherwise go unnoticed.
+"""
