@@ -6,8 +6,8 @@ in this order:
 
 1. `limits`, `format`, `commands` and `results` define the messages that every machine understands.
 2. `sessions`, `former_members` and `transitions` define how those messages change the state.
-3. `cache`, `memtable`, `flush_index` and `engine` keep the state in one node's memory and on its
-   disk.
+3. `cache`, `memtable` and `flush_index` keep the state in one node's memory.
+4. `engine` runs a state machine. It consists of `base`, `applying`, `flushing` and `comparing`.
 
 The state machines themselves are in `huffleraft.kv` and `huffleraft.classes`.
 """

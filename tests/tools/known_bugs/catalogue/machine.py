@@ -5,9 +5,9 @@ from tests.tools.known_bugs.checks import control, promise
 
 BUGS = (
     bug("N60", "an install keeps the old rows in memory", promise("alone", "nodes"),
-        patch("machine.engine", "                self._memtable.clear()\n", "")),
+        patch("machine.flushing", "                self._memtable.clear()\n", "")),
     bug("N61", "an install keeps the old sessions in memory", promise("alone", "nodes"),
-        patch("machine.engine", "                self._sessions = Sessions(sessions)\n", "")),
+        patch("machine.flushing", "                self._sessions = Sessions(sessions)\n", "")),
     bug("N62", "the rows of a failed flush hide newer rows", promise("alone", "nodes"),
         patch("machine.memtable",
               "self._dirty, self._flushing = self._dirty.over(self._flushing), ",
@@ -15,7 +15,7 @@ BUGS = (
     bug("N63", "a lookup skips rows that are being flushed", promise("alone", "nodes"),
         patch("machine.memtable", "        if self._flushing.rows:\n", "        if False:\n")),
     bug("N64", "a failed flush counts as done", promise("alone", "nodes"),
-        patch("machine.engine",
+        patch("machine.flushing",
               "        except BaseException:\n"
               "            self._memtable.abandon_flush()\n"
               "            raise\n"
@@ -26,7 +26,7 @@ BUGS = (
               "        self._memtable.end_flush()\n")),
     bug("N65", "entries applied during a flush count as flushed",
         promise("alone", "nodes", source="etcd 3.5, consistent index"),
-        patch("machine.engine", "        self._flushed_index = changes.last_applied\n",
+        patch("machine.flushing", "        self._flushed_index = changes.last_applied\n",
               "        self._flushed_index = self._last_applied\n")),
     bug("N66", "a session's last write is executed again when it is retried",
         promise("alone", "nodes"),
@@ -50,7 +50,7 @@ BUGS = (
               "            pass")),
     bug("N73", "an install keeps the old list of former members in memory",
         promise("alone", "nodes"),
-        patch("machine.engine",
+        patch("machine.flushing",
               "                self._take_members(members)\n                self._sessions",
               "                self._sessions")),
     bug("N74", "an install keeps the old leases in memory", promise("alone", "nodes"),
@@ -75,7 +75,7 @@ BUGS = (
         patch("machine.cache", "islice(held,", "islice(reversed(held),")),
     bug("N94", "the state machine is flushed after every write",
         control("it is only slower", layers=("alone", "nodes")),
-        patch("machine.engine",
+        patch("machine.flushing",
               "        return unflushed >= self._bounds.unflushed_entries or"
               " self._memtable.is_full\n",
               "        return unflushed > 0\n")),

@@ -1,0 +1,147 @@
+"""The state that the parts of the `engine` share, and how it is loaded from disk."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Protocol, Self
+
+import anyio
+
+from huffleraft.core.configuration import Configuration
+from huffleraft.core.log import Snapshot
+from huffleraft.core.types import LogIndex, NodeId
+from huffleraft.errors import MachineMismatch
+from huffleraft.machine.flush_index import FlushIndex
+from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
+from huffleraft.machine.memtable import Bounds, Memtable
+from huffleraft.machine.row_reader import RowReader
+from huffleraft.machine.sessions import Sessions
+from huffleraft.ports import Flush, Row, Rows, SessionRow, SnapshotCopy
+
+
+class DurableRows(Rows, Protocol):
+    """A row store that also has `copy_rows` and `restore`, as defined in `ports.Snapshots`."""
+
+    async def copy_rows(self) -> SnapshotCopy:
+        """Take a snapshot of the stored rows. See `Snapshots.copy_rows`."""
+        ...
+
+    async def restore(self, snapshot: Snapshot) -> None:
+        """Replace the stored rows with a received snapshot. See `Snapshots.restore`."""
+        ...
+
+
+class EngineBase:
+    """One node's rows, sessions and position in the log.
+
+    The arguments *last_applied*, *sessions* and *members* must match what is stored in *rows*.
+    """
+
+    __slots__ = (
+        "_applying",
+        "_bounds",
+        "_flush_index",
+        "_flushed_index",
+        "_flushing",
+        "_former",
+        "_last_applied",
+        "_level",
+        "_memtable",
+        "_reader",
+        "_restoring",
+        "_rows",
+        "_sessions",
+    )
+
+    def __init__(
+        self,
+        rows: DurableRows,
+        last_applied: LogIndex,
+        sessions: Mapping[LogIndex, SessionRow],
+        bounds: Bounds | None = None,
+        *,
+        members: Row | None = None,
+    ) -> None:
+        self._rows = rows
+        self._sessions = Sessions(sessions)
+        self._last_applied = self._flushed_index = last_applied
+        self._bounds = self._default_bounds if bounds is None else bounds
+        self._memtable = Memtable(self._bounds)
+        self._reader = RowReader(self._memtable, rows)
+        # A flush begins without yielding. Otherwise it could invalidate a state that was frozen
+        # after the node decided to flush.
+        self._flushing = anyio.Lock(fast_acquire=True)
+        self._applying = False
+        self._restoring = False
+        self._flush_index = FlushIndex()
+        self._take_members(members)
+
+    @classmethod
+    async def open(
+        cls,
+        rows: DurableRows,
+        last_applied: LogIndex,
+        bounds: Bounds | None = None,
+        **options: Any,
+    ) -> Self:
+        """Read the sessions and the members from *rows*, and return a state machine for them.
+
+        Other keyword arguments are passed on to the subclass's constructor.
+        """
+        sessions, members = await rows.sessions(), await fetch_members(rows)
+        machine = cls(rows, last_applied, sessions, bounds, members=members, **options)
+        await machine._load(last_applied, members)
+        return machine
+
+    # Hooks for subclasses.
+
+    name = ""
+    """The name under which the cluster's configuration records this state machine."""
+
+    _default_bounds = Bounds()
+
+    async def _load(self, index: LogIndex, members: Row | None) -> None:
+        """Rebuild the subclass's in-memory state from the stored rows.
+
+        The rows reflect the log up to *index*. *members* is the row that records the cluster's
+        members, which the caller has already read.
+        """
+
+    def _save(self) -> None:
+        """Add the subclass's in-memory state to the next flush. Raises StateNotSaved."""
+
+    # Status.
+
+    @property
+    def last_applied(self) -> LogIndex:
+        """The index of the last entry that was applied in memory."""
+        return self._last_applied
+
+    @property
+    def flushed_index(self) -> LogIndex:
+        """The index of the last entry whose changes are on disk. The log must keep later ones."""
+        return self._flushed_index
+
+    @property
+    def former_members(self) -> frozenset[NodeId]:
+        """The ids of the nodes that have been removed from the cluster. They are never reused."""
+        return self._former
+
+    # Helpers for both applying and flushing.
+
+    def _take_members(self, row: Row | None) -> None:
+        """Update the former members and the cluster version from the members *row*."""
+        self._former, self._level = former_members(row), level_in(row)
+
+    def _require_same_machine(self, configuration: Configuration) -> None:
+        if configuration.machine != self.name:
+            raise MachineMismatch(configuration.machine, self.name)
+
+    def _begin_flush(self) -> Flush:
+        self._save()
+        return self._memtable.begin_flush(self._last_applied)
+
+
+async def fetch_members(rows: Rows) -> Row | None:
+    """Read the row that records the former members and the cluster version."""
+    return (await rows.fetch((MEMBERS_KEY,))).get(MEMBERS_KEY)
