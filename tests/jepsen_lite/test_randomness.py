@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from jepsen_lite.randomness import derive_rng
+from jepsen_lite.support.randomness import derive_rng
 
 
 @pytest.mark.deep
