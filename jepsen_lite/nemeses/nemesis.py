@@ -24,7 +24,7 @@ from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.loop import MOST, NemesisLoop, NemesisOutcome
-from jepsen_lite.nemeses.observer import Expectations, Observer, note
+from jepsen_lite.nemeses.observer import Expectations, Observer
 from jepsen_lite.nemeses.quorum import has_quorum
 from jepsen_lite.nemeses.rounds import Pace, PlannedFault
 from jepsen_lite.nemeses.series import Series
@@ -191,10 +191,7 @@ class Nemesis(NemesisLoop):
             await series.service()
         begin_ns = cluster.now()
         if stage.deposes and observer.expects_failover:
-            has_failed_over = await observer.failover(active, series.seconds, must_serve=True)
-            if has_failed_over or (has_failed_over is not None and spare(self._size)):
-                note(active, failover=has_failed_over)
-            if has_failed_over:
+            if await series.failover(active, must_serve=True):
                 await observer.service(series.seconds, besides=record.target)
             if record.links and record.leader is None:
                 # The writes may have been redirected to the isolated node, if it is the leader.

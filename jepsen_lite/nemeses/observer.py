@@ -131,23 +131,27 @@ class Observer:
             await self._cluster.until(lambda: activity.writes >= goal and has_written(), within)
         return has_written()
 
-    async def recovery(self, kind: str) -> None:
+    async def recovery(self, kind: str, *, still_active: int = 0) -> bool:
         """Wait until the system accepts writes again after a fault of *kind*.
 
         Raise `ClusterNotReady` if it does not, although no fault is active. The next fault could
-        otherwise hide the problem, for example by restarting the node that is stuck.
+        otherwise hide the problem, for example by restarting the node that is stuck. If the caller
+        itself keeps some faults *still_active*, they may be the cause, so return False instead.
         """
         cluster, activity, journal = self._cluster, self._activity, self._journal
         since_ns, within = cluster.now(), self._expected.recovery_seconds
         while activity.writes:
             faults = len(journal.closed)
             if await cluster.until(lambda: bool(activity.writers_since(since_ns)), within):
-                return
-            if not journal.active and len(journal.closed) == faults:
+                break
+            if len(journal.active) <= still_active and len(journal.closed) == faults:
+                if still_active:
+                    return False
                 problem = (
                     f"no write succeeded in the {within:g} s after the fault {kind} was healed"
                 )
                 raise ClusterNotReady(activity.explain(problem))
+        return True
 
     async def acknowledgement(self, within: float) -> None:
         """Return right after a write has been acknowledged, or after *within* seconds."""

@@ -24,7 +24,7 @@ from jepsen_lite.nemeses.faults import (
 )
 from jepsen_lite.nemeses.inject import ActiveFault, Injector
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
-from jepsen_lite.nemeses.observer import Observer
+from jepsen_lite.nemeses.observer import Observer, note
 from jepsen_lite.nemeses.tracks import spare
 
 ELECTION_FACTOR: Final = 2.0
@@ -46,6 +46,7 @@ class Series:
     seconds: float
     records: list[FaultRecord] = field(default_factory=list)
     _turns: int = 0
+    _active: int = 0
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -67,7 +68,11 @@ class Series:
         injector = Injector(fault, self.cluster, self.journal, still_down, keep_down, custom)
         async with injector.injected(name, self.rng, target) as active:
             self.observer.probe_killed(active)
-            yield active
+            self._active += 1
+            try:
+                yield active
+            finally:
+                self._active -= 1
         self.records.append(active.record)
 
     async def await_leader(self) -> None:
@@ -92,11 +97,21 @@ class Series:
         """Return right after the next write is acknowledged."""
         await self.observer.acknowledgement(self.seconds)
 
-    async def failover(self, active: ActiveFault) -> bool | None:
-        """Wait until another node takes over from the fault's target. See `Observer.failover`."""
+    async def recovery(self) -> bool:
+        """Wait until the system accepts writes again. See `Observer.recovery`."""
+        return await self.observer.recovery(self.kind, still_active=self._active)
+
+    async def failover(self, active: ActiveFault, *, must_serve: bool = False) -> bool | None:
+        """Wait until another node takes over from the fault's target, and record whether one did.
+
+        See `Observer.failover`.
+        """
         if not self.observer.expects_failover:
             return None
-        return await self.observer.failover(active, self.seconds)
+        has_failed_over = await self.observer.failover(active, self.seconds, must_serve=must_serve)
+        if has_failed_over or (has_failed_over is not None and spare(len(self.nodes))):
+            note(active, failover=has_failed_over)
+        return has_failed_over
 
     async def hold(self, share: float) -> None:
         """Wait for *share* of the duration of an ordinary fault."""
@@ -122,7 +137,7 @@ async def crash(series: Series) -> None:
                     await series.service()
         finally:
             await series.cluster.restart(late)
-        await series.observer.recovery("crash")
+        await series.recovery()
 
 
 async def freeze(series: Series) -> None:
@@ -139,7 +154,7 @@ async def freeze(series: Series) -> None:
             async with series.fault("freeze", Pause((node,))) as paused:
                 await _await_successor(series, paused)
             await series.hold(1 / 12)
-        await series.observer.recovery("freeze")
+        await series.recovery()
     if (leader := series.cluster.leader()) is None:
         return
     async with AsyncExitStack() as awake:
@@ -150,12 +165,12 @@ async def freeze(series: Series) -> None:
                 cut = Cut(isolation(leader, (leader, successor)))
                 await awake.enter_async_context(series.fault("freeze", cut, (leader,)))
         await series.hold(1 / 6)
-    await series.observer.recovery("freeze")
+    await series.recovery()
 
 
 async def _await_successor(series: Series, paused: ActiveFault) -> None:
     """Wait until a new leader has acknowledged writes, and clients have sent requests since."""
-    if await series.failover(paused):
+    if await series.failover(paused, must_serve=True):
         await series.observer.service(series.seconds, besides=paused.record.target)
     await series.hold(1 / 3)
 
@@ -169,23 +184,33 @@ async def churn(series: Series) -> None:
     await _depose_and_reelect(series, absence=2 / 3)  # long enough to need a snapshot
     delays = tuple((link, DELAY_SECONDS[1]) for link in links_between(series.nodes))
     async with series.fault("slow", Delay(delays), series.nodes):
-        await _depose_and_reelect(series, absence=0)
-        await _hide_acknowledgements(series)
+        await _churn_over_slow_links(series)
+    await series.recovery()
+
+
+async def _churn_over_slow_links(series: Series) -> None:
+    """Run the steps that need slow links. Give up if the system accepts no writes over them."""
+    if await _depose_and_reelect(series, absence=0) and await _hide_acknowledgements(series):
         await _elect_with_a_lagging_voter(series)
         await _depose(series, await series.leader())  # before the old leader has caught up
-        await series.observer.recovery("churn")
-        await _hide_acknowledgements(series)
+        if await series.recovery():
+            await _hide_acknowledgements(series)
 
 
-async def _depose_and_reelect(series: Series, absence: float) -> None:
-    """Replace the leader, let it catch up, and arrange for it to win the next election."""
+async def _depose_and_reelect(series: Series, absence: float) -> bool:
+    """Replace the leader, let it catch up, and arrange for it to win the next election.
+
+    Return whether the system accepts writes afterwards.
+    """
     old = await series.leader()
     await _depose(series, old, absence)
-    await series.observer.recovery("churn")
+    if not await series.recovery():
+        return False
     await series.hold(1 / 6)
     await _elect_with_a_lagging_voter(series, favorite=old)
-    await series.observer.recovery("churn")
+    has_recovered = await series.recovery()
     await series.hold(1 / 4)
+    return has_recovered
 
 
 async def _elect_with_a_lagging_voter(series: Series, favorite: str | None = None) -> None:
@@ -208,15 +233,18 @@ async def _depose(series: Series, leader: str, absence: float = 0) -> None:
         await series.hold(absence)
 
 
-async def _hide_acknowledgements(series: Series) -> None:
-    """Let the leader replicate writes without hearing back, and then restart it at once."""
+async def _hide_acknowledgements(series: Series) -> bool:
+    """Let the leader replicate writes without hearing back, and then restart it at once.
+
+    Return whether the system accepts writes afterwards.
+    """
     leader = await series.leader()
     await series.acknowledgement()
     async with series.fault("churn", Cut(inbound_links(leader, series.nodes)), (leader,)):
         await series.hold(1 / 3)
     async with series.fault("restart", Kill((leader,))):
         pass
-    await series.observer.recovery("churn")
+    return await series.recovery()
 
 
 def _severed(node: str, series: Series) -> Cut:

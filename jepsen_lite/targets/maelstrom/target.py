@@ -176,10 +176,13 @@ class MaelstromRun(TargetRun):
 
     def availability(self) -> float | None:
         """Return the share of requests that must succeed. Only a node's fault excuses an echo."""
-        spares_nodes = all(kind.track is Track.NETWORK for kind in self.faults)
-        if self._options.availability is None and self.kind is Echo and spares_nodes:
+        if self._options.availability is None and self.kind is Echo and self._spares_nodes():
             return 1.0
         return self._options.availability
+
+    def _spares_nodes(self) -> bool:
+        """Return whether no fault kills or pauses a node. Every timed series does."""
+        return all(kind.track is Track.NETWORK and not kind.series for kind in self.faults)
 
     def ending(self) -> TargetEnd:
         """Return the facts about the run. Nodes that never use the network can pass without it."""
@@ -192,7 +195,7 @@ class MaelstromRun(TargetRun):
         others = [kind.name for kind in self.faults if kind.track is not Track.NETWORK]
         return msgspec.structs.replace(
             ending,
-            immune="" if others else _NO_PEER_TRAFFIC,
+            immune=_NO_PEER_TRAFFIC if self._spares_nodes() else "",
             unbitten=tuple(name for name in ending.unbitten if name in others),
             untested=tuple(
                 one.replace(NO_PEER_TRAFFIC, _NO_PEER_TRAFFIC) for one in ending.untested

@@ -136,6 +136,8 @@ def test_an_element_is_known_from_the_first_read_that_returns_it():
         ({}, "echo", "none", 1),
         ({}, "echo", "partition,loss", 1),
         ({}, "echo", "partition,pause", None),
+        ({}, "echo", "freeze", None),
+        ({}, "echo", "churn", None),
     ],
 )
 def test_only_echo_requires_availability_by_default(options, workload, faults, share):

@@ -133,7 +133,7 @@ def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None):
                 expected=expected or Expectations(),
             )
             try:
-                await nemesis.run()
+                await asyncio.wait_for(nemesis.run(), 3600)
             except ClusterNotReady as error:
                 stuck = str(error)
         serving.cancel()

@@ -15,7 +15,7 @@ from jepsen_lite.verdicts.record import FAULTS, HISTORY, TargetEnd
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok
 
 
-def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, **ending):
+def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, final=True, **ending):
     """Check a run with *adds* acknowledged adds, followed by the completions in *errors*."""
     lines = []
     for element in range(adds):
@@ -24,8 +24,9 @@ def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, **ending):
         value = process if f == "add" else None
         invoked = invoke(process, f, value, time=fields.get("time", 0))
         lines += [invoked, kind(process, f, value, **fields)]
-    final = {"final": True, "node": "n1"}
-    lines += [invoke(0, "read", **final), ok(0, "read", list(range(lost, adds)), **final)]
+    for node in ("n1", "n2") if final else ():
+        fields = {"final": True, "node": node}
+        lines += [invoke(0, "read", **fields), ok(0, "read", list(range(lost, adds)), **fields)]
     (folder / HISTORY).write_text("".join(json.dumps(line) + "\n" for line in lines))
     fault = FaultRecord(1, "kill", "process", ("n1",), ("n1",), (), 0, "", end_ns, did_bite=bit)
     (folder / FAULTS).write_bytes(msgspec.json.encode(fault))
@@ -36,8 +37,49 @@ def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, **ending):
     return check_run(folder)
 
 
-def test_a_run_with_evidence_passes(tmp_path):
-    assert check(tmp_path).valid is Verdict.TRUE
+def evidence_of(results):
+    """Return the five evidence checks by name."""
+    return {name: results.check(name) for name in ("load", "faults", "alive", "recovery", "final")}
+
+
+def test_a_run_with_evidence_passes_and_says_what_the_evidence_is(tmp_path):
+    results = check(tmp_path, adds=50, settled_ns=300_000_000)
+
+    assert results.valid is Verdict.TRUE
+    assert {name: one.message for name, one in evidence_of(results).items()} == {
+        "load": "the system handled 50 of 50 requests during the faults",
+        "faults": "1 of 1 faults had an effect: 1 kill",
+        "alive": "no node exited unexpectedly",
+        "recovery": "the cluster was ready 0.3 s after the healing",
+        "final": "the final reads succeeded at n1, n2",
+    }
+
+
+@pytest.mark.parametrize(
+    "changes, name, message",
+    [
+        ({"wants_faults": False}, "faults", "the run was asked to inject no faults"),
+        ({"wants_faults": False}, "load", "the system handled 60 of 60 requests after the warm-up"),
+        ({"immune": "no traffic"}, "faults", "no fault could have an effect: no traffic"),
+        ({"final": False}, "final", "the workload has no final reads"),
+        (
+            {"final": False, "errors": [(ok, "read", {"node": "n1"})]},
+            "final",
+            "the workload has no final reads",
+        ),
+    ],
+)
+def test_a_check_that_needs_no_evidence_says_so(tmp_path, changes, name, message):
+    passed = check(tmp_path, bit=False, **changes).check(name)
+
+    assert (passed.valid, passed.message) == (Verdict.TRUE, message)
+
+
+@pytest.mark.parametrize("adds", [10, 60])
+def test_the_load_check_reports_its_counts(tmp_path, adds):
+    details = check(tmp_path, adds=adds, errors=[(info, "add", {})]).check("load").details
+
+    assert details == {"handled": adds, "sent": adds + 1, "figures": {}}
 
 
 DENIED = (info, "add", {"error": "PermissionError: wrong password"})
@@ -93,6 +135,9 @@ def test_a_kind_of_operation_may_fail_for_a_while_after_a_fault(tmp_path):
         ({"unexpected_ends": ("n1 exited with code 3",)}, "n1 exited with code 3"),
         ({"cut_short": "the run was stopped"}, "the run was stopped"),
         ({"healed_ns": None}, "stopped before the run finished"),
+        ({"bypass": "n1 dialed n2 directly"}, "n1 dialed n2 directly"),
+        ({"unwritten": "no write succeeded"}, "no write succeeded"),
+        ({"unexpected_ends": ("n1", "n2", "n3")}, "n1; n2, and 1 more"),
     ],
 )
 def test_a_run_without_evidence_is_unknown_with_the_reason(tmp_path, changes, reason):
@@ -100,6 +145,19 @@ def test_a_run_without_evidence_is_unknown_with_the_reason(tmp_path, changes, re
 
     assert results.valid is Verdict.UNKNOWN
     assert reason in results.headline
+    for one in evidence_of(results).values():
+        assert one.valid in {Verdict.TRUE, Verdict.UNKNOWN}
+        assert one.message
+
+
+def test_the_commonest_error_is_quoted_only_if_most_requests_failed(tmp_path):
+    texts = ["Timeout", "Refused: 1", "Refused: 2", "Refused: 2"]
+    errors = [(info, "add", {"error": text}) for text in texts]
+
+    most, half = (check(tmp_path, adds=n, errors=errors).check("load").message for n in (3, 4))
+
+    assert most.endswith('; 3 ended with errors like "Refused: 2", for example add(1002)')
+    assert half.endswith("(minimum 50)")
 
 
 def test_a_violation_counts_even_if_the_run_tested_little(tmp_path):

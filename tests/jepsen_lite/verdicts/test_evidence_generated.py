@@ -4,6 +4,7 @@ import asyncio
 import socket
 from types import SimpleNamespace
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -159,7 +160,10 @@ def test_a_ready_cluster_that_accepts_no_writes_has_not_recovered():
 
 
 def recover(folder, before, after):
-    """Return what is missing, if the (node, operation) pairs *before* and *after* succeed."""
+    """Return what is missing and the time waited for it.
+
+    The (node, operation) pairs *before* succeed before the faults, and those in *after* afterwards.
+    """
 
     async def main():
         cluster = FakeCluster(NODES, folder, FakeNetwork(), names_leader=False)
@@ -177,11 +181,12 @@ def recover(folder, before, after):
         pairs = [(node, f) for node in NODES for f in ("read", "write", "cas")]
         tasks = [asyncio.create_task(client(n, *pair)) for n, pair in enumerate(pairs)]
         writers = await count_writers(cluster, activity, 1.05)
-        working = set(after)
+        working, healed_ns = set(after), cluster.now()
+        assert healed_ns == pytest.approx(1.05e9)
         missing = await await_writes(cluster, activity, writers=writers, requests=20, within=1)
         for task in tasks:
             task.cancel()
-        return missing
+        return missing, (cluster.now() - healed_ns) / 1e9
 
     with asyncio.Runner(loop_factory=InstantLoop) as runner:
         return runner.run(main())
@@ -197,7 +202,34 @@ def test_recovery_needs_as_many_writers_and_every_kind_of_operation(
     writers = [len({node for node, f in pairs if f != "read"}) for pairs in (before, after)]
     has_recovered = writers[1] >= writers[0] and {f for _, f in before} <= {f for _, f in after}
 
-    assert (recover(tmp_path_factory.getbasetemp(), before, after) == "") == has_recovered
+    missing, _ = recover(tmp_path_factory.getbasetemp(), before, after)
+
+    assert (missing == "") == has_recovered
+
+
+EVERYTHING = {(node, f) for node in NODES for f in ("read", "write", "cas")}
+
+
+def test_recovery_is_proven_as_soon_as_enough_requests_have_ended(tmp_path):
+    missing, seconds = recover(tmp_path, EVERYTHING, EVERYTHING)
+
+    assert missing == ""
+    assert 0.25 <= seconds < 0.5  # Nine clients need three rounds for 20 requests.
+
+
+@pytest.mark.parametrize(
+    "after, problem",
+    [
+        ({("n1", "read")}, "no write succeeded in the 1 s after"),
+        ({("n2", "cas")}, "only n2 accepted writes, but 3 nodes did at the start, in the 1 s"),
+        ({(node, "write") for node in NODES}, "the system handled no read and no cas in the 1 s"),
+    ],
+)
+def test_a_system_that_does_not_recover_is_told_what_is_missing(tmp_path, after, problem):
+    missing, seconds = recover(tmp_path, EVERYTHING, after)
+
+    assert missing.startswith(problem)
+    assert seconds >= 1
 
 
 def test_a_killed_node_whose_port_is_still_open_kept_answering():

@@ -153,6 +153,23 @@ def test_a_system_that_stops_accepting_writes_ends_the_faults(run):
     assert "no write succeeded in the 30 s after the fault kill-" in result.stuck
 
 
+@pytest.mark.parametrize("starts", [1, 2])
+def test_a_system_that_stops_accepting_writes_over_slow_links_ends_the_faults(run, starts):
+    result = run("churn", read_only_after=starts)
+
+    assert "no write succeeded in the 30 s after the fault churn was healed" in result.stuck
+    assert result.seconds < 120
+
+
+@pytest.mark.parametrize("names_leader", [True, False])
+@pytest.mark.parametrize("kind", ["freeze", "churn"])
+def test_a_timed_series_needs_a_failover_too(run, kind, names_leader):
+    result = run(kind, failover=inf, names_leader=names_leader)
+
+    assert result.check.valid is Verdict.UNKNOWN
+    assert f"no other node took over during {kind}" in result.check.message
+
+
 def test_a_crash_kills_all_nodes_at_the_moment_of_an_acknowledgement(run):
     result = run("crash")
 
