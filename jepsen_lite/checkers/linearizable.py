@@ -5,7 +5,7 @@ overall verdict false, even if the verdicts for other keys are unknown. Independ
 every linearization that the search finds. A false verdict comes with a small counterexample.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
@@ -91,6 +91,7 @@ def check_linearizable(
         history = History.of(history, model)
     counts = Counter([operation.invoke.key for operation in history.operations])
     by_key = calls_by_key(history.operations)
+    failed = _failed_by_key(history.operations)
     results: list[KeyResult] = []
     violations: list[Violation] = []
     for key, calls in by_key.items():
@@ -101,7 +102,7 @@ def check_linearizable(
         valid = _VERDICTS[type(outcome)]
         results.append(KeyResult(key, valid, counts[key], outcome.nodes, plain, order, furthest))
         if core is not None:
-            violations.append(build_violation(calls, core, _failed(history.operations, key)))
+            violations.append(build_violation(calls, core, failed.get(key, [])))
     violation = min(violations, key=lambda each: each.line, default=None)
     return LinearizableResult(
         valid=Verdict.worst(result.valid for result in results),
@@ -112,17 +113,17 @@ def check_linearizable(
     )
 
 
-def _failed(operations: Iterable[Operation], key: Key) -> list[Operation]:
-    """Return the failed operations on *key*.
+def _failed_by_key(operations: Iterable[Operation]) -> dict[Key, list[Operation]]:
+    """Return the failed operations on each key.
 
     They can explain a violation: if a client read a value that should not exist, a supposedly
     failed operation may have written it.
     """
-    return [
-        op
-        for op in operations
-        if op.completion and op.completion.type is EventType.FAIL and op.key == key
-    ]
+    failed: dict[Key, list[Operation]] = defaultdict(list)
+    for operation in operations:
+        if operation.completion and operation.completion.type is EventType.FAIL:
+            failed[operation.key].append(operation)
+    return failed
 
 
 _VERDICTS = {Found: Verdict.TRUE, Refuted: Verdict.FALSE, Exhausted: Verdict.UNKNOWN}
