@@ -122,7 +122,38 @@ _CHECKERS: Reasons = {
     ): "it stops early with one pair left, which the guesses then examine",
 }
 
-_EVIDENCE: Reasons = {}
+_EVIDENCE: Reasons = {
+    (
+        "first_end = min(ends, default=inf)",
+        "first_end = min(ends, default=None)",
+    ): "a gap: it raises an error on a run without faults",
+    (
+        'return Check("faults", Verdict.UNKNOWN, message)',
+        "return Check(None, Verdict.UNKNOWN, message)",
+    ): "a gap: the check loses its name, and keeps its verdict",
+    (
+        "since_ns = under_faults_ns(faults, ending.faults_begin_ns)",
+        "since_ns = under_faults_ns(faults, None)",
+    ): "a gap: it raises an error on a run without faults",
+    (
+        'since = "after the middle of the first fault" if faults else when',
+        'since = "after the middle of the first fault" if (faults) or True else when',
+    ): "it changes only the wording for a run without faults",
+    (
+        "return min(middles, default=default)",
+        "return min(middles, default=None)",
+    ): "a gap: it raises an error on a run without faults",
+    (
+        "longest = max(seconds((one.end_ns or 0) - one.begin_ns) for one in unproven)",
+        "longest = max(seconds((one.end_ns or 1) - one.begin_ns) for one in unproven)",
+    ): "it changes a duration in a message by a nanosecond",
+    (
+        "writers = max(writers, min(1, activity.writes))"
+        "  # Other checks report if none ever succeeded.",
+        "writers = max(writers, min(2, activity.writes))"
+        "  # Other checks report if none ever succeeded.",
+    ): "a gap: it requires two nodes to accept writes, which can only turn true into unknown",
+}
 
 REASONS = {"core": _CORE, "checkers": _CHECKERS, "evidence": _EVIDENCE}
 
