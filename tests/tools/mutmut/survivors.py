@@ -148,10 +148,14 @@ _EVIDENCE: Reasons = {
         "longest = max(seconds((one.end_ns or 1) - one.begin_ns) for one in unproven)",
     ): "it changes a duration in a message by a nanosecond",
     (
-        "writers = max(writers, min(1, activity.writes))"
-        "  # Other checks report if none ever succeeded.",
-        "writers = max(writers, min(2, activity.writes))"
-        "  # Other checks report if none ever succeeded.",
+        (
+            "writers = max(writers, min(1, activity.writes))"
+            "  # Other checks report if none ever succeeded."
+        ),
+        (
+            "writers = max(writers, min(2, activity.writes))"
+            "  # Other checks report if none ever succeeded."
+        ),
     ): "a gap: it requires two nodes to accept writes, which can only turn true into unknown",
 }
 
