@@ -8,26 +8,21 @@ import signal
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
+# No profile has time limits. In a new checkout, Hypothesis builds its Unicode tables during some
+# test's first draws, which can take half a minute on a busy machine.
+_UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+
 # `quick` and `ci` draw the same examples on every machine; `fresh` and `long` draw new ones and say
 # which.
 # They say so to Hypothesis too, which derandomizes by default where the variable CI is set.
-settings.register_profile(
-    "quick", derandomize=True, print_blob=True, deadline=None, max_examples=25
-)
-settings.register_profile("ci", derandomize=True, print_blob=True, deadline=None)
-settings.register_profile("fresh", derandomize=False, print_blob=True, deadline=None)
+settings.register_profile("quick", _UNTIMED, derandomize=True, print_blob=True, max_examples=25)
+settings.register_profile("ci", _UNTIMED, derandomize=True, print_blob=True)
+settings.register_profile("fresh", _UNTIMED, derandomize=False, print_blob=True)
 # `brief` is for those who only want to know whether a change is noticed.
 settings.register_profile(
-    "brief", derandomize=True, deadline=None, max_examples=3, phases=[Phase.generate]
+    "brief", _UNTIMED, derandomize=True, max_examples=3, phases=[Phase.generate]
 )
-settings.register_profile(
-    "long",
-    derandomize=False,
-    print_blob=True,
-    deadline=None,
-    max_examples=5_000,
-    suppress_health_check=[HealthCheck.too_slow],
-)
+settings.register_profile("long", _UNTIMED, derandomize=False, print_blob=True, max_examples=5_000)
 
 _PROFILE = os.environ.get("HYPOTHESIS_PROFILE", "quick")
 
