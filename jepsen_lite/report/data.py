@@ -44,8 +44,8 @@ class NodeEvent:
 class Additions:
     """The facts that a shipped target adds to its reports, from files that only it can read.
 
-    A target provides them with a function `read_additions(run_folder, settings)` in a module
-    `report` of its package.
+    A target provides them with a function `(run_folder, settings) -> Additions`, which
+    `jepsen_lite.targets.REPORT_ADDITIONS` names.
     """
 
     lifetimes: Mapping[str, tuple[int, int]] = field(default_factory=dict)

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import json
-import pkgutil
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from importlib import import_module
 from itertools import groupby, pairwise
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Final, cast
 
 import msgspec
@@ -29,6 +28,7 @@ from jepsen_lite.report.data import (
 from jepsen_lite.report.results import RunResults
 from jepsen_lite.report.wording import describe_exit
 from jepsen_lite.support.jsonl import read_lines
+from jepsen_lite.targets import REPORT_ADDITIONS
 
 _DEFAULTS: Final = {"target": "huffleraft", "model": "kv"}
 """The settings that `run.toml` may lack. Older versions could test only huffleraft's own keys."""
@@ -82,16 +82,9 @@ def read_run(folder: Path) -> ReportData:
 
 
 def _read_additions(folder: Path, settings: Mapping[str, object]) -> Additions:
-    """Return what the run's target adds to the report.
-
-    Only shipped targets are looked up, so reading a run folder never imports a user's code.
-    """
-    package = import_module("jepsen_lite.targets")
-    for name in (settings["target"], "report"):
-        if name not in {one.name for one in pkgutil.iter_modules(getattr(package, "__path__", []))}:
-            return Additions()
-        package = import_module(f"{package.__name__}.{name}")
-    return cast("Additions", package.read_additions(folder, settings))
+    """Return what the run's target adds to the report."""
+    function = REPORT_ADDITIONS.get(str(settings["target"]))
+    return cast("Additions", resolve_name(function)(folder, settings)) if function else Additions()
 
 
 def _leaderships(seen: Sequence[_LeaderSeen], end_ns: int) -> Iterator[Leadership]:

@@ -1,4 +1,8 @@
-"""The targets that come with jepsen_lite. Each one is imported only when it is used."""
+"""The targets that come with jepsen_lite. Each one is imported only when it is used.
+
+The general parts of the package reach a target only through the tables here, whose values have the
+form `module:name`. Reading a run folder therefore never imports a user's code.
+"""
 
 from collections.abc import Mapping
 from typing import Final
@@ -11,4 +15,12 @@ SHIPPED: Final[Mapping[str, str]] = {
     "postgres": "jepsen_lite.targets.postgres:Postgres",
     "maelstrom": "jepsen_lite.targets.maelstrom:Maelstrom",
 }
-"""Maps each name that `--target` accepts to its class, as `module:Class`."""
+"""Maps each name that `--target` accepts to its class."""
+
+REPORT_ADDITIONS: Final[Mapping[str, str]] = {
+    "huffleraft": "jepsen_lite.targets.huffleraft.report:read_additions",
+}
+"""Maps a target's name to the function that reads what the target adds to a run's report."""
+
+OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.verdicts.checks:check_raft_run"
+"""The function that checks one of huffleraft's own runs, whose `run.toml` names no model."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from importlib import import_module
 from pathlib import Path
-from typing import Any, Final, cast
+from pkgutil import resolve_name
+from typing import Any, cast
 
 import msgspec
 
@@ -17,13 +17,11 @@ from jepsen_lite.checkers.registry import bind, check_history, checker_named, mo
 from jepsen_lite.history import MalformedHistory, read_history
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.plan import read_settings
+from jepsen_lite.targets import OWN_CHECKS
 from jepsen_lite.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.verdicts import evidence
 from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, TargetEnd
 from jepsen_lite.verdicts.results import FILE, Results
-
-_OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.verdicts.checks"
-"""The module that checks a run whose `run.toml` names no model: one of huffleraft's own runs."""
 
 
 def check_run(folder: Path) -> Results:
@@ -37,7 +35,7 @@ def check_run(folder: Path) -> Results:
         if "model" in settings:
             results = _check_target_run(folder, settings)
         else:
-            results = import_module(_OWN_CHECKS).check_raft_run(folder)
+            results = resolve_name(OWN_CHECKS)(folder)
     (folder / FILE).write_text(json.dumps(results.to_json(), indent=1) + "\n")
     return results
 
