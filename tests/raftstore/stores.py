@@ -1,10 +1,10 @@
-"""Clusters of whole nodes in one program: in memory, or on SQLite and loopback sockets."""
+"""Clusters of whole nodes in the test's process, in memory or on SQLite and loopback sockets."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import replace
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeAlias
 
@@ -13,7 +13,8 @@ from anyio.abc import TaskGroup, TaskStatus
 from anyio.lowlevel import checkpoint
 
 from huffleraft import RaftStore
-from huffleraft.core import Leader
+from huffleraft.core import Leader, Server
+from huffleraft.errors import HuffleraftError
 from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.step_log import Observer
 from huffleraft.settings import NodeSettings
@@ -22,7 +23,7 @@ from huffleraft.system.binding import bind, bound_address
 from huffleraft.tls.files import TlsFiles
 
 PATIENCE = 30.0
-"""Seconds: how long a test waits for what must come; far more than it takes."""
+"""How many seconds a test may take with a cluster. This is far more than it needs."""
 
 SWIFT = NodeSettings(
     heartbeat=0.05,
@@ -34,11 +35,11 @@ SWIFT = NodeSettings(
 )
 
 CALM = replace(SWIFT, election_min=1.0, election_max=1.5)
-"""For who asserts that nobody is told to ask again: a busy machine unseats no leader so soon."""
+"""For tests that expect no retries. Even a busy machine keeps its leader with these timeouts."""
 
 
 def free_addresses(count: int) -> list[str]:
-    """Addresses on loopback that were free a moment ago, each another."""
+    """Return different loopback addresses that were free a moment ago."""
     sockets = [bind("127.0.0.1:0") for _ in range(count)]
     addresses = [bound_address(one) for one in sockets]
     for one in sockets:
@@ -47,92 +48,160 @@ def free_addresses(count: int) -> list[str]:
 
 
 Observe: TypeAlias = Callable[[str], Observer | None]
-"""Who sees the steps of the node with this id, from each of its starts on."""
+"""Given a node's id, returns the observer of its steps. It is called at each start."""
 
 
 def _nobody(node_id: str) -> None:
     return None
 
 
+@dataclass(slots=True)
+class _Run:
+    """One start of one node."""
+
+    close: anyio.Event = field(default_factory=anyio.Event)
+    closed: anyio.Event = field(default_factory=anyio.Event)
+    error: HuffleraftError | None = None
+    """The error that stopped the node, if it stopped by itself."""
+
+
 class Stores:
-    """The nodes of one cluster, each of which can be closed and opened again."""
+    """The nodes of one cluster, each of which can be closed and opened again.
+
+    Their disks are folders of *root*, or in memory. They use *hub*, or loopback sockets. A node
+    that stops by itself fails the test, unless *nodes_may_fail* is true.
+    """
 
     def __init__(
         self,
         tasks: TaskGroup,
-        bootstrap: Mapping[str, str],
-        root: Path | None,
         settings: NodeSettings,
-        hub: MemoryHub | None,
-        observe: Observe,
+        *,
+        bootstrap: Mapping[str, str] | None = None,
+        root: Path | None = None,
+        hub: MemoryHub | None = None,
+        observe: Observe = _nobody,
+        nodes_may_fail: bool = False,
     ) -> None:
         self.bootstrap = bootstrap
+        self.addresses = dict(bootstrap or {})
+        self.disks = {node_id: MemoryDisk() for node_id in self.addresses}
         self.running: dict[str, RaftStore] = {}
         self.tls: dict[str, TlsFiles] = {}
-        """What nodes show from their next start on; without it they speak plain."""
+        """The certificates that nodes use from their next start on."""
         self.access: Path | None = None
-        """Who may do what, from the next start of a node on."""
+        """The access file that nodes use from their next start on."""
+        self.watch: Callable[[Server], object] = lambda _: None
+        """Called with each server after each of its steps."""
         self._tasks = tasks
-        self._root = root
         self._settings = settings
+        self._root = root
+        self._hub = hub
         self._observe = observe
-        self._hub = (hub or MemoryHub()) if root is None else None
-        self._disks = {node_id: MemoryDisk() for node_id in bootstrap}
-        self._close: dict[str, anyio.Event] = {}
-        self._closed: dict[str, anyio.Event] = {}
+        self._nodes_may_fail = nodes_may_fail
+        self._runs: dict[str, _Run] = {}
+        self._changed = anyio.Event()
 
     def disk(self, node_id: str) -> Path | MemoryDisk:
-        """Where this node keeps everything."""
-        return self._disks[node_id] if self._root is None else self._root / node_id
+        """Return the node's data directory."""
+        return self.disks[node_id] if self._root is None else self._root / node_id
 
-    async def open(self, node_id: str) -> RaftStore:
-        """Start a node on what its disk holds."""
-        await self._tasks.start(self._run, node_id)
-        return self.running[node_id]
+    async def open(
+        self, node_id: str, *, join: str | None = None, learner: bool = False, moved: bool = False
+    ) -> RaftStore:
+        """Start a node on its disk. It gets a new address if it is new or has *moved*."""
+        if moved or node_id not in self.addresses:
+            (self.addresses[node_id],) = free_addresses(1)
+        self.disks.setdefault(node_id, MemoryDisk())
+        store = await self._tasks.start(self._run, node_id, join, learner)
+        self._changed.set()
+        return store
 
-    async def _run(self, node_id: str, *, task_status: TaskStatus[None]) -> None:
-        self._close[node_id], self._closed[node_id] = anyio.Event(), anyio.Event()
-        async with RaftStore.open(
-            self.disk(node_id),
-            node_id=node_id,
-            listen=self.bootstrap[node_id] if self._hub is None else None,
-            bootstrap=self.bootstrap,
-            settings=self._settings,
-            tls=self.tls.get(node_id),
-            access=self.access,
-            hub=self._hub,
-            observe=self._observe(node_id),
-        ) as self.running[node_id]:
-            task_status.started()
-            await self._close[node_id].wait()
-        self._closed[node_id].set()
+    async def _run(
+        self, node_id: str, join: str | None, learner: bool, *, task_status: TaskStatus[RaftStore]
+    ) -> None:
+        run = self._runs[node_id] = _Run()
+        observer = self._observe(node_id)
+
+        def stepped(old, event, new, effects):
+            if observer is not None:
+                observer(old, event, new, effects)
+            self.watch(new)
+            self._changed.set()
+
+        try:
+            async with RaftStore.open(
+                self.disk(node_id),
+                node_id=node_id,
+                listen=self.addresses[node_id] if self._hub is None else None,
+                bootstrap=self.bootstrap,
+                join=join,
+                learner=learner,
+                settings=self._settings,
+                tls=self.tls.get(node_id),
+                access=self.access,
+                hub=self._hub,
+                observe=stepped,
+            ) as self.running[node_id]:
+                task_status.started(self.running[node_id])
+                await run.close.wait()
+        except HuffleraftError as error:
+            if not (self._nodes_may_fail and node_id in self.running):
+                raise
+            run.error = error
+        finally:
+            self.running.pop(node_id, None)
+            run.closed.set()
+            self._changed.set()
 
     async def close(self, node_id: str) -> None:
-        """Stop a node in good order."""
-        self._close[node_id].set()
-        await self._closed[node_id].wait()
-        del self.running[node_id]
+        """Stop a node cleanly."""
+        self._runs[node_id].close.set()
+        await self.ended(node_id)
+
+    def close_all(self) -> None:
+        """Tell every node to stop, and do not wait."""
+        for run in self._runs.values():
+            run.close.set()
+
+    async def ended(self, node_id: str) -> HuffleraftError | None:
+        """Wait until a node has stopped, and return the error that stopped it, if any."""
+        await self._runs[node_id].closed.wait()
+        return self._runs[node_id].error
+
+    async def until(self, condition: Callable[[], object]) -> None:
+        """Wait until *condition* is true. It is tested after each step, start and stop."""
+        while not condition():
+            if self._changed.is_set():
+                self._changed = anyio.Event()
+            await self._changed.wait()
+
+    def _leader(self) -> RaftStore | None:
+        term = max((one.server.current_term for one in self.running.values()), default=0)
+        latest = (one for one in self.running.values() if one.server.current_term == term)
+        return next((one for one in latest if isinstance(one.server.role, Leader)), None)
 
     async def leader(self) -> RaftStore:
-        """The running node that leads the latest term, once it is known: elections take a while."""
-        while (leader := self._named()) not in self.running:
-            await checkpoint()
-        return self.running[leader]
-
-    def _named(self) -> str | None:
-        latest = max(self.running.values(), key=lambda one: one.server.current_term)
-        return latest.server.leader
+        """Wait until a running node leads the latest term, and return it."""
+        await self.until(self._leader)
+        return self._leader()
 
     async def followers(self) -> list[RaftStore]:
-        """All but the leader, once it has heard them: it needs a majority alone to be elected."""
-        while True:
-            leader = await self.leader()
-            role = leader.server.role
-            progress = role.progress if isinstance(role, Leader) else ()
-            heard = {peer for peer, one in progress if one.is_heard}
-            if heard >= self.running.keys() - {leader.node_id}:
-                return [store for store in self.running.values() if store is not leader]
-            await checkpoint()
+        """Wait until the leader has heard from all other running nodes, and return those."""
+
+        def has_heard_all() -> bool:
+            if (leader := self._leader()) is None:
+                return False
+            heard = {peer for peer, one in leader.server.role.progress if one.is_heard}
+            return heard >= self.running.keys() - {leader.node_id}
+
+        await self.until(has_heard_all)
+        return [store for store in self.running.values() if store is not self._leader()]
+
+    async def follower(self) -> RaftStore:
+        """Return a running node that does not lead."""
+        leader = await self.leader()
+        return next(store for store in self.running.values() if store is not leader)
 
 
 @asynccontextmanager
@@ -146,34 +215,49 @@ async def stores(
     founded: Callable[[Path, dict[str, str]], Awaitable[None]] | None = None,
     patience: float = PATIENCE,
 ) -> AsyncIterator[Stores]:
-    """A cluster that knows its leader: on SQLite and sockets under *root*, or all in memory.
+    """Run a cluster on SQLite and sockets under *root*, or in memory, and wait for its leader.
 
-    *founded* may leave something for each node there, under its id.
+    *founded* may prepare the nodes' data directories, which are named after their ids.
     """
     ids = [f"n{number}" for number in range(1, count + 1)]
-    addresses = [f"{node_id}.invalid:1" for node_id in ids]
-    if root is not None:
-        addresses = free_addresses(count)
+    if root is None:
+        bootstrap, hub = {node_id: f"{node_id}.invalid:1" for node_id in ids}, hub or MemoryHub()
+    else:
+        bootstrap, hub = dict(zip(ids, free_addresses(count), strict=True)), None
         if founded is not None:
-            await founded(root, dict(zip(ids, addresses, strict=True)))
+            await founded(root, bootstrap)
     with anyio.fail_after(patience):
-        async with anyio.create_task_group() as tasks, AsyncExitStack() as closing:
+        async with anyio.create_task_group() as tasks:
             cluster = Stores(
-                tasks, dict(zip(ids, addresses, strict=True)), root, settings, hub, observe
+                tasks, settings, bootstrap=bootstrap, root=root, hub=hub, observe=observe
             )
-            for node_id in ids:
-                store = await cluster.open(node_id)
-                closing.callback(cluster._close[node_id].set)
-                del store
-            for store in cluster.running.values():
-                await store.leader_known()
+            try:
+                for node_id in ids:
+                    await cluster.open(node_id)
+                for node_id in ids:
+                    await cluster.running[node_id].leader_known()
+                yield cluster
+            finally:
+                cluster.close_all()
+
+
+@asynccontextmanager
+async def growing_cluster(
+    settings: NodeSettings = SWIFT, *, size: int = 1
+) -> AsyncIterator[Stores]:
+    """Run a cluster that n1 starts alone and the others join, on sockets and in-memory disks."""
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            cluster = Stores(tasks, settings, nodes_may_fail=True)
+            await (await cluster.open("n1")).leader_known()
+            for number in range(2, size + 1):
+                await (await cluster.open(f"n{number}", join=cluster.addresses["n1"])).joined()
             yield cluster
-            for node_id in cluster.running:
-                cluster._close[node_id].set()
+            cluster.close_all()
 
 
 async def write_keys(store: RaftStore, count: int, *, size: int = 50, first: int = 0) -> None:
-    """Write *count* keys, a number of them at once."""
+    """Write *count* keys, 50 at a time."""
     numbers = iter(range(first, first + count))
 
     async def client() -> None:
@@ -192,7 +276,7 @@ async def until_applied(store: RaftStore, index: int) -> None:
 
 
 async def agreement(cluster: Stores) -> set[str]:
-    """The hashes of all nodes' states, each at the index of the last entry there is."""
+    """Write one more key, and return the hashes of the nodes' states at that write's index."""
     last = (await (await cluster.leader()).set("last", b"")).index
     hashes = set()
     for store in cluster.running.values():

@@ -19,8 +19,7 @@ from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome
 from huffleraft.runtime.requests.forwarding import ForwardedRequest
-from tests.raftstore.growing_cluster import growing_cluster
-from tests.raftstore.stores import CALM, PATIENCE, SWIFT, Stores, stores
+from tests.raftstore.stores import CALM, PATIENCE, SWIFT, Stores, growing_cluster, stores
 from tests.raftstore.test_forwarding_over_http import http_of
 
 LEASING = replace(SWIFT, lease_reads=True)
@@ -131,7 +130,7 @@ async def test_every_node_answers_with_what_was_written_last_and_in_its_own_name
 async def test_a_learner_answers_linearizably_too() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        learner = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        learner = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
         await learner.joined()
         for number in range(5):
             await one.set("k", b"%d" % number)

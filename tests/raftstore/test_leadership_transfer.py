@@ -12,8 +12,7 @@ from huffleraft.core import Leader
 from huffleraft.errors import HuffleraftError, TransferPending, TransferRefused
 from huffleraft.kv.queries import Found
 from huffleraft.service.retries import Retries
-from tests.raftstore.growing_cluster import growing_cluster
-from tests.raftstore.stores import SWIFT, stores
+from tests.raftstore.stores import SWIFT, growing_cluster, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -39,7 +38,7 @@ async def test_any_node_is_asked_and_the_one_that_was_named_leads(tmp_path: Path
 async def test_a_learner_cannot_lead() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        learner = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        learner = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
         await learner.joined()
 
         with pytest.raises(TransferRefused, match="n1 is the only voter"):

@@ -26,8 +26,7 @@ from huffleraft.service.members import decode_change
 from huffleraft.service.results import Member
 from huffleraft.store.memory import MemoryDisk
 from huffleraft.system.binding import bound_address
-from tests.raftstore.growing_cluster import growing_cluster
-from tests.raftstore.stores import PATIENCE, SWIFT, free_addresses
+from tests.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
 
@@ -46,7 +45,7 @@ async def test_a_member_names_a_newcomer_and_returns_when_it_votes() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
         await one.set("k", b"before it existed")
-        two = await cluster.start("n2", join=cluster.addresses["n1"])
+        two = await cluster.open("n2", join=cluster.addresses["n1"])
 
         joined = await one.join(cluster.addresses["n2"])
 
@@ -62,7 +61,7 @@ async def test_a_member_names_a_newcomer_and_returns_when_it_votes() -> None:
 async def test_a_newcomer_joins_by_itself_through_a_node_that_does_not_lead() -> None:
     async with growing_cluster(size=2) as cluster:
         seed = await cluster.follower()
-        three = await cluster.start("n3", join=cluster.addresses[seed.node_id])
+        three = await cluster.open("n3", join=cluster.addresses[seed.node_id])
 
         await three.joined()
 
@@ -83,7 +82,7 @@ async def test_joining_again_says_the_same() -> None:
 async def test_a_learner_gets_the_log_and_never_votes() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        learner = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        learner = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
 
         await learner.joined()
         joined = await one.join(cluster.addresses["n2"], learner=True)
@@ -93,23 +92,23 @@ async def test_a_learner_gets_the_log_and_never_votes() -> None:
         assert learner.server.configuration.voters == ("n1",)
         index = (await one.set("k", b"1")).index
         await cluster.until(lambda: learner.server.last_applied >= index)
-        await cluster.stop("n2")
+        await cluster.close("n2")
         await one.set("k", b"nobody waits for it")
 
 
 async def test_a_learner_stays_one_whoever_lets_it_in_until_it_is_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        two = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        two = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
         for _ in range(2):
             await two.joined()
             joined = await one.join(cluster.addresses["n2"])
             assert (joined.done, joined.member.standing) == (True, "learner")
 
-            await cluster.stop(
+            await cluster.close(
                 "n2"
             )  # nor does it forget what it was told, or vote for having moved
-            two = await cluster.start("n2", moved=True)
+            two = await cluster.open("n2", moved=True)
             await two.joined()
             assert dict(one.server.configuration.addresses)["n2"] == cluster.addresses["n2"]
             assert one.server.configuration.learners == ("n2",)
@@ -121,7 +120,7 @@ async def test_a_learner_stays_one_whoever_lets_it_in_until_it_is_promoted() -> 
 async def test_a_learner_that_is_promoted_votes() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        two = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        two = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
         await two.joined()
 
         changed = await two.change_members(promote=["n2"])
@@ -137,9 +136,9 @@ async def test_a_learner_that_is_promoted_votes() -> None:
 async def test_a_learner_that_does_not_answer_is_not_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
-        two = await cluster.start("n2", join=cluster.addresses["n1"], learner=True)
+        two = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
         await two.joined()
-        await cluster.stop("n2")
+        await cluster.close("n2")
 
         with pytest.raises(MemberUnreachable, match=cluster.addresses["n2"]):
             await one.change_members(promote=["n2"], timeout=0.3)
@@ -151,7 +150,7 @@ async def test_every_voter_is_replaced_in_one_change_and_none_is_missing_meanwhi
         old, new = ("n1", "n2", "n3"), ("n4", "n5", "n6")
         seed = cluster.addresses["n1"]
         for node in new:
-            await cluster.start(node, join=seed, learner=True)
+            await cluster.open(node, join=seed, learner=True)
         await (await cluster.leader()).set("k", b"kept")
         seen: set[tuple[str, ...]] = set()
         cluster.watch = lambda server: seen.add(server.configuration.voters)
@@ -175,10 +174,10 @@ async def test_every_voter_is_replaced_in_one_change_and_none_is_missing_meanwhi
 
 async def test_a_newcomer_that_was_stopped_half_way_goes_on_when_it_is_started_again() -> None:
     async with growing_cluster() as cluster:
-        await cluster.start("n2", join=cluster.addresses["n1"])
-        await cluster.stop("n2")
+        await cluster.open("n2", join=cluster.addresses["n1"])
+        await cluster.close("n2")
 
-        two = await cluster.start("n2", join=cluster.addresses["n1"])
+        two = await cluster.open("n2", join=cluster.addresses["n1"])
         await two.joined()
 
         assert two.server.configuration.voters == ("n1", "n2")
@@ -193,7 +192,7 @@ async def test_a_removed_follower_is_told_ends_and_does_not_start_again() -> Non
 
         assert isinstance(await cluster.ended(node_id), MemberRemoved)
         with pytest.raises(MemberRemoved, match=f"{node_id} was removed from its cluster"):
-            await cluster.start(node_id)
+            await cluster.open(node_id)
         await leader.remove(node_id)  # said again
         assert node_id not in leader.server.configuration.members
 
@@ -213,10 +212,10 @@ async def test_whoever_was_removed_while_it_was_down_hears_it_when_it_comes_back
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
-        await cluster.stop(node_id)
+        await cluster.close(node_id)
         await leader.remove(node_id)
 
-        await cluster.start(node_id)
+        await cluster.open(node_id)
 
         assert isinstance(await cluster.ended(node_id), MemberRemoved)
 
@@ -229,7 +228,7 @@ async def test_a_removed_id_is_never_given_again() -> None:
         await cluster.ended(node_id)
         cluster.disks[node_id] = MemoryDisk()
 
-        await cluster.start(node_id, join=cluster.addresses[leader.node_id])
+        await cluster.open(node_id, join=cluster.addresses[leader.node_id])
 
         ended = await cluster.ended(node_id)
         assert isinstance(ended, MemberRefused | MemberRemoved)
@@ -240,20 +239,20 @@ async def test_a_voter_that_lost_its_disk_is_refused_by_name() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
         node_id = follower.node_id
-        await cluster.stop(node_id)
+        await cluster.close(node_id)
         cluster.disks[node_id] = MemoryDisk()
 
         with pytest.raises(MemberRefused, match=f"{node_id} is already a member"):
-            await cluster.start(node_id, join=cluster.addresses[leader.node_id])
+            await cluster.open(node_id, join=cluster.addresses[leader.node_id])
 
 
 async def test_a_member_that_moved_tells_its_new_address() -> None:
     async with growing_cluster(size=3) as cluster:
         follower = await cluster.follower()
         node_id, before = follower.node_id, cluster.addresses[follower.node_id]
-        await cluster.stop(node_id)
+        await cluster.close(node_id)
 
-        moved = await cluster.start(node_id, moved=True)
+        moved = await cluster.open(node_id, moved=True)
         await moved.joined()
 
         leader = await cluster.leader()
@@ -264,8 +263,8 @@ async def test_a_member_that_moved_tells_its_new_address() -> None:
 
 async def test_a_node_alone_that_moved_says_so_to_itself() -> None:
     async with growing_cluster() as cluster:
-        await cluster.stop("n1")
-        one = await cluster.start("n1", moved=True)
+        await cluster.close("n1")
+        one = await cluster.open("n1", moved=True)
         await one.joined()
         assert one.members().members == (Member("n1", cluster.addresses["n1"], "voter"),)
 
@@ -273,8 +272,8 @@ async def test_a_node_alone_that_moved_says_so_to_itself() -> None:
 async def test_a_change_that_would_lose_the_quorum_is_refused_unless_forced() -> None:
     async with growing_cluster(size=3) as cluster:
         leader = await cluster.leader()
-        down, other = (node for node in cluster.runs if node != leader.node_id)
-        await cluster.stop(down)
+        down, other = (node for node in cluster.addresses if node != leader.node_id)
+        await cluster.close(down)
         await cluster.until(lambda: is_silent(leader.server, down))
 
         with pytest.raises(QuorumAtRisk, match=f"after this change to {other},"):
@@ -294,9 +293,9 @@ async def test_changes_that_cannot_be_made_are_refused_by_name() -> None:
         with pytest.raises(MemberUnreachable, match=nowhere):
             await one.join(nowhere, timeout=0.3)
         with pytest.raises(SeedsSilent, match=nowhere):
-            await cluster.start("n2", join=nowhere)
+            await cluster.open("n2", join=nowhere)
         with pytest.raises(ConfigurationInvalid, match="a learner must join"):
-            await cluster.start("n3", learner=True)
+            await cluster.open("n3", learner=True)
 
 
 async def test_a_node_that_is_silent_is_waited_for_no_longer_than_was_asked() -> None:

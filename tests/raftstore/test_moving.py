@@ -6,15 +6,14 @@ import pytest
 
 from huffleraft.errors import HuffleraftError
 from huffleraft.kv.queries import Found
-from tests.raftstore.growing_cluster import GrowingCluster, growing_cluster
-from tests.raftstore.stores import free_addresses
+from tests.raftstore.stores import Stores, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
 
 NODES = ("n1", "n2", "n3")
 
 
-def all_know_the_addresses(cluster: GrowingCluster) -> bool:
+def all_know_the_addresses(cluster: Stores) -> bool:
     known = [one.server.configuration.addresses for one in cluster.running.values()]
     return all(dict(addresses) == cluster.addresses for addresses in known)
 
@@ -28,13 +27,13 @@ async def test_members_that_have_all_moved_find_each_other(told: tuple[str, ...]
     async with growing_cluster(size=3) as cluster:
         await cluster.running["n1"].set("k", b"kept")
         for node in NODES:
-            await cluster.stop(node)
+            await cluster.close(node)
         old = [cluster.addresses[node] for node in NODES]
         new = free_addresses(3) if told else [*old[1:], old[0]]
         cluster.addresses.update(zip(NODES, new, strict=True))
 
         for node in NODES:
-            await cluster.start(node, join=",".join(new) if node in told else "")
+            await cluster.open(node, join=",".join(new) if node in told else "")
 
         found = await (await cluster.leader()).get("k")
         assert isinstance(found, Found)
@@ -48,16 +47,16 @@ async def test_a_late_member_rejoins_if_only_a_follower_knows_its_address() -> N
     async with growing_cluster(size=3) as cluster:
         await cluster.until(lambda: all_know_the_addresses(cluster))
         for node in NODES:
-            await cluster.stop(node)
+            await cluster.close(node)
         new = free_addresses(3)
         cluster.addresses.update(zip(NODES, new, strict=True))
-        n1, n2 = await cluster.start("n1", join=",".join(new)), await cluster.start("n2")
+        n1, n2 = await cluster.open("n1", join=",".join(new)), await cluster.open("n2")
         await n1.joined()
         await n2.joined()
         while await cluster.leader() is n1:
             with suppress(HuffleraftError):
                 await n1.transfer_leadership("n2")
 
-        await cluster.start("n3")
+        await cluster.open("n3")
 
         await cluster.until(lambda: all_know_the_addresses(cluster))

@@ -351,7 +351,7 @@ async def test_a_crash_right_after_the_install_is_mended_by_the_next_start() -> 
         assert image.snapshot is not None
         assert image.last_applied < image.snapshot.last_included_index
         image.locked = False
-        lagging.cluster._disks[down] = image
+        lagging.cluster.disks[down] = image
         lagging.hub.chunks.clear()
 
         await lagging.cluster.open(down)

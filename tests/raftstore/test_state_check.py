@@ -18,8 +18,7 @@ from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.machine import frozen_state
 from huffleraft.runtime.memory_network import MemoryNetwork
 from huffleraft.store.memory import MemoryStore
-from tests.raftstore.growing_cluster import growing_cluster
-from tests.raftstore.stores import PATIENCE, SWIFT, write_keys
+from tests.raftstore.stores import PATIENCE, SWIFT, growing_cluster, write_keys
 
 pytestmark = pytest.mark.anyio
 
@@ -107,15 +106,15 @@ async def test_the_report_ends_when_the_member_is_replaced() -> None:
     ) as cluster:
         await cluster.running["n3"].set("a", b"1")
         await cluster.running["n3"].get("a")
-        await cluster.stop("n3")
+        await cluster.close("n3")
         damage(cluster.disks["n3"], "a")
-        await cluster.start("n3")
+        await cluster.open("n3")
         await until_reported(list(cluster.running.values()), "n3")
 
-        await cluster.stop("n3")
+        await cluster.close("n3")
         await cluster.running["n1"].remove("n3")
         await until_reported(cluster.running.values())
-        await (await cluster.start("n4", join=cluster.addresses["n1"])).joined()
+        await (await cluster.open("n4", join=cluster.addresses["n1"])).joined()
         await until_compared(cluster.running.values(), ["n1", "n2", "n4"], 0)
         await until_reported(cluster.running.values())
 
