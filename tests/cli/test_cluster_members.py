@@ -184,8 +184,8 @@ def test_what_the_cluster_refuses_is_told_in_its_words(shell: Shell) -> None:
 
 
 def test_a_newcomer_that_does_not_answer_is_called_until_the_time_is_up(shell: Shell) -> None:
-    told = shell.sentence("join", "127.0.0.1:3", "--timeout", "0.2", code=cluster_members.NO_EFFECT)
-    assert "join 127.0.0.1:3 did not finish within 0.2 s" in told
+    told = shell.sentence("join", "127.0.0.1:3", "--timeout", "1", code=cluster_members.NO_EFFECT)
+    assert "join 127.0.0.1:3 did not finish within 1 s" in told
     assert "no node responds at 127.0.0.1:3: nobody listens; start it" in told
 
 
@@ -213,11 +213,11 @@ def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
 
 def test_a_change_in_doubt_is_told_from_one_without_effect(shell: Shell) -> None:
     shell.server.store.instead = errors.OutcomeUnknown("it was not done in time")
-    told = shell.sentence("remove", "n1", "--timeout", "0.2", code=cluster_members.UNFINISHED)
+    told = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.UNFINISHED)
     assert "it may or may not have taken effect" in told
     assert "it is safe to run the command again" in told
     shell.server.store.instead = errors.ChangePending(100)
-    told = shell.sentence("remove", "n1", "--timeout", "0.2", code=cluster_members.NO_EFFECT)
+    told = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "(change-pending); it had no effect" in told
 
 
@@ -226,7 +226,7 @@ def test_nobody_answers(args: tuple[str, ...], capsys: pytest.CaptureFixture[str
     with socket.create_server(("127.0.0.1", 0)) as gone:
         address = f"127.0.0.1:{gone.getsockname()[1]}"
     with pytest.raises(SystemExit) as ended:
-        main(["cluster", *args, "--endpoints", address, "--timeout", "0.1"])
+        main(["cluster", *args, "--endpoints", address, "--timeout", "1"])
     out, err = capsys.readouterr()
     assert (ended.value.code, out) == (cluster_members.NO_EFFECT, "")
     assert f"start a node at {address}, or point to running nodes with --endpoints" in err

@@ -236,10 +236,10 @@ def test_nobody_answers(tmp_path: Path) -> None:
 def test_who_does_not_answer_is_told_after_the_time(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
-        run = status("--endpoints", address, "--timeout", "0.2")
+        run = status("--endpoints", address, "--timeout", "1")
 
     assert run.returncode == 30
-    assert "no response within 0.2 s" in run.stdout
+    assert "no response within 1 s" in run.stdout
 
 
 def test_endpoints_may_stand_in_the_environment(tmp_path: Path) -> None:

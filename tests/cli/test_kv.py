@@ -211,7 +211,7 @@ def test_an_oversized_transaction_is_a_usage_error(given: bytes, words: str) -> 
 
 def test_a_cluster_that_is_not_there_is_told_with_what_to_do() -> None:
     (address,) = free_addresses(1)
-    told = Shell(address).sentence("put", "a", "1", "--timeout", "0.5", code=3)
+    told = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=3)
     assert "it had no effect" in told
     assert f"start a node at {address}, or point to running nodes with --endpoints" in told
 
@@ -224,7 +224,7 @@ def test_one_endpoint_that_answers_is_enough(shell: Shell) -> None:
 def test_a_node_that_takes_the_write_and_never_answers_leaves_it_in_doubt() -> None:
     """It lets a session begin, and hangs up on every write."""
     with half_deaf_node() as address:
-        told = Shell(address).sentence("put", "a", "1", "--timeout", "0.5", code=4)
+        told = Shell(address).sentence("put", "a", "1", "--timeout", "1", code=4)
     assert "it may or may not have taken effect" in told
     assert "read the key before you retry the write" in told
 

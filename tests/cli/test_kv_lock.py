@@ -204,7 +204,7 @@ def test_exit_codes(job, client):
     assert run(*job.command, "--wait", "nan", "--", "true").returncode == 2
     with client.lock(job.key, timeout=0):
         assert run(*job.command, "--wait", "0", "--", "true").returncode == 1
-    nobody = ("--endpoints", free_addresses(1)[0], "--timeout", "0.1")
+    nobody = ("--endpoints", free_addresses(1)[0], "--timeout", "1")
     assert run("kv", "lock", "job", *nobody, "--", "true").returncode == 3
 
 
