@@ -1,20 +1,23 @@
 """Plant one bug in the core, and run a Hypothesis state machine until an invariant fails.
 
-The schedules are always the same, so the result is reproducible. The exit code is 0 if the bug was
-caught, and 1 if it was not.
+The search tries one seed after another, and prints the seed that caught the bug. Store that seed in
+the bug's `Schedules` check. The exit code is 0 if the bug was caught, and 1 if it was not.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
 import sys
 import time
 
-from hypothesis import HealthCheck, Phase, settings
+from hypothesis import HealthCheck, Phase, seed, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
+
+EXAMPLES_PER_SEED = 100
 
 
 def main() -> int:
@@ -29,6 +32,7 @@ def main() -> int:
         choices=["plain", "batches", "snapshots", "members", "transfers", "reads", "bad-luck"],
         default="plain",
     )
+    parser.add_argument("--seed", type=int, default=1, help="the first seed")
     parser.add_argument("--examples", type=int, default=6000)
     parser.add_argument("--retell", action="store_true", help="replay the counterexample too")
     arguments = parser.parse_args()
@@ -66,17 +70,19 @@ def _run(arguments: argparse.Namespace) -> str | None:
     looks_at = {"check_steps": not arguments.cluster_checks_only, "monitored": False}
     machine = type("Machine", (machines[arguments.machine],), looks_at)
     profile = settings(
-        max_examples=arguments.examples,
+        max_examples=min(arguments.examples, EXAMPLES_PER_SEED),
         stateful_step_count=40,
         deadline=None,
-        derandomize=True,
         database=None,
         phases=[Phase.generate],
         suppress_health_check=list(HealthCheck),
     )
+    seeds = math.ceil(arguments.examples / EXAMPLES_PER_SEED)
     try:
-        run_state_machine_as_test(machine, settings=profile)
+        for number in range(arguments.seed, arguments.seed + seeds):
+            run_state_machine_as_test(seed(number)(machine), settings=profile)
     except InvariantViolation as violation:
+        print(f"seed {number}")
         script = script_in("\n".join(violation.__notes__))
         print(script, save(script, None if arguments.bug == "none" else arguments.bug), sep="\n")
         is_repeated = not arguments.retell or _replay(script) == violation.name

@@ -30,7 +30,8 @@ RETOLD = {"C01", "a-request-of-any-size", "M11", "T08", "Q06b"}
 
 CAUGHT = [
     pytest.param(
-        (bug.name, "--machine", check.machine, *["--retell"] * (bug.name in RETOLD)),
+        (bug.name, "--machine", check.machine, f"--seed={check.seed}")
+        + ("--retell",) * (bug.name in RETOLD),
         check.invariant,
         marks=[] if bug.name in SOON else [pytest.mark.deep],
     )

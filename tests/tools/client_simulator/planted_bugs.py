@@ -29,13 +29,13 @@ def seed_that_catches(bug, check):
 
 def _simulated(bug, check):
     command = [sys.executable, "-m", "tests.tools.client_simulator", f"--count={_SIMULATED_SEEDS}"]
-    command += ["--bug", bug.name, "--check", check.name]
+    command += ["--bug", bug.name, "--check", check.name, f"--seed={check.seed}"]
     command += ["--workload", check.workload, "--faults", check.faults]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert "simulated hours" in ran.stdout, ran.stderr
     if f"\n{check.name}: " not in ran.stdout:
         return None
-    return ran.stdout.count(": ok\n") + ran.stdout.count(": FAILED\n")
+    return int(re.findall(r"^seed (\d+): ", ran.stdout, re.MULTILINE)[-1])
 
 
 def _in_processes(bug, check):

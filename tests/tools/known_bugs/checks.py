@@ -32,10 +32,14 @@ class Script(Check):
 
 @dataclass(frozen=True)
 class Schedules(Check):
-    """A Hypothesis state machine of `tests.properties.canary` must find *invariant* violated."""
+    """A Hypothesis state machine of `tests.properties.canary` must find *invariant* violated.
+
+    The search starts at *seed*, as for `History`.
+    """
 
     machine: str
     invariant: str
+    seed: int = 1
 
 
 @dataclass(frozen=True)
@@ -69,11 +73,15 @@ class Spec(Check):
 
 @dataclass(frozen=True)
 class Clients(Check):
-    """The client simulator's check *name* must fail. *workload* and *faults* trigger it soonest."""
+    """The client simulator's check *name* must fail. *workload* and *faults* trigger it soonest.
+
+    The search starts at *seed*, as for `History`.
+    """
 
     name: str
     workload: str
     faults: str
+    seed: int = 1
 
 
 @dataclass(frozen=True)
