@@ -35,7 +35,7 @@ from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
 from tests.kv.memory_rows import MemoryRows
-from tests.runtime.virtual_time import LoopClock
+from tests.virtual_time import LoopClock
 
 PATIENCE = 20.0
 """Seconds: how long a test waits for what must come; far more than it takes."""

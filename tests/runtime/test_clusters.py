@@ -11,7 +11,7 @@ from huffleraft.kv.queries import Get, encode_query
 from huffleraft.kv.results import Changed, decode_result
 from huffleraft.runtime.requests.change_requests import ChangeRequest, decode_standings
 from tests.runtime.parts import CALM, LEASING, a_set, cluster, value_of
-from tests.runtime.virtual_time import anyio_backend  # noqa: F401
+from tests.virtual_time import anyio_backend  # noqa: F401
 
 pytestmark = pytest.mark.anyio
 

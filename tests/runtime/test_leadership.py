@@ -35,7 +35,7 @@ from huffleraft.runtime.requests.leadership import transfer_event, transfer_refu
 from huffleraft.runtime.requests.pending import Answer, LocalRequest
 from tests.core.test_membership import ready
 from tests.runtime.parts import CALM, SWIFT, Cluster, a_set, cluster
-from tests.runtime.virtual_time import anyio_backend  # noqa: F401
+from tests.virtual_time import anyio_backend  # noqa: F401
 
 pytestmark = pytest.mark.anyio
 

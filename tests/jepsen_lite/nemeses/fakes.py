@@ -1,28 +1,12 @@
-"""A cluster without processes, on an event loop that skips all waiting."""
+"""A cluster without processes. Run it on `tests.virtual_time.InstantLoop`."""
 
 import asyncio
-import selectors
 from collections import Counter
 from types import SimpleNamespace
 
 from jepsen_lite.cluster import BaseCluster, State
 from jepsen_lite.cluster.process import BaseProcess
 from jepsen_lite.proxy import LinkReport, ProxyReport
-
-
-class InstantLoop(asyncio.SelectorEventLoop):
-    def __init__(self):
-        self.seconds = 0.0
-        selector = selectors.SelectSelector()
-        selector.select = self._skip
-        super().__init__(selector)
-
-    def time(self):
-        return self.seconds
-
-    def _skip(self, timeout):
-        self.seconds += timeout
-        return []
 
 
 class FakeNetwork:

@@ -15,7 +15,8 @@ from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.proxy import CLIENTS, Link
 from jepsen_lite.target import Target
 from jepsen_lite.workload.activity import Activity
-from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork, InstantLoop
+from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
+from tests.virtual_time import InstantLoop
 
 TICK = 0.1
 WRITE = Request("write", "key", "value")

@@ -13,7 +13,8 @@ from jepsen_lite.nemeses import Journal, Nemesis, Pace, has_quorum, kinds_named,
 from jepsen_lite.nemeses.custom import NO_EVIDENCE, CustomFault
 from jepsen_lite.nemeses.faults import links_between
 from jepsen_lite.target import Target
-from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeLossyNetwork, FakeNetwork, InstantLoop
+from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeLossyNetwork, FakeNetwork
+from tests.virtual_time import InstantLoop
 
 SECOND = 1_000_000_000
 FAULT_SECONDS = 0.6

@@ -17,7 +17,8 @@ from jepsen_lite.verdicts import evidence
 from jepsen_lite.verdicts.record import TargetEnd
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.recovery import await_writes, count_writers
-from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork, InstantLoop
+from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
+from tests.virtual_time import InstantLoop
 
 NODES = ("n1", "n2", "n3")
 TIMES = st.integers(0, 8)
