@@ -30,7 +30,7 @@ INSTALL ?=
 QUICK_STATES := 20000
 DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-11s %s\n", $$1, $$2 }'
 
-# `make quick` runs these tests, except for those that are marked `slow` or `deep`.
+# `make quick` runs these tests, except for those that are marked `slow`, `long` or `deep`.
 IN_MEMORY := $(addprefix tests/,client codec core driver http kv runtime) \
 	$(addprefix tests/jepsen_lite/,catalogue checkers history)
 
@@ -53,7 +53,7 @@ OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMB
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test realtime chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
 
 # The targets that `make help` lists first.
 EVERYDAY := quick test format chaos site
@@ -93,16 +93,19 @@ types: with-test ## type-check the source with mypy in strict mode
 contracts: with-test ## check the import rules in pyproject.toml
 	$(BIN)/lint-imports --no-logo
 
-pytest: with-test ## run only the tests, in JOBS= processes (most tests spend their time waiting)
+pytest: with-test ## run all tests that are not marked `deep`, in JOBS= processes
 	@# Compile the tests once, so that each worker need not. The real run reports any errors.
 	@[ -d tests/core/__pycache__ ] || $(BIN)/python -m pytest --collect-only -qq >/dev/null || true
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
 quick: with-test ## run the tests that need no process and no port, in under half a minute
-	$(BIN)/python -m pytest -q -p tests.quick -n $(CORES) --dist worksteal -m 'not deep and not slow' $(IN_MEMORY) $(ARGS)
+	$(BIN)/python -m pytest -q -p tests.quick -n $(CORES) --dist worksteal -m 'not (slow or long or deep)' $(IN_MEMORY) $(ARGS)
 
 test: with-test ## run all required checks: formatting, lint, types, import rules and tests
-	@$(MAKE) --no-print-directory -j 2 lint types contracts pytest
+	@$(MAKE) --no-print-directory -j 2 lint types contracts pytest ARGS="-m 'not (long or deep)' $(ARGS)"
+
+long: with-test ## run the tests that `make test` leaves out only to save time
+	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m 'long and not deep' $(ARGS)
 
 chaos: with-test ## run five real nodes under faults and check the history (SEED=, TIME_LIMIT=, NODES=)
 	$(BIN)/jepsen-lite run --nodes $(NODES) --time-limit $(TIME_LIMIT) $(if $(SEED),--seed $(SEED)) $(ARGS)

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -49,6 +50,7 @@ def run(tmp_path):
     return run
 
 
+@pytest.mark.long
 def test_every_stage_runs_once_and_the_phases_do_not_overlap(run, tmp_path):
     phases = {target: phase for phase, _, _, target, *_ in stages()}
 
@@ -62,6 +64,7 @@ def test_every_stage_runs_once_and_the_phases_do_not_overlap(run, tmp_path):
     assert seen == sorted(seen, key=["alone", "waiting", "computing"].index)
 
 
+@pytest.mark.long
 def test_every_failed_stage_is_reported_and_the_others_still_run(run):
     done = run(FAILING="test dask proof")
 
@@ -117,6 +120,19 @@ def test_exactly_one_stage_runs_the_deep_tests_of_each_file():
     assert {str(file): runs[file] for file in files if runs[file] != 1} == {}
 
 
+def test_make_test_and_make_long_together_run_each_test_that_is_not_deep_once():
+    chosen = [
+        words[words.index("-m", 3) + 1]
+        for _, _, _, *arguments in stages("tests")
+        for words in pytest_commands(arguments)
+        if "worksteal" in words and not any(word.startswith("tests") for word in words)
+    ]
+
+    for slow, long in product([False, True], repeat=2):
+        markers = {"slow": slow, "long": long, "deep": False}
+        assert sum(eval(expression, markers) for expression in chosen) == 1
+
+
 def pytest_commands(arguments):
     """Return the words of each pytest command that make would run for *arguments*."""
     own = {"PATH": os.environ["PATH"]}  # without the variables of the make that runs this test
@@ -129,6 +145,7 @@ def is_in(file, paths):
     return not paths.isdisjoint(map(str, (file, *file.parents)))
 
 
+@pytest.mark.long
 def test_a_quick_test_fails_if_it_or_its_fixture_uses_a_process_or_a_port(tmp_path):
     (tmp_path / "test_it.py").write_text("""
 import socket, subprocess, pytest

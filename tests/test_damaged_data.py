@@ -136,6 +136,7 @@ def content_of(file: Path) -> bytes:
     return file.read_bytes() if file.exists() else b""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "end,damage,file",
     [
@@ -211,6 +212,7 @@ def test_a_disk_that_fails_halts_the_node_and_takes_nothing_acknowledged(tmp_pat
         stop(running)
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_full_disk_makes_writes_late_and_takes_nothing_acknowledged(
     tmp_path: Path,

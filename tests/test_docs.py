@@ -232,6 +232,7 @@ def test_each_page_with_commands_is_read_above() -> None:
     } == read
 
 
+@pytest.mark.long
 def test_nodes_are_damaged_and_lost_as_the_page_says(reader: Reader) -> None:
     reader.types(*blocks(ROOT / "docs" / "operate" / "cluster.md")[0])
     nodes, serve_n3 = reader.nodes, reader.nodes["n3"].command[3:]

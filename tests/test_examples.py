@@ -48,6 +48,7 @@ TOTALS = """\
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name,printed",
     [

@@ -124,6 +124,7 @@ def full_disk(pages: int) -> Sequence[str]:
     return ("-m", "tests.cli.full_disk", str(pages))
 
 
+@pytest.mark.long
 def test_a_disk_too_full_to_found_on_says_so_and_may_be_used_later(tmp_path: Path) -> None:
     assert_refused(tmp_path, 18, "there is no space left for", module=full_disk(3))
     with alone(tmp_path) as (running, address):
@@ -131,6 +132,7 @@ def test_a_disk_too_full_to_found_on_says_so_and_may_be_used_later(tmp_path: Pat
         stop(running)
 
 
+@pytest.mark.long
 def test_a_disk_that_is_full_while_it_serves_loses_nothing(data_dir: Path) -> None:
     filler = b"x" * 20_000
     command = ("serve", "--data-dir", data_dir, *ALONE, *FAST)

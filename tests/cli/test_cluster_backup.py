@@ -25,6 +25,7 @@ def done(*args: str | Path) -> str:
     return run.stdout
 
 
+@pytest.mark.long
 def test_a_restored_cluster_grows_and_refuses_nodes_of_the_old_one(tmp_path: Path) -> None:
     file, first, second = tmp_path / "file", *founded(2, tmp_path).addresses.values()
     with alone(tmp_path / "old") as (_, old):
@@ -115,6 +116,7 @@ def test_a_signal_leaves_nothing(tmp_path: Path, sent: signal.Signals, code: int
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.long
 def test_a_survivor_becomes_a_new_cluster_with_all_that_its_log_holds(tmp_path: Path) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
     command = ("restore", "--from-data-dir", old, "--data-dir", new, "--id", "n1")
@@ -144,6 +146,7 @@ def test_a_survivor_becomes_a_new_cluster_with_all_that_its_log_holds(tmp_path: 
     assert sorted(one.name for one in tmp_path.iterdir()) == ["new", "old"]
 
 
+@pytest.mark.long
 def test_one_source_is_named(tmp_path: Path) -> None:
     for source in ([], [str(tmp_path / "file"), "--from-data-dir", str(tmp_path)]):
         run = run_for_text("restore", *source, "--data-dir", str(tmp_path / "new"))

@@ -189,6 +189,7 @@ def test_a_newcomer_that_does_not_answer_is_called_until_the_time_is_up(shell: S
     assert "no node responds at 127.0.0.1:3: nobody listens; start it" in told
 
 
+@pytest.mark.long
 def test_a_learner_that_does_not_catch_up_in_time_is_under_way(shell: Shell) -> None:
     shell.members.steps = 1_000
     told = shell.sentence("join", HERE, "--timeout", "2", code=cluster_members.UNFINISHED)
@@ -280,6 +281,7 @@ def test_a_join_in_a_pipe_says_nothing_while_it_waits_and_stops_at_once(shell: S
     assert (running.out, running.err) == ([], [])
 
 
+@pytest.mark.long
 def test_somebody_who_looks_on_sees_what_a_join_waits_for(shell: Shell) -> None:
     shell.members.steps = 1_000_000
     terminal, theirs = pty.openpty()

@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from tests.cli.nodes import alone, ask, founded
 from tests.cli.processes import run_for_text
 from tests.cli.test_cluster_members import Shell, shell
@@ -12,6 +14,7 @@ __all__ = ["shell"]  # a fixture
 MEBIBYTE = 1 << 20
 
 
+@pytest.mark.long
 def test_the_directory_takes_less_than_before(tmp_path: Path) -> None:
     (silent,) = founded(1, tmp_path / "none").addresses.values()
     with alone(tmp_path / "node", "--trailing-entries", "2") as (_, address):

@@ -40,6 +40,7 @@ def kill(running: Running) -> None:
     running.end()
 
 
+@pytest.mark.long
 def test_the_table_is_whole_whichever_member_is_known_and_whoever_is_gone(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = addresses(nodes)
@@ -265,6 +266,7 @@ def test_one_that_was_founded_apart_has_its_row_and_hides_nobody() -> None:
     assert "belongs to cluster other, but the others belong to c" in str(rows[2]["why"])
 
 
+@pytest.mark.long
 def test_whoever_of_them_is_known_all_are_found_beside_one_founded_apart(tmp_path: Path) -> None:
     layout = founded(3, tmp_path)
     with ExitStack() as started:
@@ -279,6 +281,7 @@ def test_whoever_of_them_is_known_all_are_found_beside_one_founded_apart(tmp_pat
             assert [name for name, row in members.items() if row["why"]] == ["n3"]
 
 
+@pytest.mark.long
 def test_members_of_two_clusters_are_not_one(tmp_path: Path) -> None:
     with (
         alone(tmp_path / "a") as (_, first),

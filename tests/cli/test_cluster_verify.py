@@ -51,6 +51,7 @@ def writing(address: str) -> Iterator[None]:
         one.result()
 
 
+@pytest.mark.long
 def test_members_are_compared_at_one_index_while_clients_write(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = [running.ready()["advertise"] for running in nodes.values()]
@@ -81,6 +82,7 @@ async def changed(data_dir: Path) -> None:
     await store.close()
 
 
+@pytest.mark.long
 def test_who_differs_is_named(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = nodes["n1"].ready()["advertise"]

@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.cli.nodes import ask
 from tests.cli.processes import PATIENCE, Running
 
@@ -70,6 +72,7 @@ def test_the_commands_it_prints_work_and_a_dead_node_is_named() -> None:
         assert not [line for line in logged if any(word in line for word in noise)]
 
 
+@pytest.mark.long
 def test_with_forward_no_node_redirects() -> None:
     with Running("dev", "-n", "2", "--forward") as dev:
         pids_of(dev, 2)
@@ -80,6 +83,7 @@ def test_with_forward_no_node_redirects() -> None:
         assert dev.end() == 0, dev.report()
 
 
+@pytest.mark.long
 def test_a_secure_cluster_takes_the_commands_that_it_prints_and_none_in_the_clear() -> None:
     with Running("dev", "-n", "2", "--secure") as dev:
         pids_of(dev, 2)
@@ -104,6 +108,7 @@ def test_a_secure_cluster_takes_the_commands_that_it_prints_and_none_in_the_clea
         assert dev.end() == 0, dev.report()
 
 
+@pytest.mark.long
 def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
     with Running("dev", "-n", "1", "--machine", "tests.machine.classes:Notes") as dev:
         pids_of(dev, 1)
@@ -116,6 +121,7 @@ def test_a_class_is_replicated_and_its_methods_are_shown() -> None:
         assert dev.end() == 0, dev.report()
 
 
+@pytest.mark.long
 def test_kept_data_is_read_back_by_the_next_cluster(tmp_path: Path) -> None:
     said: list[str] = []
     for option, command in (("--data-dir", 0), ("--data", 1)):
@@ -129,6 +135,7 @@ def test_kept_data_is_read_back_by_the_next_cluster(tmp_path: Path) -> None:
     assert said[1] == "hello"
 
 
+@pytest.mark.long
 def test_a_second_ctrl_c_kills_a_node_that_does_not_stop() -> None:
     with Running("dev", "-n", "1") as dev:
         pids = pids_of(dev, 1)
@@ -140,6 +147,7 @@ def test_a_second_ctrl_c_kills_a_node_that_does_not_stop() -> None:
         assert is_gone(pids["n1"])
 
 
+@pytest.mark.long
 def test_a_node_that_cannot_begin_ends_it_all_with_that_node_s_words(tmp_path: Path) -> None:
     (tmp_path / "n2").touch()
     with Running("dev", "-n", "2", "--data-dir", tmp_path) as dev:

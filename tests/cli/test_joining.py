@@ -89,6 +89,7 @@ def test_a_node_joins_three_is_a_voter_and_holds_what_was_written(tmp_path: Path
             stop(running)
 
 
+@pytest.mark.long
 def test_a_node_that_was_told_to_join_becomes_a_voter_by_itself(tmp_path: Path) -> None:
     with one(tmp_path) as (_, address), newcomer(tmp_path / "x", address) as running:
         told = running.ready()
@@ -97,6 +98,7 @@ def test_a_node_that_was_told_to_join_becomes_a_voter_by_itself(tmp_path: Path) 
         assert standings(address) == {"n1": "voter", told["id"]: "voter"}
 
 
+@pytest.mark.long
 def test_a_learner_listens_and_stays_one_over_a_restart(tmp_path: Path) -> None:
     with one(tmp_path) as (_, address):
         for boot in ("1", "2"):
@@ -109,6 +111,7 @@ def test_a_learner_listens_and_stays_one_over_a_restart(tmp_path: Path) -> None:
                 stop(running)
 
 
+@pytest.mark.long
 def test_a_learner_is_promoted_and_a_voter_replaced_by_their_commands(tmp_path: Path) -> None:
     with one(tmp_path) as (_, address), ExitStack() as others:
         at: dict[str, str] = {}
@@ -143,6 +146,7 @@ def test_to_join_may_stand_in_the_environment(tmp_path: Path) -> None:
             assert standings(address)["n2"] == "learner"
 
 
+@pytest.mark.long
 def test_who_is_removed_ends_by_name_and_never_comes_back(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = {node: running.ready()["advertise"] for node, running in nodes.items()}
@@ -165,6 +169,7 @@ def test_who_is_removed_ends_by_name_and_never_comes_back(tmp_path: Path) -> Non
             assert "n3 was removed from its cluster" in running.sentence()
 
 
+@pytest.mark.long
 def test_a_removal_that_would_leave_no_quorum_is_refused_unless_forced(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = {node: running.ready()["advertise"] for node, running in nodes.items()}
@@ -192,6 +197,7 @@ def test_a_wish_that_is_fulfilled_may_be_said_again_after_many_writes(tmp_path: 
         stop(running)
 
 
+@pytest.mark.long
 def test_what_is_not_known_and_who_does_not_answer_is_told(tmp_path: Path) -> None:
     with one(tmp_path) as (_, address):
         run = removed(address, "n9")
@@ -239,6 +245,7 @@ def test_a_newcomer_without_anybody_to_join_through_says_so(tmp_path: Path) -> N
     assert not (tmp_path / "x").exists()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seeds_again", [True, False])
 def test_a_member_that_is_started_again_reads_what_it_is_from_its_directory(
     seeds_again: bool, tmp_path: Path

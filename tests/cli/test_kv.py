@@ -61,6 +61,7 @@ def test_bytes_come_out_as_they_went_in(shell: Shell, value: bytes) -> None:
     assert shell.run("get", "raw/key") == value
 
 
+@pytest.mark.long
 def test_a_value_may_be_an_argument(shell: Shell) -> None:
     shell.run("put", "arg", "hällo")
     assert shell.run("get", "arg") == "hällo".encode()
@@ -68,6 +69,7 @@ def test_a_value_may_be_an_argument(shell: Shell) -> None:
     assert shell.run("get", "arg") == b"-x"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("value", ["-5", "-.5", "- oil", "---\na: 1", "-----BEGIN KEY-----\nA="])
 def test_what_no_option_begins_like_is_a_key_and_a_value(shell: Shell, value: str) -> None:
     shell.run("put", value, value)
@@ -99,6 +101,7 @@ def test_on_a_terminal_a_value_ends_its_line(shell: Shell) -> None:
         assert on_a_terminal("get", key, "--endpoints", shell.endpoints) == (0, "1\n")
 
 
+@pytest.mark.long
 def test_who_waits_at_a_terminal_is_told_for_whom() -> None:
     (address,) = free_addresses(1)
     code, told = on_a_terminal("get", "a", "--endpoints", address, "--timeout", "1.5")
@@ -139,6 +142,7 @@ def test_cas_changes_what_it_expects_and_nothing_else(shell: Shell) -> None:
     assert "'--old' requires an argument" in told
 
 
+@pytest.mark.long
 def test_a_list_is_in_order_and_of_the_asked_keys(shell: Shell) -> None:
     for key in ("list/b", "list/a\n", "list/ä"):
         shell.run("put", key, "x\ty" if key == "list/b" else "")
@@ -163,6 +167,7 @@ def test_a_list_is_in_order_and_of_the_asked_keys(shell: Shell) -> None:
     assert json.loads(shell.run("list", "no/such", "-o", "json")) == []
 
 
+@pytest.mark.long
 def test_a_stale_value_says_in_json_how_stale_it_may_be(shell: Shell) -> None:
     shell.run("put", "seen", given=b"x")
     assert shell.run("get", "seen", "--consistency", "stale") == b"x"

@@ -108,6 +108,7 @@ def test_the_lock_is_renewed_until_a_stubborn_command_is_killed(job, client):
         assert running.end() == 143
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("signum", [signal.SIGKILL, signal.SIGSTOP])
 def test_the_command_does_not_outlive_the_lock_of_a_dead_or_frozen_wrapper(job, client, signum):
     with job.running(STUBBORN, ttl=2) as running:
@@ -179,6 +180,7 @@ main()
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("must_wait", [True, False])
 def test_a_signal_is_not_lost_if_a_library_discards_its_exception(job, client, must_wait):
     command = [sys.executable, "-c", DISCARD_THE_EXIT, *job.command, "--ttl", "60", "sleep", "100"]
@@ -189,6 +191,7 @@ def test_a_signal_is_not_lost_if_a_library_discards_its_exception(job, client, m
         pass
 
 
+@pytest.mark.long
 def test_an_ignored_signal_stays_ignored(job):
     command = [sys.executable, "-m", "huffleraft", *job.command, "--"]
     script = "kill -HUP $PPID $$; exit 7"
@@ -196,6 +199,7 @@ def test_an_ignored_signal_stays_ignored(job):
     assert done.returncode == 7
 
 
+@pytest.mark.long
 def test_exit_codes(job, client):
     assert (
         run(*job.command, "--", "sh", "-c", "read code; exit $code", given=b"9\n").returncode == 9
@@ -243,6 +247,7 @@ def test_a_command_can_read_from_the_terminal_and_gives_it_back(job):
             shell.kill()
 
 
+@pytest.mark.long
 def test_the_command_inherits_the_descriptors_that_the_shell_opened(store):
     lock = f"{sys.executable} -m huffleraft kv lock --endpoints {store.address} job"
     script = f"{lock} -- sh -c 'echo passed on >&3' 3>&1"

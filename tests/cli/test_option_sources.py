@@ -277,6 +277,7 @@ def test_a_node_runs_by_a_file_alone(tmp_path: Path) -> None:
         stop(running)
 
 
+@pytest.mark.long
 def test_the_nodes_of_dev_hear_no_variable(tmp_path: Path) -> None:
     """One that speaks to a lone node would make all of them start as that one, or not at all."""
     env = {"HUFFLERAFT_ADVERTISE": "10.9.8.7:1", "HUFFLERAFT_NODES": "1"}

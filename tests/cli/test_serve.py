@@ -90,6 +90,7 @@ def test_another_id_on_a_directory_is_refused_by_name(tmp_path: Path) -> None:
         assert "has node id 'n1', but 'n2' was given" in running.sentence()
 
 
+@pytest.mark.long
 def test_a_stop_answers_the_requests_it_holds_within_five_seconds(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         address = nodes["n1"].ready()["listen"]

@@ -70,6 +70,7 @@ def test_a_closed_standard_output_is_told_by_either_program(module: str) -> None
     assert len(done.stderr.splitlines()) == 1
 
 
+@pytest.mark.long
 def test_a_closed_standard_input_holds_no_value() -> None:
     put = ("-m", "huffleraft", "kv", "put", "a", "--endpoints", "127.0.0.1:1")
     done = python("sh", "-c", 'exec "$@" <&-', "sh", sys.executable, *put)
@@ -77,6 +78,7 @@ def test_a_closed_standard_input_holds_no_value() -> None:
     assert b"standard input cannot be read: Bad file descriptor" in done.stderr
 
 
+@pytest.mark.long
 def test_what_an_encoding_lacks_is_escaped_as_json_has_it() -> None:
     name = "kl\u00fc\u010d \u043a\u043b\u044e\u0447 \U0001f511"
     show = (sys.executable, "-m", "huffleraft", "config", "show", "--cluster", name, "-o", "json")

@@ -57,6 +57,7 @@ def test_help_waits_for_no_library_that_only_a_node_needs(args: list[str]) -> No
     assert not modules & set(SLOW_TO_IMPORT)
 
 
+@pytest.mark.long
 def test_a_command_about_a_key_waits_for_no_more_than_it_needs() -> None:
     """It is refused before anybody is asked, when all that asks is loaded."""
     asking = ["--endpoints", "127.0.0.1:1", "--timeout", "2", "-o", "json"]
@@ -133,6 +134,7 @@ def test_completion_prints_a_script(shell: str, said: str) -> None:
     assert said in told.stdout
 
 
+@pytest.mark.long
 def test_completion_knows_the_commands() -> None:
     """What the script of bash asks for when a user presses the tab key."""
     env = {
@@ -145,6 +147,7 @@ def test_completion_knows_the_commands() -> None:
     assert told.stdout.split() == ["inspect"]
 
 
+@pytest.mark.long
 def test_a_table_in_a_pipe_is_plain(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         told = run("-m", "huffleraft", "cluster", "status", "--endpoints", address)

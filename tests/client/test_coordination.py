@@ -140,6 +140,7 @@ def test_a_lock_that_is_heard_of_too_late_is_not_waited_for_beyond_the_timeout(
     assert client.get("late").value is None
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_lock_is_free_after_its_holder_is_gone_and_a_task_is_told() -> None:
     async with RaftStore.open(MemoryDisk()) as store, Client(store.address) as client:
@@ -164,6 +165,7 @@ async def lose(client: Client) -> None:
         await anyio.sleep_forever()
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_leases_and_watches_outlive_their_leader(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=SWIFT) as cluster:

@@ -31,7 +31,7 @@ def get_with_interrupt(client, at):
     return True
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore:unclosed <socket:ResourceWarning")
 def test_the_client_works_after_an_interrupt_at_any_point():
     with RaftStore.open(MemoryDisk()) as store:

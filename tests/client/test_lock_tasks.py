@@ -80,6 +80,7 @@ async def cancel_task_after(turns, work):
     return had_finished
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("cancel_after", [cancel_scope_after, cancel_task_after])
 async def test_cancellation_at_any_moment_leaves_the_lock_free(cancel_after, anyio_backend_name):
     if cancel_after is cancel_task_after and anyio_backend_name != "asyncio":

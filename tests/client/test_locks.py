@@ -151,6 +151,7 @@ WRITES = {
 """Writes to a lock's key, each with what it makes of the key."""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("learns_by", ["renewal", "transact", "release"])
 @pytest.mark.parametrize("last", WRITES)
 def test_a_holder_learns_of_every_write_that_takes_its_lock(

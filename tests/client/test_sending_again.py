@@ -17,6 +17,7 @@ from tests.http.single_node import SingleNodeStore
 pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
 
+@pytest.mark.long
 async def test_a_definite_refusal_is_tried_again_until_the_time_is_up(connect: Connect) -> None:
     patience = replace(HASTY, total=2.0)  # a busy machine may take half a second for one attempt
     async with open_server() as server, connect([server.address], patience=patience) as client:

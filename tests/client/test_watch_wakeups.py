@@ -14,7 +14,7 @@ from huffleraft.ports import Row
 KEYS = ("a", "ab", "abc", "b", "c")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(6))
 async def test_no_watch_sleeps_while_a_change_is_waiting(monkeypatch, seed):

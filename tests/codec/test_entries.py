@@ -27,7 +27,7 @@ def test_random_bytes_raise_frame_invalid_or_are_a_batch(blob: bytes) -> None:
         assert unpack_entries(1, pack_entries(entries)) == entries
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_batch_may_hold_so_many_entries_and_no_more() -> None:
     entries = tuple(Entry(1, 1 + i, b"") for i in range(ENTRIES_MAX))
     assert unpack_entries(1, pack_entries(entries)) == entries

@@ -154,6 +154,7 @@ async def test_without_a_free_descriptor_an_idle_client_gives_way() -> None:
         assert await until_closed(idle) == b""
 
 
+@pytest.mark.long
 async def test_many_that_waited_too_long_do_not_all_end_in_one_turn_of_the_loop() -> None:
     async with open_server() as server, AsyncExitStack() as stack:
         waiting = server.listener._unidentified

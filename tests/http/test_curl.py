@@ -69,6 +69,7 @@ async def curl(*arguments: str, stdin: bytes = b"") -> bytes:
     return (await anyio.run_process(command, input=stdin)).stdout
 
 
+@pytest.mark.slow
 async def test_curl_sets_gets_and_deletes_on_any_node(tmp_path: Path) -> None:
     async with cluster(tmp_path) as stores:
         for store in stores.values():
@@ -89,6 +90,7 @@ async def curl_status(*arguments: str) -> bytes:
     return (await anyio.run_process([*command, *arguments])).stdout
 
 
+@pytest.mark.long
 async def test_curl_uploads_a_large_file_through_a_redirect(tmp_path: Path) -> None:
     large = tmp_path / "large"
     large.write_bytes(os.urandom(1 << 20))
@@ -107,6 +109,7 @@ async def test_curl_uploads_a_large_file_through_a_redirect(tmp_path: Path) -> N
             assert await curl_status("-H", chunked, "-T", str(too_large), url) == b"413"
 
 
+@pytest.mark.long
 async def test_the_client_uses_a_real_cluster_from_any_node(tmp_path: Path) -> None:
     async with cluster(tmp_path) as stores:
         for number, store in enumerate(stores.values(), 1):
@@ -123,6 +126,7 @@ async def test_the_client_uses_a_real_cluster_from_any_node(tmp_path: Path) -> N
                 assert read.served.node in stores
 
 
+@pytest.mark.long
 async def test_every_node_serves_its_state(tmp_path: Path) -> None:
     async with cluster(tmp_path) as stores:
         for store in stores.values():

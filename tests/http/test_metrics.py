@@ -151,7 +151,7 @@ async def test_several_nodes_of_one_program_count_apart() -> None:
     assert not (await scraped(second))["huffleraft_http_requests"].samples
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_node_tells_what_it_is_and_what_happened_to_it(tmp_path: Path) -> None:
     with alone(tmp_path) as (_, address):
         assert ask("PUT", f"http://{address}/v1/kv/a", b"1")[0] == 200

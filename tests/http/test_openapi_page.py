@@ -43,7 +43,7 @@ async def test_every_operation_stands_there_with_its_parameters_and_answers() ->
             assert one["description"].replace("`", "") in shown(section)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(
     shutil.which("curl") is None and "HUFFLERAFT_CI" not in os.environ, reason="there is no curl"
 )

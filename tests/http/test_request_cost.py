@@ -105,7 +105,7 @@ async def require_cheap_refusal(router: Router, method: str, path: str, body: by
     assert cost.peak_bytes < 5 * len(body) + 4_000_000
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @asyncio_only
 @pytest.mark.parametrize("size", SIZES)
 async def test_every_route_refuses_a_huge_body_cheaply(router: Router, size: int | None) -> None:

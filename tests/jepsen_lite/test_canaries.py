@@ -66,6 +66,7 @@ def test_a_fault_of_the_harness_is_a_sentence_and_its_traceback_a_file(tmp_path:
     assert "IsADirectoryError" in (tmp_path / TRACEBACK).read_text()
 
 
+@pytest.mark.long
 def test_an_unknown_canary_is_refused_by_name() -> None:
     command = [sys.executable, "-m", "jepsen_lite.canaries", "--only", "robin"]
 

@@ -19,7 +19,7 @@ from tests.kv.test_snapshots import VOTERS, copied
 from tests.kv.test_write_behind import SMALL, Told, decoded, get
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @settings(max_examples=2 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(logs(), st.integers(0, 20), st.integers(1, 9), st.lists(st.integers(0, 3), min_size=1))
 def test_it_is_of_that_very_index_also_within_a_batch(

@@ -50,7 +50,7 @@ def test_results_reads_and_watches_are_those_of_the_model(seed):
         run(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_few_runs_reach_every_limit():
     REACHED.clear()
     with small_limits():

@@ -59,7 +59,7 @@ def require_true(found: Answer, select: Select, rows: dict[str, Row]) -> None:
     assert [(one.key, one.value, one.version, one.index) for one in found.keys] == wanted
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=3 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(

@@ -61,7 +61,7 @@ def require_true(page: Page, scan: Scan, rows: dict[str, Row]) -> None:
     assert page.next is None or page.next > scan.after
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=3 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(

@@ -43,7 +43,7 @@ async def copied(log: Sequence[Entry]) -> Copied:
     return rows.copies[(await one.copy()).digest]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @settings(max_examples=2 * settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(logs(), st.lists(st.integers(0, 3), min_size=1, max_size=20))
 def test_a_copy_is_the_state_at_its_index_whatever_is_flushed_beside_it(
@@ -80,7 +80,7 @@ def test_a_copy_is_the_state_at_its_index_whatever_is_flushed_beside_it(
     anyio.run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @settings(max_examples=settings().max_examples, phases=set(Phase) - {Phase.explain})
 @given(logs(), logs(), st.integers(0, 6), st.lists(st.integers(0, 2), min_size=1, max_size=9))
 def test_a_restored_state_goes_on_as_if_it_had_applied_all_itself(

@@ -65,7 +65,7 @@ async def lead(store: SqliteStore | MemoryStore, one: KvStateMachine, log: list[
             await one.flush()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(300)  # a failure is shrunk before it is told
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(logs(), logs(), st.integers(0, 6), kinds, kinds, st.booleans())

@@ -290,7 +290,7 @@ def test_63_sessions_can_keep_the_largest_answer() -> None:
 # Against the model.
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @given(logs())
 def test_any_log_leaves_what_a_dict_would_hold(entries: list[Entry]) -> None:
     state, referee = State(), Referee()

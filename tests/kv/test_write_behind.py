@@ -76,7 +76,7 @@ steps = st.lists(
 )
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @given(logs(), steps)
 def test_flushes_failures_and_crashes_leave_the_state_of_the_log(
     log: list[Entry], steps: list[tuple[str, object]]
@@ -196,7 +196,7 @@ def test_reads_flushes_and_hashes_beside_apply_see_whole_batches(
 # Sessions at their limit.
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @settings(  # each is slow
     max_examples=1 + settings().max_examples // 8, phases=set(Phase) - {Phase.explain, Phase.shrink}
 )

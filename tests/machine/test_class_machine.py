@@ -47,6 +47,7 @@ class Total:
         return self.total
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [Counter, Notes, Total])
 def test_equal_commands_make_equal_states_also_after_a_restart(kind: type) -> None:
     check_machine(kind)

@@ -110,6 +110,7 @@ async def change_version(replica: Replica, kind: type, random: Random) -> str | 
     return None
 
 
+@pytest.mark.long
 def test_stored_data_is_all_there_after_any_change_or_the_node_names_it(
     request: pytest.FixtureRequest,
 ) -> None:
@@ -162,6 +163,7 @@ async def require_kept_or_named(old: Any, new: Any, value: Any, random: Random) 
     return refusal is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [60, pytest.param(1000, marks=pytest.mark.deep)])
 def test_another_annotation_keeps_every_value_or_the_node_names_the_attribute(
     count: int, request: pytest.FixtureRequest
@@ -179,6 +181,7 @@ def test_another_annotation_keeps_every_value_or_the_node_names_the_attribute(
     for_many_seeds(check, count, request.node.nodeid)
 
 
+@pytest.mark.long
 def test_the_same_for_every_pair_of_annotations_in_every_collection(
     request: pytest.FixtureRequest,
 ) -> None:

@@ -113,6 +113,7 @@ async def require_same_hash(one: Replica, other: Replica) -> None:
     assert one.machine.state_parts() == other.machine.state_parts()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", COUNTS)
 def test_a_restart_keeps_types_shared_objects_and_the_hash(
     count: int, request: pytest.FixtureRequest
@@ -125,6 +126,7 @@ def test_a_restart_keeps_types_shared_objects_and_the_hash(
     for_many_seeds(check, count, request.node.nodeid)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", [4, 5])
 @pytest.mark.parametrize("count", COUNTS)
 def test_a_state_that_cannot_be_restored_is_named_and_kept_in_the_log(
@@ -139,6 +141,7 @@ def test_a_state_that_cannot_be_restored_is_named_and_kept_in_the_log(
     for_many_seeds(check, count, request.node.nodeid)
 
 
+@pytest.mark.long
 def test_every_scalar_is_restored_exactly_or_named(request: pytest.FixtureRequest) -> None:
     async def check(random: Random) -> None:
         for hint, *groups in SCALARS:
@@ -200,6 +203,7 @@ def test_check_machine_refuses_a_class_with_a_mistake(
     for_many_seeds(check, count, request.node.nodeid)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", COUNTS)
 def test_level_4_saves_a_plain_state_as_a_map_of_its_attributes(
     count: int, request: pytest.FixtureRequest
@@ -231,6 +235,7 @@ def table_class(hint: Any, values: list[Any], random: Random) -> type:
     return type("Generated", (), members)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", COUNTS)
 def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
     count: int, request: pytest.FixtureRequest

@@ -99,6 +99,7 @@ async def test_both_clients_call_its_methods() -> None:
             assert (await plain.post(url, content=b'{"amount": 6}')).json() == 10
 
 
+@pytest.mark.long
 def test_a_server_replicates_a_class_by_its_name(tmp_path: Path) -> None:
     for text, expected in (("ke", "ke"), ("pt", "kept")):
         with alone(tmp_path / "node", "--machine", "tests.machine.classes:Notes") as (
@@ -119,6 +120,7 @@ async def test_a_directory_of_level_3_opens_whole(tmp_path: Path) -> None:
         assert await counter.call(Counter.names) == {"anna", "ben"}
 
 
+@pytest.mark.long
 def test_a_class_is_restored_from_a_backup_and_from_a_survivor(tmp_path: Path) -> None:
     machine = ("--machine", "tests.machine.classes:Notes")
     old, file = tmp_path / "old", tmp_path / "backup"

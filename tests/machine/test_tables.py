@@ -131,6 +131,7 @@ async def test_a_query_beside_commands_and_flushes_sees_one_moment() -> None:
     assert set(totals) == {0}
 
 
+@pytest.mark.long
 def test_the_kit_takes_such_a_class() -> None:
     check_machine(Bank, examples=20)
 

@@ -6,11 +6,14 @@ import subprocess
 import sys
 from importlib import import_module
 
+import pytest
+
 from tests.public_api.signatures import ROOT
 
 LAZY_PACKAGES = ("huffleraft", "huffleraft.client", "jepsen_lite")
 
 
+@pytest.mark.long
 def test_mypy_accepts_every_exported_name_and_rejects_a_misspelled_one(tmp_path):
     wrong = [f"from {package} import Misspelled" for package in LAZY_PACKAGES]
     right = [

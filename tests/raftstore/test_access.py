@@ -26,6 +26,7 @@ def showing(files: certificates.Files) -> TlsFiles:
     return TlsFiles(files.authority, files.certificate, files.key)
 
 
+@pytest.mark.long
 async def test_a_token_counts_at_every_node(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
     founders = dict(zip(("n1", "n2", "n3"), free_addresses(3), strict=True))

@@ -29,6 +29,7 @@ async def value_on(store: RaftStore, key: str) -> bytes | None:
     return found.value if isinstance(found, Found) else None
 
 
+@pytest.mark.long
 async def test_every_operation_can_be_asked_of_any_node(root: Path | None) -> None:
     async with stores(root) as cluster:
         one, two, three = cluster.running.values()
@@ -50,6 +51,7 @@ async def test_every_operation_can_be_asked_of_any_node(root: Path | None) -> No
         assert (again.index, again.version, again.replayed) == (first.index, 1, True)
 
 
+@pytest.mark.long
 async def test_any_node_lists_the_keys_in_order_page_by_page(root: Path | None) -> None:
     # Of what was flushed before it was deleted a page would have one less.
     in_memory = replace(SWIFT, flush_interval=PATIENCE)
@@ -90,6 +92,7 @@ async def test_the_others_go_on_when_the_leader_is_closed_and_it_catches_up(
         assert again.server.commit_index >= written.index
 
 
+@pytest.mark.long
 async def test_a_leader_tells_how_far_the_others_are_and_who_is_silent() -> None:
     async with stores(None, settings=CALM) as cluster:
         silent, follower = (one.node_id for one in await cluster.followers())
@@ -107,6 +110,7 @@ async def test_a_leader_tells_how_far_the_others_are_and_who_is_silent() -> None
         assert (await cluster.running[follower].status())["progress"] == {}
 
 
+@pytest.mark.long
 async def test_a_node_alone_for_itself_names_the_leader_instead_of_asking_it(
     root: Path | None,
 ) -> None:
@@ -140,6 +144,7 @@ async def test_all_nodes_come_to_the_same_state(root: Path | None) -> None:
         assert len(hashes) == 1
 
 
+@pytest.mark.long
 async def test_many_clients_at_once_lose_nothing(root: Path | None) -> None:
     async with stores(root, settings=CALM) as cluster:
         nodes = list(cluster.running.values())

@@ -52,6 +52,7 @@ async def test_a_stale_answer_of_any_node_says_how_stale_it_may_be() -> None:
             assert page.staleness is not None
 
 
+@pytest.mark.long
 async def test_the_answers_of_a_node_left_alone_grow_older_and_older() -> None:
     async with stores(None) as cluster:
         await (await cluster.leader()).set("k", b"1")
@@ -106,6 +107,7 @@ async def test_a_leader_that_keeps_no_leases_says_so_to_a_node_that_does() -> No
 # Linearizable, wherever it is asked.
 
 
+@pytest.mark.long
 async def test_every_node_answers_with_what_was_written_last_and_in_its_own_name(
     tmp_path: Path,
 ) -> None:
@@ -139,6 +141,7 @@ async def test_a_learner_answers_linearizably_too() -> None:
             assert found.value == b"%d" % number
 
 
+@pytest.mark.long
 async def test_a_follower_that_its_leader_does_not_hear_answers_nothing_but_stale_reads() -> None:
     hub = MemoryHub()
     async with stores(None, hub=hub) as cluster:
@@ -154,6 +157,7 @@ async def test_a_follower_that_its_leader_does_not_hear_answers_nothing_but_stal
         assert isinstance(await follower.get("k", consistency="stale"), Found)
 
 
+@pytest.mark.long
 async def test_a_read_that_lost_its_leader_is_answered_under_the_next_one() -> None:
     hub = MemoryHub()
     async with stores(None, hub=hub) as cluster:
@@ -196,6 +200,7 @@ async def served_alone(hub: MemoryHub, cluster: Stores) -> RaftStore | None:
     return None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("leases", [False, True])
 async def test_followers_know_whether_their_leader_keeps_leases(tmp_path: Path, leases) -> None:
     async with stores(tmp_path, settings=replace(CALM, lease_reads=leases)) as cluster:
@@ -205,6 +210,7 @@ async def test_followers_know_whether_their_leader_keeps_leases(tmp_path: Path, 
         assert network.may_keep_leases(leader.node_id) == leases
 
 
+@pytest.mark.long
 async def test_a_lease_read_of_any_node_is_done_by_the_leader(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=replace(CALM, lease_reads=True)) as cluster:
         leader, follower = await cluster.leader(), (await cluster.followers())[0]

@@ -29,6 +29,7 @@ async def http_of(store: RaftStore) -> AsyncIterator[httpx2.AsyncClient]:
         yield http
 
 
+@pytest.mark.long
 async def test_every_key_route_of_a_follower_is_answered_in_its_own_name(tmp_path: Path) -> None:
     async with (
         stores(tmp_path, settings=CALM) as cluster,
@@ -58,6 +59,7 @@ async def test_every_key_route_of_a_follower_is_answered_in_its_own_name(tmp_pat
         assert (missing.status_code, missing.json()["code"]) == (404, "key-not-found")
 
 
+@pytest.mark.long
 async def test_a_forwarded_write_under_a_session_runs_once(tmp_path: Path) -> None:
     async with (
         stores(tmp_path, settings=CALM) as cluster,
@@ -72,6 +74,7 @@ async def test_a_forwarded_write_under_a_session_runs_once(tmp_path: Path) -> No
         assert again.headers["Huffleraft-Replayed"] == "true"
 
 
+@pytest.mark.long
 async def test_the_leader_itself_does_what_it_is_asked_to_forward(tmp_path: Path) -> None:
     async with (
         stores(tmp_path, settings=CALM) as cluster,
@@ -80,6 +83,7 @@ async def test_the_leader_itself_does_what_it_is_asked_to_forward(tmp_path: Path
         assert (await http.put("kv/a?leader=forward", content=b"1")).status_code == 200
 
 
+@pytest.mark.long
 async def test_a_node_left_alone_says_whether_what_it_forwards_can_have_an_effect(
     tmp_path: Path,
 ) -> None:
@@ -92,6 +96,7 @@ async def test_a_node_left_alone_says_whether_what_it_forwards_can_have_an_effec
         assert problem["code"] in {"no-leader", "overloaded", "outcome-unknown"}
 
 
+@pytest.mark.long
 async def test_a_node_set_to_forward_redirects_only_who_asks_for_that(tmp_path: Path) -> None:
     swap = json.dumps({"old": "MQ==", "new": "Mg=="}).encode()
     asked = [
@@ -118,6 +123,7 @@ async def test_a_node_set_to_forward_redirects_only_who_asks_for_that(tmp_path: 
             assert told.status_code == status, (method, path, told.text)
 
 
+@pytest.mark.long
 async def test_a_node_set_to_forward_takes_a_body_that_waits_for_leave(tmp_path: Path) -> None:
     """Chunked, as from a pipe: such a body cannot be sent again to the leader."""
 
@@ -134,6 +140,7 @@ async def test_a_node_set_to_forward_takes_a_body_that_waits_for_leave(tmp_path:
         assert told.status_code == 307
 
 
+@pytest.mark.long
 async def test_rights_are_judged_where_a_forwarded_request_comes_in(tmp_path: Path) -> None:
     access = tmp_path / "access.toml"
     token = create_token(access, "shop", Role.WRITE, "shop/")

@@ -17,6 +17,7 @@ from tests.raftstore.stores import SWIFT, growing_cluster, stores
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.long
 async def test_any_node_is_asked_and_the_one_that_was_named_leads(tmp_path: Path) -> None:
     async with stores(tmp_path) as cluster:
         former = await cluster.leader()
@@ -47,6 +48,7 @@ async def test_a_learner_cannot_lead() -> None:
             await one.transfer_leadership("n2")
 
 
+@pytest.mark.long
 async def test_nobody_who_writes_elsewhere_notices_that_the_leader_is_closed(
     tmp_path: Path,
 ) -> None:
@@ -78,6 +80,7 @@ async def test_nobody_who_writes_elsewhere_notices_that_the_leader_is_closed(
         assert survivor.server.current_term == term + 1
 
 
+@pytest.mark.long
 async def test_a_whole_cluster_closes_at_once(tmp_path: Path) -> None:
     patient = replace(SWIFT, election_min=2.0, election_max=2.2)  # who waits for a successor
     async with stores(tmp_path, settings=patient) as cluster:

@@ -97,6 +97,7 @@ async def found_at_level_1(root: Path, bootstrap: dict[str, str]) -> None:
         await store.close()
 
 
+@pytest.mark.long
 async def test_all_members_have_to_be_there_and_all_go_together(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=SWIFT, founded=found_at_level_1) as cluster:
         follower = (await cluster.followers())[0]

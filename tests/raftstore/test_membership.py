@@ -145,6 +145,7 @@ async def test_a_learner_that_does_not_answer_is_not_promoted() -> None:
         assert one.server.configuration.voters == ("n1",)
 
 
+@pytest.mark.long
 async def test_every_voter_is_replaced_in_one_change_and_none_is_missing_meanwhile() -> None:
     async with growing_cluster(size=3) as cluster:
         old, new = ("n1", "n2", "n3"), ("n4", "n5", "n6")
@@ -269,6 +270,7 @@ async def test_a_node_alone_that_moved_says_so_to_itself() -> None:
         assert one.members().members == (Member("n1", cluster.addresses["n1"], "voter"),)
 
 
+@pytest.mark.long
 async def test_a_change_that_would_lose_the_quorum_is_refused_unless_forced() -> None:
     async with growing_cluster(size=3) as cluster:
         leader = await cluster.leader()

@@ -18,6 +18,7 @@ def all_know_the_addresses(cluster: Stores) -> bool:
     return all(dict(addresses) == cluster.addresses for addresses in known)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("told", [NODES, ("n1",), ()])
 async def test_members_that_have_all_moved_find_each_other(told: tuple[str, ...]) -> None:
     """Those who are *told* where to look are found by the rest.
@@ -42,6 +43,7 @@ async def test_members_that_have_all_moved_find_each_other(told: tuple[str, ...]
         await cluster.until(lambda: all_know_the_addresses(cluster))
 
 
+@pytest.mark.long
 async def test_a_late_member_rejoins_if_only_a_follower_knows_its_address() -> None:
     """The follower connects to the late member, but has no message to send to it."""
     async with growing_cluster(size=3) as cluster:

@@ -47,6 +47,7 @@ async def told(store: RaftStore, requests: list[bytes]) -> list[tuple[int, bytes
     return answers
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ask", ["leader", "follower"])
 async def test_writes_sent_together_take_effect_in_their_order(
     tmp_path: Path, ask: str, anyio_backend: str
@@ -74,6 +75,7 @@ async def test_writes_sent_together_take_effect_in_their_order(
         assert leader.server.disk.issued - before < WRITES, "they share writes of the log"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [10, 2_000, 100_000])
 async def test_reads_sent_together_share_a_round(tmp_path: Path, size: int) -> None:
     values = [bytes([number]) * size for number in range(16)]
@@ -90,6 +92,7 @@ async def test_reads_sent_together_share_a_round(tmp_path: Path, size: int) -> N
         assert leader.server.role.reads.begun - before <= 2
 
 
+@pytest.mark.long
 async def test_a_refusal_among_writes_sent_together_stands_in_its_place(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=CALM) as cluster:
         answers = await told(
@@ -116,6 +119,7 @@ class Gone:
         raise anyio.BrokenResourceError
 
 
+@pytest.mark.long
 async def test_nothing_is_left_of_reads_whose_client_has_gone(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=CALM) as cluster:
         leader, settings = await cluster.leader(), HttpSettings()

@@ -46,6 +46,7 @@ def hash_of(pages: list[Page]) -> bytes:
     return digest(rows, sessions)
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("on_disk", [False, True])
 async def test_under_load_it_is_the_state_at_its_index(tmp_path: Path, *, on_disk: bool) -> None:

@@ -44,6 +44,7 @@ FOUR_TIMES = 4 * SMALL.snapshot_entries
 """Entries after which a snapshot is taken although one is being sent."""
 
 
+@pytest.mark.long
 async def test_a_chunk_that_is_damaged_is_asked_for_again() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         damaged: list[int] = []
@@ -63,6 +64,7 @@ async def test_a_chunk_that_is_damaged_is_asked_for_again() -> None:
         assert lagging.ends == [True]
 
 
+@pytest.mark.long
 async def test_a_copy_that_came_damaged_is_thrown_away_and_sent_again() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         damaged: list[int] = []
@@ -104,6 +106,7 @@ async def test_a_stream_goes_on_where_a_lost_link_stopped_it() -> None:
         assert lagging.hub.bytes_sent() <= size + WINDOW_BYTES
 
 
+@pytest.mark.long
 async def test_a_part_that_lies_there_from_a_boot_before_is_not_sent_again() -> None:
     async with lagging_cluster() as lagging:
         reached = anyio.Event()
@@ -129,6 +132,7 @@ async def test_a_part_that_lies_there_from_a_boot_before_is_not_sent_again() -> 
         assert min(chunk.offset for _, _, chunk in lagging.hub.chunks) == 5 * CHUNK_BYTES
 
 
+@pytest.mark.long
 async def test_a_peer_that_falls_silent_is_given_up_and_served_later() -> None:
     async with lagging_cluster() as lagging:
         silent = True
@@ -154,6 +158,7 @@ async def test_two_peers_receive_one_copy_at_once() -> None:
         assert len({offer.digest for _, _, offer in lagging.hub.offers}) == 1
 
 
+@pytest.mark.long
 async def test_writes_go_on_while_a_snapshot_is_sent() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         held: list[SnapshotWanted] = []
@@ -179,6 +184,7 @@ async def test_writes_go_on_while_a_snapshot_is_sent() -> None:
         await lagging.caught_up()
 
 
+@pytest.mark.long
 async def test_a_newer_snapshot_takes_the_place_of_a_slow_one_and_delays_nobody() -> None:
     async with lagging_cluster(count=5, down=2, settings=LATE) as lagging:
         slow, swift = lagging.down
@@ -198,6 +204,7 @@ async def test_a_newer_snapshot_takes_the_place_of_a_slow_one_and_delays_nobody(
         assert offered > {old}
 
 
+@pytest.mark.long
 async def test_all_streams_share_what_may_be_under_way() -> None:
     async with lagging_cluster(count=7, down=3, settings=LATE) as lagging:
         wanted, sent = dict.fromkeys(lagging.down, 0), dict.fromkeys(lagging.down, 0)
@@ -220,6 +227,7 @@ async def test_all_streams_share_what_may_be_under_way() -> None:
         assert CHUNK_BYTES < most <= BUDGET_BYTES
 
 
+@pytest.mark.long
 async def test_an_isolated_leader_ends_its_streams_and_another_goes_on() -> None:
     patient = replace(SMALL, link_dead=PATIENCE)  # so that silence alone ends nothing here
     async with lagging_cluster(count=5, settings=patient) as lagging:
@@ -254,6 +262,7 @@ async def test_an_isolated_leader_ends_its_streams_and_another_goes_on() -> None
         }
 
 
+@pytest.mark.long
 async def test_a_full_disk_ends_the_stream_with_one_line_and_leaves_nothing(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -292,6 +301,7 @@ class Sparing(MemoryStore):
         return await super().read_copy(copy, offset, size)
 
 
+@pytest.mark.long
 async def test_a_sender_that_cannot_read_its_copy_for_now_lives_and_sends_it_later(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -303,6 +313,7 @@ async def test_a_sender_that_cannot_read_its_copy_for_now_lives_and_sends_it_lat
         assert lagging.ends == [False, True]
 
 
+@pytest.mark.long
 async def test_a_sender_whose_disk_is_full_sends_nothing_and_says_so_once(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -320,6 +331,7 @@ async def test_a_sender_whose_disk_is_full_sends_nothing_and_says_so_once(
         assert len(lines) == 1
 
 
+@pytest.mark.long
 async def test_a_copy_is_made_for_nobody_who_does_not_answer() -> None:
     async with lagging_cluster() as lagging:
 
@@ -334,6 +346,7 @@ async def test_a_copy_is_made_for_nobody_who_does_not_answer() -> None:
         await lagging.caught_up()
 
 
+@pytest.mark.long
 async def test_a_crash_right_after_the_install_is_mended_by_the_next_start() -> None:
     async with lagging_cluster() as lagging:
         down = lagging.down[0]
@@ -359,6 +372,7 @@ async def test_a_crash_right_after_the_install_is_mended_by_the_next_start() -> 
         assert lagging.hub.chunks == []
 
 
+@pytest.mark.long
 async def test_an_order_that_takes_anothers_place_ends_with_it() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         orders = lagging.orders.ordered

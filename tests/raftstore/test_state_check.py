@@ -75,6 +75,7 @@ async def test_a_difference_is_reported_everywhere_and_outlasts_leaders(
         await until_reported(cluster.nodes, odd.node_id)
 
 
+@pytest.mark.long
 async def test_keys_that_are_appended_faster_than_they_are_compared_hide_nothing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -252,6 +253,7 @@ async def test_a_node_of_an_older_release_is_sent_nothing_and_the_others_are_com
         assert not received
 
 
+@pytest.mark.long
 async def test_rounds_do_not_wait_for_a_member_that_is_silent(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

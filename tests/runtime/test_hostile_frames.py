@@ -47,6 +47,7 @@ def again(frames: int) -> str:
 # The decoders alone.
 
 
+@pytest.mark.long
 @few_and_many
 def test_a_decoder_takes_what_it_is_given_or_raises_frame_invalid(
     frames: int, capsys: pytest.CaptureFixture[str]
@@ -90,6 +91,7 @@ def tell(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None:
 # A node among its peers.
 
 
+@pytest.mark.long
 @on_linux
 @few_and_many
 def test_a_node_bears_hostile_callers_and_serves_on(

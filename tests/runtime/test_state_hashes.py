@@ -87,6 +87,7 @@ def damaged_copies(disk: MemoryDisk, rng: Random) -> Iterator[MemoryDisk]:
     yield MemoryDisk(rows=disk.rows, sessions=disk.sessions | {99: SessionRow(0, 99, b"")})
 
 
+@pytest.mark.slow
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(6))
 async def test_hashes_differ_exactly_when_states_do(seed: int) -> None:
@@ -102,6 +103,7 @@ async def test_hashes_differ_exactly_when_states_do(seed: int) -> None:
         assert not await agree(*rng.sample([damaged, other], 2))
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(20))
 async def test_only_whole_slices_of_keys_created_during_the_pass_are_skipped(

@@ -47,6 +47,7 @@ async def test_a_newcomer_too_many_is_closed_and_a_member_still_heard() -> None:
                 await peer.inbox.change()
 
 
+@pytest.mark.long
 async def test_a_half_said_hello_is_not_waited_for() -> None:
     peer = Peer("n2")
     async with living(peer):

@@ -125,6 +125,7 @@ def test_an_unknown_name_is_told_with_the_known(
     assert "there is no model 'elections'; choose from counters" in err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("signum,code", [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_whoever_stops_the_command_stops_tlc(
     signum: signal.Signals, code: int, tmp_path: Path

@@ -28,6 +28,7 @@ FIGURE_8 = "ec7de3407054f58c"
 """Names the states of that model, all of them."""
 
 
+@pytest.mark.long
 @pytest.mark.timeout(300)
 def test_the_code_reaches_the_very_states_that_are_recorded() -> None:
     assert digest(reached("small-figure8")[0]) == FIGURE_8

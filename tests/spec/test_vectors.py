@@ -63,6 +63,7 @@ def test_the_code_refuses_what_the_specification_does_not_allow(name: str) -> No
     assert not wrong, f"{len(wrong)} differences; the first: {wrong[0]}"
 
 
+@pytest.mark.long
 def test_what_is_written_is_what_was_read(tmp_path: Path) -> None:
     for name, model in MODELS.items():
         head, found = told(name)

@@ -25,6 +25,7 @@ pytestmark = pytest.mark.anyio
 FRAME_BYTES = PAGE_BYTES + 24
 
 
+@pytest.mark.long
 async def test_the_log_stays_near_its_bound_and_is_gone_after_a_clean_close(
     tmp_path: Path,
 ) -> None:
@@ -40,6 +41,7 @@ async def test_the_log_stays_near_its_bound_and_is_gone_after_a_clean_close(
     assert len(recovered.entries) == 61
 
 
+@pytest.mark.long
 async def test_a_batch_larger_than_a_row_may_be_is_written_in_parts(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     entries = tuple(Entry(1, 2 + i, bytes(1_000_000)) for i in range(10))

@@ -21,6 +21,7 @@ async def first_on_disk(store):
     return await store._run(lambda: store._database.connection.exec_driver_sql(query).scalar())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("per_write", [1, 3, 30])
 async def test_a_store_that_is_never_idle_keeps_up(tmp_path, monkeypatch, per_write):
     monkeypatch.setattr(raft_log, "DELETED_AT_ONCE", AT_ONCE)

@@ -82,6 +82,7 @@ def wal_places(image: Path) -> list[tuple[int, int]]:
     return [(offset, dice.randrange(8)) for offset in offsets]
 
 
+@pytest.mark.long
 def test_every_flipped_bit_of_the_log_is_refused_by_its_frame(
     crash_image: Path, tmp_path: Path
 ) -> None:
@@ -99,6 +100,7 @@ def test_every_flipped_bit_of_the_log_is_refused_by_its_frame(
     contents(path)
 
 
+@pytest.mark.long
 def test_a_flipped_bit_in_frames_of_an_older_generation_says_nothing(
     restart_image: Path, tmp_path: Path
 ) -> None:

@@ -158,6 +158,7 @@ def random_rows(count, index, chance):
     return {f"key {chance.random()}": Row(b"value", 1, index) for _ in range(count)}
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("appends", [1, 8])
 async def test_under_load_few_rows_are_merged_at_once_and_few_stay_deferred(

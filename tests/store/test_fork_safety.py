@@ -79,6 +79,7 @@ os.kill(os.getpid(), 9)
 """
 
 
+@pytest.mark.long
 def test_a_child_that_ends_after_its_parent_loses_nothing_of_what_was_written(
     tmp_path: Path,
 ) -> None:

@@ -14,6 +14,7 @@ from tests.store.strategies import FOUNDING, commands
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.long
 async def test_writes_go_on_while_the_state_is_hashed(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     await store.flush(Flush(1, {f"k{n:05}": Row(bytes(1000), 1, 1) for n in range(5_000)}, {}))

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import anyio
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -54,6 +55,7 @@ def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, 
     assert held_by(merged_disk) == held_by(disk)
 
 
+@pytest.mark.long
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(st.data(), st.sampled_from(["asyncio", "trio"]))
 def test_what_is_reopened_is_exactly_what_was_written(data: st.DataObject, backend: str) -> None:

@@ -82,6 +82,7 @@ async def images_of_each_step(
 # Crashes.
 
 
+@pytest.mark.long
 async def test_a_crash_at_any_step_of_a_restore_leaves_the_old_rows_or_the_new(
     tmp_path: Path,
 ) -> None:
@@ -104,6 +105,7 @@ async def test_a_crash_at_any_step_of_a_restore_leaves_the_old_rows_or_the_new(
     assert files(images[-1]) == set()
 
 
+@pytest.mark.long
 async def test_a_crash_before_the_restored_file_is_removed_removes_it_later(
     tmp_path: Path,
 ) -> None:
@@ -117,6 +119,7 @@ async def test_a_crash_before_the_restored_file_is_removed_removes_it_later(
     assert files(tmp_path / "node") == set()
 
 
+@pytest.mark.long
 async def test_a_crash_at_any_step_of_a_copy_leaves_nothing_of_it(tmp_path: Path) -> None:
     store = await store_with_state(tmp_path / "node")
     steps = store._outgoing.make()
@@ -129,6 +132,7 @@ async def test_a_crash_at_any_step_of_a_copy_leaves_nothing_of_it(tmp_path: Path
         assert files(image) == set()
 
 
+@pytest.mark.long
 async def test_a_crash_at_any_step_of_finishing_leaves_a_whole_part(tmp_path: Path) -> None:
     _, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path / "node", found=FOUNDING)
@@ -158,6 +162,7 @@ async def test_leftovers_of_any_kind_are_removed_at_the_opening(tmp_path: Path) 
     await store.close()
 
 
+@pytest.mark.long
 async def test_an_opening_that_is_refused_removes_nothing(tmp_path: Path) -> None:
     store, _, _ = await installed(tmp_path)
     await store.close()
@@ -171,6 +176,7 @@ async def test_an_opening_that_is_refused_removes_nothing(tmp_path: Path) -> Non
 # Damage.
 
 
+@pytest.mark.long
 async def test_a_bit_that_flips_in_a_waiting_copy_is_found_before_any_of_it_is_installed(
     tmp_path: Path,
 ) -> None:
@@ -196,6 +202,7 @@ async def test_a_bit_that_flips_in_a_waiting_copy_is_found_before_any_of_it_is_i
             contents(image)
 
 
+@pytest.mark.long
 async def test_a_waiting_copy_of_another_snapshot_is_refused(tmp_path: Path) -> None:
     store, _, _ = await installed(tmp_path / "node")
     await store.close()
@@ -236,6 +243,7 @@ async def test_rows_that_are_flushed_while_they_are_copied_stop_the_store(tmp_pa
 # Nobody waits.
 
 
+@pytest.mark.long
 async def test_what_was_replaced_is_removed_a_portion_at_a_time(tmp_path: Path) -> None:
     store, _, theirs = await installed(tmp_path)
     await store.restore(SNAPSHOT)
@@ -249,6 +257,7 @@ async def test_what_was_replaced_is_removed_a_portion_at_a_time(tmp_path: Path) 
     await store.close()
 
 
+@pytest.mark.long
 async def test_what_was_replaced_and_not_removed_is_removed_at_the_next_opening(
     tmp_path: Path,
 ) -> None:

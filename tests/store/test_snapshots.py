@@ -447,6 +447,7 @@ async def test_a_full_disk_leaves_nothing_of_what_was_begun(open_store: Open) ->
     await store.close()
 
 
+@pytest.mark.long
 async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_another_past(open_store)

@@ -53,6 +53,7 @@ async def test_a_store_at_rest_gives_back_what_was_deleted(tmp_path: Path) -> No
     assert [entry.size for entry in recovered.entries] == [MEBIBYTE]
 
 
+@pytest.mark.long
 async def test_a_database_that_was_not_made_to_shrink_is_written_anew_when_it_is_opened(
     tmp_path: Path,
 ) -> None:

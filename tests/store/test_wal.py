@@ -6,6 +6,8 @@ import struct
 from pathlib import Path
 from random import Random
 
+import pytest
+
 from huffleraft.store.wal import scan
 from huffleraft.store.wal_checksums import checksum_words
 
@@ -24,6 +26,7 @@ def log(salts: tuple[int, int], ends: set[int], pages: list[bytes]) -> bytes:
     return b"".join(frames)
 
 
+@pytest.mark.long
 def test_any_sectors_of_the_last_transaction_may_be_those_of_an_older_log(tmp_path: Path) -> None:
     count, last = 70, 40  # frames, and the first of the last transaction
     begins = 32 + (last - 1) * (24 + PAGE)

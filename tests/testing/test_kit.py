@@ -41,16 +41,19 @@ commands = st.one_of(
 ).map(encode_command)
 
 
+@pytest.mark.long
 def test_our_own_stores_conform(tmp_path: Path) -> None:
     numbers = itertools.count()
     check_storage(OurMemory)
     check_storage(lambda: OurSqlite(tmp_path / str(next(numbers))), examples=10)
 
 
+@pytest.mark.long
 def test_our_own_machine_conforms() -> None:
     check_machine(new_machine, restarted, state_of, commands)
 
 
+@pytest.mark.long
 def test_our_own_network_conforms() -> None:
     check_network(connected)
 
@@ -167,6 +170,7 @@ async def drops_sessions(machine: KvStateMachine) -> KvStateMachine:
     return KvStateMachine(machine._rows, machine.flushed_index, {})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("restart", [applies_twice, drops_sessions])
 def test_a_machine_that_starts_again_wrongly_is_found(restart: object) -> None:
     with pytest.raises(NotConforming, match=r"a restart must not change"):

@@ -90,6 +90,7 @@ def test_a_caller_who_was_let_in_before_a_change_is_known(tmp_path: Path) -> Non
     assert is_outdated(stream, credentials)
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_certificate_that_is_not_valid_yet_is_taken_once_it_is(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch

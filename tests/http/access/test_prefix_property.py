@@ -95,7 +95,7 @@ async def run(folder, seed: int, level: int) -> Counter:
     return statuses
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     "offset, level",
     [(0, NEWEST), *(pytest.param(n, 4 + n % 2, marks=pytest.mark.deep) for n in range(1, 5))],

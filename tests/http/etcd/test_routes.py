@@ -43,6 +43,7 @@ async def alone(disk: Path | None = None) -> AsyncIterator[tuple[RaftStore, Tell
         yield store, ask
 
 
+@pytest.mark.long
 async def test_without_a_quorum_clients_are_sent_on_soon(tmp_path: Path) -> None:
     async with stores(tmp_path, settings=CALM) as cluster:
         left = (await cluster.followers())[0]
@@ -68,6 +69,7 @@ async def test_without_a_quorum_clients_are_sent_on_soon(tmp_path: Path) -> None
                 assert ask.told[-1][1] == 503
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("long_timeout")
 async def test_a_write_tells_the_revision_that_it_makes(tmp_path: Path) -> None:
     async with (
@@ -92,6 +94,7 @@ async def test_a_write_tells_the_revision_that_it_makes(tmp_path: Path) -> None:
             assert event["kv"]["mod_revision"] == gone
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("serializable", [True, False])
 @pytest.mark.usefixtures("long_timeout")
 async def test_who_reads_and_then_watches_misses_nothing(

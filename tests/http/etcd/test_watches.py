@@ -52,7 +52,7 @@ def test_a_node_that_is_behind_the_start_of_a_watch_reports_no_progress() -> Non
     assert [watcher.take_progress(revision) for revision in (8, 9)] == [False, True]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path) -> None:
     header = "Grpc-Metadata-Hasleader: true\r\n"
     async with stores(tmp_path, settings=SWIFT) as cluster:

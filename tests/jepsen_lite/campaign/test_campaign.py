@@ -69,6 +69,7 @@ def test_what_was_expected_and_never_happened_leaves_a_campaign_unknown() -> Non
     assert summary([]).valid is Verdict.UNKNOWN
 
 
+@pytest.mark.long
 def test_only_simulated_time_has_campaigns(tmp_path: Path) -> None:
     told = subprocess.run(
         [sys.executable, "-m", "jepsen_lite", "campaign", "--folder", str(tmp_path / "c")],

@@ -199,6 +199,7 @@ def steal(system, owner):
 NAMES = ["register", "set", "set-full", "bank", "counter", "unique-ids", "queue", "lock"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("seed", range(2))
 def test_a_correct_system_passes(name, seed):

@@ -80,6 +80,7 @@ def test_no_trap_catches_the_search(rule: str) -> None:
     assert disagreement(trap.calls) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", TRAPS)
 def test_each_trap_catches_the_rule_it_is_for(rule: str) -> None:
     trap = TRAPS[rule]
@@ -93,6 +94,7 @@ def test_each_trap_catches_the_rule_it_is_for(rule: str) -> None:
         assert replay(trap.calls, order) is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "load",
     [
@@ -133,7 +135,7 @@ def test_a_stale_read_in_a_long_history_is_found_within_few_nodes(load: Load) ->
     assert outcome.nodes < 20 * load.calls
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_history_deeper_than_the_interpreters_stack_is_judged() -> None:
     depth = 20_000
     # Every read is of the first value, so nothing can be forgotten on the way.

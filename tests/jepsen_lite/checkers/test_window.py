@@ -53,7 +53,7 @@ def test_what_was_surely_overwritten_stays_out() -> None:
     assert Windows(calls).closed({1, 2}) == {1, 2}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_prefix_of_a_linearizable_history_is_impossible() -> None:
     dice = Random(SEED)
     for _ in range(3_000):
@@ -88,7 +88,7 @@ def test_each_core_is_impossible_and_its_culprit_ends_the_shortest_impossible_pr
     assert looked_at > 500
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("kinds", ["rw", "rrrwwccd"])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_stale_read_among_thousands_of_calls_has_a_core_of_a_few(kinds: str, seed: int) -> None:

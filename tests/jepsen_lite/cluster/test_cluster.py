@@ -46,6 +46,7 @@ async def test_a_cluster_starts_elects_and_stops_in_good_order(tmp_path: Path) -
     assert (tmp_path / "proxy.json").exists()
 
 
+@pytest.mark.long
 async def test_clients_reach_a_node_by_the_address_that_the_proxy_owns(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(1), tmp_path) as cluster, httpx2.AsyncClient() as client:
         assert str(cluster.nodes["n1"].port) not in cluster.addresses["n1"]
@@ -87,6 +88,7 @@ async def test_a_paused_node_stands_still_and_leads_nobody(tmp_path: Path) -> No
         assert await cluster.settled(PATIENCE) is not None
 
 
+@pytest.mark.long
 async def test_a_paused_node_can_be_killed(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(1), tmp_path) as cluster:
         await cluster.pause(["n1"])
@@ -122,6 +124,7 @@ async def test_a_node_that_ends_by_itself_is_told_with_its_last_lines(tmp_path: 
             await cluster.ready(within=0.1)
 
 
+@pytest.mark.long
 async def test_a_node_that_does_not_start_is_told_with_its_last_lines(tmp_path: Path) -> None:
     config = stand_ins(1, "--die=the disk is on fire")
     with pytest.raises(NodeNotStarted, match=r"n1 exited with code 17.*\nthe disk is on fire"):
@@ -133,6 +136,7 @@ async def test_a_node_that_does_not_start_is_told_with_its_last_lines(tmp_path: 
     ]
 
 
+@pytest.mark.long
 async def test_a_node_that_never_says_ready_is_not_left_running(tmp_path: Path) -> None:
     config = ClusterConfig(
         size=1, program=("sh", "-c", "echo hello; exec sleep 60"), start_seconds=0.5
@@ -182,6 +186,7 @@ async def test_the_peer_connections_that_nodes_see_are_those_the_proxy_made(
     assert {peer.boot for peer in report.peer_connections} == {1}
 
 
+@pytest.mark.long
 async def test_what_a_killed_harness_left_is_ended_by_a_command_and_what_is_at_work_is_not(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -215,6 +220,7 @@ async def test_what_a_killed_harness_left_is_ended_by_a_command_and_what_is_at_w
     assert capsys.readouterr().out.startswith("found no leftover processes")
 
 
+@pytest.mark.long
 async def test_what_stands_still_is_left_behind_and_what_ended_is_not(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(2), tmp_path) as cluster:
         await cluster.kill(["n2"])
@@ -236,6 +242,7 @@ async def test_a_process_that_only_has_the_number_of_ours_is_left_alone(tmp_path
     assert [event.pid for event in left_behind(tmp_path)] == [own]
 
 
+@pytest.mark.long
 async def test_where_there_is_no_proc_ps_tells_the_same(tmp_path: Path) -> None:
     """As on macOS."""
     async with Cluster.start(stand_ins(1), tmp_path) as cluster:

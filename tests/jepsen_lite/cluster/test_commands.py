@@ -51,6 +51,7 @@ async def become_ready(cluster):
     await cluster.refresh()
 
 
+@pytest.mark.long
 def test_pause_and_kill_reach_every_process_of_one_node(run):
     async def scenario(cluster):
         await cluster.ready(60)
@@ -70,6 +71,7 @@ def test_pause_and_kill_reach_every_process_of_one_node(run):
     run(Forking(), 2, scenario)
 
 
+@pytest.mark.long
 def test_a_node_that_exits_is_recorded_and_restarted_by_the_healing(run, tmp_path):
     async def scenario(cluster):
         await cluster.ready(60)
@@ -116,6 +118,7 @@ def test_a_node_that_exits_at_once_is_reported_with_its_output(run):
         run(target, 1, become_ready)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "overrides, message",
     [
@@ -160,6 +163,7 @@ def test_the_leader_is_recorded_and_is_unknown_while_it_cannot_be_asked(run, tmp
     assert [json.loads(line)["leader"] for line in lines] == ["n2", None]
 
 
+@pytest.mark.long
 def test_an_unfinished_replacement_is_completed_by_the_healing(run):
     calls, refusals = [], [ConnectionError("no quorum")]
 

@@ -98,7 +98,7 @@ def test_what_is_no_edn_is_refused(text: bytes) -> None:
     assert refusal_of(text + b"\n").startswith("line 1: expected one EDN map: ")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("indent", [None, 1])
 def test_a_history_of_any_length_may_be_one_list(indent: int | None) -> None:
     """Longer than what is read at a time, with records that are longer than that as well."""
@@ -150,6 +150,7 @@ CUT: Final[dict[str, tuple[bytes, str]]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CUT)
 def test_what_was_cut_or_glued_otherwise_is_refused(case: str) -> None:
     text, reason = CUT[case]

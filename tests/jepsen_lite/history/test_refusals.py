@@ -287,6 +287,7 @@ def test_a_line_that_does_not_follow_from_those_before_it_is_named(case: str) ->
     assert refusal(model, *lines).startswith(reason)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", TEXTS)
 def test_a_line_that_is_not_one_plain_json_object_is_named(case: str) -> None:
     text, reason = TEXTS[case]
@@ -305,7 +306,7 @@ def test_a_field_that_is_missing_is_named(name: str) -> None:
     assert refusal("register", wrong) == f"line 1: the field '{name}' is missing"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_what_is_just_within_the_bounds_is_taken() -> None:
     nested = b"[" * (NESTING_MAX - 1) + b"]" * (NESTING_MAX - 1)
     many = b"[" + b",".join([b"[]"] * 100) + b"]"

@@ -104,6 +104,7 @@ async def test_an_id_is_given_once_and_no_node_is_called_clients(net: Network) -
             await net.proxy.add(node)
 
 
+@pytest.mark.long
 async def test_the_proxy_ends_when_its_harness_lets_go() -> None:
     async with Proxy.start(("n1",)) as proxy:
         process = proxy._process

@@ -26,6 +26,7 @@ def client_hello(host: str | None, version: ssl.TLSVersion = ssl.TLSVersion.TLSv
     return sent.read()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize(
     "host,caller",

@@ -119,6 +119,7 @@ def test_a_fault_during_which_the_node_kept_answering_had_no_effect(run, kind, s
     assert "n1 kept answering" in result.check.message
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("names_leader", [True, False])
 @pytest.mark.parametrize("redirects", [True, False])
 def test_a_correct_system_passes_every_fault_within_two_minutes(run, names_leader, redirects):

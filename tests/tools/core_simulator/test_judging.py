@@ -39,6 +39,7 @@ def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
     return run.stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "bug", [pytest.param(bug, marks=[] if bug in SOON else [pytest.mark.deep]) for bug in SEEDS]
 )

@@ -42,6 +42,7 @@ def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
     assert found is None, f"{found.broken}\n{found.seen}\nto reproduce: {found.command}"
 
 
+@pytest.mark.long
 def test_a_step_leaves_no_work_for_a_later_no_op_event(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -93,6 +94,7 @@ def test_a_seed_gives_the_same_run_in_any_process() -> None:
     assert digest(8) != digest(7)
 
 
+@pytest.mark.long
 def test_the_choice_of_checks_does_not_change_the_simulation() -> None:
     tallies = {judge: Tally() for judge in Judge}
 

@@ -25,6 +25,7 @@ def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result
     return Result(row, layer, core, tests, limit, verdict.value, "", 1, 1.0)
 
 
+@pytest.mark.long
 def test_a_kill_is_saved_and_does_not_need_another_run(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
 
@@ -53,6 +54,7 @@ def test_each_layer_catches_a_typical_bug(row: str, layer: str, by: str) -> None
     assert (one.verdict, one.by) == ("killed", by)
 
 
+@pytest.mark.long
 def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> None:
     (searched,) = run_layers("R08", ["simulation"], steps=100_000)
     (repeated,) = run_layers("R08", ["simulation"], steps=1, first_seed=searched.seed)

@@ -52,6 +52,7 @@ def known(server: Server) -> Known:
     return (server.vote, log.base, ids, server.disk, type(server.role), *marks)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "seed", [4, 5, *(pytest.param(seed, marks=pytest.mark.deep) for seed in range(6, 12))]
 )

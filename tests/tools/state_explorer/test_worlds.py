@@ -54,6 +54,7 @@ SOON = {"figure-8"}
 """The world whose bug `make test` searches for. `make properties` also covers the others."""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name",
     [pytest.param(name, marks=[] if name in SOON else [pytest.mark.deep]) for name in WORLDS],
@@ -103,6 +104,7 @@ def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     assert len({alike(state) for state in seen}) == reduced.distinct
 
 
+@pytest.mark.long
 def test_discarding_obsolete_messages_does_not_change_the_reachable_nodes() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=PRE_VOTES)
 
