@@ -3,7 +3,6 @@
 The recorder's clock stalls at random, as a process on a loaded machine does.
 """
 
-import heapq
 import itertools
 import json
 from dataclasses import replace
@@ -23,6 +22,7 @@ from huffleraft.driver import (
     decode_message,
     encode_message,
 )
+from tests.tools.timeline import Network
 
 INITIAL = {name: name for name in ("n1", "n2", "n3")}
 RESULTS = core.Apply | core.Restore | core.Reply | core.ReadReady | core.Halt
@@ -83,7 +83,7 @@ class Host:
 
     def later(self, delay, action):
         recorder = self.recorder
-        self.world.at(delay, lambda: self.recorder is recorder and self.do(action))
+        self.world.after(delay, lambda: self.recorder is recorder and self.do(action))
 
     def do(self, action, *arguments):
         action(*arguments)
@@ -418,14 +418,14 @@ class PlainStepHost(StepHost):
     gives_now = False
 
 
-class World:
+class World(Network):
     """Three initial members and one server that may join, under seeded faults."""
 
     def __init__(self, directory, host, seed=0, *faults, lease=False, stalls=0.0):
+        super().__init__()
         self.directory, self.faults, self.stalls = directory, faults, stalls
-        self.rng, self.now = Random(seed), 0.0
+        self.rng, self.recorders = Random(seed), []
         self.limits = core.Limits(trailing_entries=1, bytes_per_append=24, lease=lease)
-        self.queue, self.order, self.recorders, self.isolated = [], itertools.count(), [], None
         self.hosts = {name: host(self, name) for name in (*INITIAL, "n4")}
 
     def __enter__(self):
@@ -443,28 +443,16 @@ class World:
             self.now += self.rng.uniform(0, 2)
         return self.rng.choice([before, self.now])
 
-    def at(self, delay, action):
-        heapq.heappush(self.queue, (self.now + delay, next(self.order), action))
-
-    def run(self, seconds):
-        end = self.now + seconds
-        while self.queue and self.queue[0][0] <= end:
-            time, _, action = heapq.heappop(self.queue)
-            self.now = max(self.now, time)
-            action()
-        self.now = max(self.now, end)
-
     def delay(self):
         return self.rng.uniform(0, 0.3 if self.rng.random() < 0.03 else 0.01)
 
-    def send(self, source, target, data):
-        def deliver():
-            host = self.hosts.get(target)
-            if host and host.recorder and self.isolated not in (source, target):
-                host.do(host.receive, data)
+    def copies(self):
+        return self.rng.choice([0, 2, *[1] * 30])
 
-        for _ in range(self.rng.choice([0, 2, *[1] * 30])):
-            self.at(self.delay(), deliver)
+    def deliver(self, target, data):
+        host = self.hosts.get(target)
+        if host and host.recorder:
+            host.do(host.receive, data)
 
     def running(self):
         return [host for host in self.hosts.values() if host.recorder]

@@ -3,8 +3,6 @@
 The checks use only what a host can see: the bytes in its journal and packets, and the results.
 """
 
-import heapq
-import itertools
 from collections import Counter
 from functools import lru_cache
 from random import Random
@@ -12,6 +10,7 @@ from random import Random
 from huffleraft import core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, RestoreState, decode_journal
 from huffleraft.driver.packets import decode_packet
+from tests.tools.timeline import Network
 
 LIMITS = core.Limits(
     trailing_entries=2, entries_per_append=3, bytes_per_append=24, promotion_lag=5, lease=True
@@ -59,7 +58,7 @@ class Host:
 
     def later(self, delay, action):
         replica = self.replica
-        self.world.at(delay, lambda: self.replica is replica and (action(), self.pump()))
+        self.world.after(delay, lambda: self.replica is replica and (action(), self.pump()))
 
     def finish_write(self):
         write, world = self.write, self.world
@@ -142,41 +141,29 @@ class Host:
                 self.crash()
 
 
-class World:
+class World(Network):
     """Three initial members and two servers that may join, under seeded faults."""
 
     def __init__(self, seed, *, is_faulty=True, limits=LIMITS):
-        self.rng, self.now, self.is_faulty, self.limits = Random(seed), 0.0, is_faulty, limits
-        self.queue, self.order = [], itertools.count()
-        self.isolated = None
+        super().__init__()
+        self.rng, self.is_faulty, self.limits = Random(seed), is_faulty, limits
         self.history, self.acknowledged, self.rejected = [], 0, set()
         self.reached, self.indexes = Counter(), {}
         self.hosts = {f"n{number}": Host(self, f"n{number}") for number in range(1, 6)}
         for host in self.hosts.values():
             host.start()
 
-    def at(self, delay, action):
-        heapq.heappush(self.queue, (self.now + delay, next(self.order), action))
-
-    def run(self, seconds):
-        end = self.now + seconds
-        while self.queue and self.queue[0][0] <= end:
-            self.now, _, action = heapq.heappop(self.queue)
-            action()
-        self.now = end
-
     def delay(self):
         is_slow = self.is_faulty and self.rng.random() < 0.05
         return self.rng.uniform(0, 0.8 if is_slow else 0.01)
 
-    def send(self, source, target, data):
-        def deliver():
-            if (host := self.hosts[target]).replica and self.isolated not in (source, target):
-                host.replica.receive(data, self.now)
-                host.pump()
+    def copies(self):
+        return self.rng.choice([0, 2, *[1] * 10]) if self.is_faulty else 1
 
-        for _ in range(self.rng.choice([0, 2, *[1] * 10]) if self.is_faulty else 1):
-            self.at(self.delay(), deliver)
+    def deliver(self, target, data):
+        if (host := self.hosts[target]).replica:
+            host.replica.receive(data, self.now)
+            host.pump()
 
     def check_state(self, state):
         assert state[: len(self.history)] == self.history[: len(state)], "two states differ"

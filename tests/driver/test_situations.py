@@ -42,7 +42,7 @@ class Transfer(World):
             return
         if self.bytes_per_second and target == self.follower.name:
             self.link_free = max(self.link_free, self.now) + len(data) / self.bytes_per_second
-            self.at(self.link_free - self.now, lambda: World.send(self, source, target, data))
+            self.after(self.link_free - self.now, lambda: World.send(self, source, target, data))
         else:
             super().send(source, target, data)
 

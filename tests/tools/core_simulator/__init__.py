@@ -7,7 +7,8 @@
 time is used up. Pass `tally=Tally()` to collect statistics. Importing this package does not import
 the core, so a bug can be planted before `run` is imported.
 
-Read the modules in this order: `timeline`, `conditions`, `machine` and `cluster` (the servers and
-their environment); `operations`, `requests` and `clients` (the workload and its history); `faults`,
+Read the modules in this order: `conditions`, `machine` and `cluster` (the servers and their
+environment); `operations`, `requests` and `clients` (the workload and its history); `faults`,
 `healing` and `judging`; `simulation` (one run) and `running` (many).
+The event queue is in `tests.tools.timeline`.
 """

@@ -19,7 +19,7 @@ from jepsen_lite.history import Event, EventType
 from tests.tools.core_simulator.conditions import ELECTION_MAX, Conditions
 from tests.tools.core_simulator.operations import DOUBT, HOT_KEYS, Heard, Mixer, Operation, heard
 from tests.tools.core_simulator.requests import PendingRequests, Request
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 
 PATIENCE = 250
 """How long a client waits for one response, in milliseconds."""

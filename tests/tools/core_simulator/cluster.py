@@ -45,7 +45,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.tools.core_simulator.conditions import DRIFT, Conditions, duration
 from tests.tools.core_simulator.machine import Machine
-from tests.tools.core_simulator.timeline import Action, Timeline
+from tests.tools.timeline import Action, Timeline
 
 Answered: TypeAlias = Callable[[NodeId, Reply | ReadReady], None]
 Told: TypeAlias = Callable[[int, NodeId, Event, Sequence[Effect]], None]

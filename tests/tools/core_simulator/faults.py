@@ -9,7 +9,7 @@ from typing import Final
 from huffleraft.core import ConfigurationRequested, Leader, NodeId, TransferRequested
 from huffleraft.scripts.cluster import addressed
 from tests.tools.core_simulator.cluster import SimulatedCluster
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 
 DISKS: Final = 0.3
 """The fraction of simulations in which disks also fill up or fail."""

@@ -15,7 +15,7 @@ from huffleraft.core.invariants import require
 from tests.core.quorums import who_may_be_missed
 from tests.tools.core_simulator.cluster import SimulatedCluster
 from tests.tools.core_simulator.conditions import ELECTION_MAX
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 
 TIMEOUTS = 20
 """The number of maximal election timeouts that a cluster gets to recover, and then to commit."""

@@ -26,7 +26,7 @@ from huffleraft.ports import Row
 from jepsen_lite.history import EventType
 from tests.tools.core_simulator.cluster import SimulatedCluster
 from tests.tools.core_simulator.operations import DOUBT, Heard
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 
 Answer: TypeAlias = Callable[[bytes | Heard], None]
 """A callback that gets the result of a command, or any other outcome of a request."""

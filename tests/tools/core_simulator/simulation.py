@@ -13,8 +13,8 @@ from tests.tools.core_simulator.healing import Healing
 from tests.tools.core_simulator.judging import Judgement, judge
 from tests.tools.core_simulator.operations import Operation
 from tests.tools.core_simulator.requests import PendingRequests
-from tests.tools.core_simulator.timeline import Timeline
 from tests.tools.monitor.monitor import Monitor
+from tests.tools.timeline import Timeline
 
 
 class Simulation:

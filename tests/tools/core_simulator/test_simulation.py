@@ -17,7 +17,7 @@ from tests.tools.core_simulator.conditions import draw
 from tests.tools.core_simulator.output import step_line
 from tests.tools.core_simulator.running import Judge, Tally, run
 from tests.tools.core_simulator.simulation import Simulation
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 
 FIXED_SEED = 20_000
 

@@ -20,7 +20,7 @@ from tests.tools.core_simulator.cluster import SimulatedCluster
 from tests.tools.core_simulator.conditions import Conditions
 from tests.tools.core_simulator.faults import Faults
 from tests.tools.core_simulator.requests import PendingRequests
-from tests.tools.core_simulator.timeline import Timeline
+from tests.tools.timeline import Timeline
 from tests.tools.trace_check.scenarios import SCENARIOS, begin
 
 MOST_LINES = 100

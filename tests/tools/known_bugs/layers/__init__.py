@@ -38,7 +38,7 @@ LAYERS = {  # what notices soonest comes first
     ),
     "simulation": Layer(
         "all invariants, and progress after the faults stop, in the core simulator",
-        ("tests/tools/core_simulator", "huffleraft/scripts"),
+        ("tests/tools/core_simulator", "tests/tools/timeline.py", "huffleraft/scripts"),
     ),
     "worlds": Layer(
         "the invariants between servers, in the small worlds of the state explorer",
@@ -54,6 +54,7 @@ LAYERS = {  # what notices soonest comes first
         (
             "tests/tools/known_bugs/layers/schedules.py",
             "tests/tools/core_simulator",
+            "tests/tools/timeline.py",
             "tests/properties",
             "huffleraft/scripts",
         ),
@@ -67,6 +68,7 @@ LAYERS = {  # what notices soonest comes first
             "tests/tools/monitor",
             "tests/tools/known_bugs/layers/schedules.py",
             "tests/tools/core_simulator",
+            "tests/tools/timeline.py",
             "tests/properties",
             "huffleraft/scripts",
         ),
