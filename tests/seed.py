@@ -9,8 +9,8 @@ SEED = int(os.environ.get("HUFFLERAFT_SEED") or secrets.randbits(32))
 
 
 @contextmanager
-def told_how_to_repeat(command: str) -> Iterator[None]:
-    """Add a note to any exception from the block, with the seed and *command* to reproduce it."""
+def seed_on_failure(command: str) -> Iterator[None]:
+    """If the block raises, add a note with the seed and the *command* that repeats the failure."""
     try:
         yield
     except BaseException as error:

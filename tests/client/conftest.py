@@ -1,4 +1,4 @@
-"""Every test runs over both clients."""
+"""A fixture that runs each test with `Client` and with `SyncClient`."""
 
 import pytest
 

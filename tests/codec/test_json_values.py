@@ -7,7 +7,7 @@ import pytest
 
 from huffleraft.codec import json_values
 from huffleraft.errors import BadRequest
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 
 def generate(rng: Random, depth: int = 0) -> object:
@@ -34,7 +34,7 @@ def count(document: object) -> int:
 
 def test_the_limit_is_exact_whatever_the_strings_hold(monkeypatch: pytest.MonkeyPatch) -> None:
     rng = Random(SEED)
-    with told_how_to_repeat(f"pytest {__file__}"):
+    with seed_on_failure(f"pytest {__file__}"):
         for _ in range(500):
             document = generate(rng)
             text = json.dumps(document, ensure_ascii=rng.random() < 0.5).encode()

@@ -41,7 +41,10 @@ FIRST = Entry(1, 1, THREE)
 
 
 def entries(*ids: str) -> tuple[Entry, ...]:
-    """Build entries, as in `entries("2:1", "3:2")`. Index 1 is `FIRST`; others hold their name."""
+    """Build log entries from "index:term" strings, as in `entries("2:1", "3:2")`.
+
+    The entry at index 1 is the initial configuration. Every other entry has its string as payload.
+    """
     made = []
     for name in ids:
         index, term = map(int, name.split(":"))
@@ -50,7 +53,7 @@ def entries(*ids: str) -> tuple[Entry, ...]:
 
 
 def at(name: str) -> EntryId:
-    """Return the entry id that is written as index:term."""
+    """Parse "index:term" into an entry id."""
     index, term = map(int, name.split(":"))
     return EntryId(term, index)
 
@@ -63,7 +66,10 @@ def follower(
     limits: Limits | None = None,
     sticky: bool = False,
 ) -> Server:
-    """Return n1, one of three, with *log* durable. Its stickiness has expired unless *sticky*."""
+    """Return the follower n1 of a three-node cluster, with *log* on its disk.
+
+    With *sticky*, it ignores vote requests, as it would just after hearing from a leader.
+    """
     made, _ = recover(
         "n1",
         1,
@@ -98,7 +104,7 @@ def leader(*log: str, term: Term = 1, commit: LogIndex = 0, limits: Limits | Non
 
 
 def take(server: Server, event: Event) -> tuple[Server, tuple[Effect, ...]]:
-    """Take one step, and check its invariants."""
+    """Apply *event* to *server*, check the invariants, and return the new server and effects."""
     new, effects = step(server, event)
     check_step(server, event, new, effects)
     return new, effects
@@ -120,7 +126,7 @@ def sent(effects: tuple[Effect, ...], to: NodeId | None = None) -> list[Message]
 
 
 def persisted(effects: tuple[Effect, ...]) -> Persist | None:
-    """Return the write in *effects*, if there is one."""
+    """Return the disk write in *effects*, if there is one."""
     return next((one for one in effects if isinstance(one, Persist)), None)
 
 
@@ -141,7 +147,7 @@ def appended(
 def refused(
     prev: str, conflict: str, *, term: Term, source: NodeId = "n2", round_: int = 0
 ) -> AppendEntriesResponse:
-    """A response from *source* that rejects an append."""
+    """An AppendEntries rejection from *source*."""
     return AppendEntriesResponse(source, term, at(prev), False, 0, at(conflict), round_)
 
 

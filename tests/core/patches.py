@@ -46,7 +46,7 @@ def verdict(test_file: str, tests: str, patches: tuple[Patch, ...]) -> str:
 
 @cache
 def _outcome(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
-    """Run the tests on a core with *patches*, in a child process."""
+    """Run the tests in a child process, with *patches* applied to the Raft core."""
     sys.stdout.flush()
     child = os.fork()
     if child == 0:
@@ -56,7 +56,7 @@ def _outcome(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
 
 
 def _try(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
-    """Plant *patches* and run the tests. Return REFUSED if the patched code cannot run."""
+    """Apply *patches* and run the tests. Return REFUSED if the patched code cannot run."""
     try:
         install("break", patches)
         if test_file == SCRIPTS:

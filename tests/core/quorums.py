@@ -9,7 +9,7 @@ from huffleraft.scripts.cluster import CoreCluster
 
 
 def who_may_be_missed(cluster: CoreCluster, first: int) -> set[NodeId]:
-    """Return a maximal set of nodes whose loss leaves a quorum in every possible configuration.
+    """Return a maximal set of nodes that can fail while every configuration keeps a quorum.
 
     The nodes are tried in order, starting at position *first*.
     """
@@ -38,7 +38,7 @@ def _configurations(cluster: CoreCluster, node: NodeId) -> Iterator[Configuratio
 
 
 def _on_their_way(cluster: CoreCluster) -> Iterator[Configuration]:
-    """Yield every configuration in flight. Its sender may have lost it, but it can still arrive."""
+    """Yield the configurations in undelivered messages, which their senders may no longer have."""
     for packet in cluster.network:
         if isinstance(packet.message, AppendEntriesRequest):
             for entry in packet.message.entries:

@@ -49,7 +49,7 @@ class Outcome(NamedTuple):
 
 
 def figure_3_1(log: list[int], commit: int, request: Request) -> Outcome:
-    """The receiver's five steps, and the rules for all servers and for followers."""
+    """Return the result of an AppendEntries request according to the dissertation's Figure 3.1."""
     if request.term < TERM:
         return Outcome(False, TERM, log, commit, resets_timer=False)
     if [0, *log][request.prev_index :][:1] != [request.prev_term]:
@@ -77,13 +77,13 @@ def all_logs(longest: int) -> list[list[int]]:
 
 
 def common_length(one: list[int], other: list[int]) -> int | None:
-    """The length of their common prefix; None if they violate Log Matching."""
+    """Return the length of two logs' common prefix, or None if they violate Log Matching."""
     same = [ours == theirs for ours, theirs in zip(one, other, strict=False)]
     return sum(same) if same == sorted(same, reverse=True) else None
 
 
 def all_requests(log: list[int], terms: tuple[int, ...]) -> Iterator[Request]:
-    """Every batch that a leader with this *log* can send, with every commit index."""
+    """Generate every AppendEntries request that a leader with this *log* can send."""
     indexes = range(len(log) + 1)
     for term, (prev, last) in product(terms, combinations_with_replacement(indexes, 2)):
         if term >= log[-1]:
@@ -96,7 +96,7 @@ def as_entries(terms: list[int], after: int) -> tuple[Entry, ...]:
 
 
 def make_follower(log: list[int], commit: int, base: int) -> Server:
-    """A follower whose entries up to *base* are in a snapshot."""
+    """Return a follower whose entries up to *base* are in a snapshot."""
     last = EntryId([0, *log][base], base)
     snapshot = Snapshot(base, last.term, THREE) if base else None
     rest = as_entries(log[base:], base)
@@ -104,7 +104,7 @@ def make_follower(log: list[int], commit: int, base: int) -> Server:
 
 
 def run_core(server: Server, log: list[int], request: Request) -> Outcome:
-    """Run the core, and check that its write turns *log* into the log that it holds in memory."""
+    """Deliver the request to a real follower, and check that its disk write matches its new log."""
     prev = EntryId(request.prev_term, request.prev_index)
     batch = as_entries(request.entries, prev.index)
     message = AppendEntriesRequest("n2", request.term, prev, batch, request.leader_commit, 0)
@@ -139,15 +139,15 @@ def compare_all(longest: int, terms: tuple[int, ...], *, snapshots: bool) -> Non
 
 
 @pytest.mark.slow
-def test_appends_follow_the_figure_for_logs_of_three_entries() -> None:
+def test_append_entries_matches_the_model_for_all_logs_of_up_to_three_entries() -> None:
     compare_all(3, (TERM,), snapshots=False)
 
 
 @pytest.mark.deep
-def test_other_terms_and_compacted_logs_follow_the_figure() -> None:
+def test_append_entries_matches_the_model_for_stale_or_newer_terms_and_compacted_logs() -> None:
     compare_all(3, (TERM - 1, TERM, TERM + 1), snapshots=True)
 
 
 @pytest.mark.deep
-def test_longer_appends_follow_the_figure_for_logs_of_four_entries() -> None:
+def test_append_entries_matches_the_model_for_all_logs_of_up_to_four_entries() -> None:
     compare_all(4, (TERM,), snapshots=False)

@@ -1,4 +1,8 @@
-"""Malformed messages are ignored, and no message makes the core raise or violate an invariant."""
+"""Malformed messages are ignored, and no message makes the core raise or violate an invariant.
+
+A prefix in a test's name cites the rule that it checks: `test_3_3_` is section 3.3 of the Raft
+dissertation. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +30,8 @@ from huffleraft.core import (
     TimerExpired,
 )
 from huffleraft.core.possible import MAX_JUMP, MAX_TERM_OR_INDEX
+from tests.core.arbitrary_messages import messages
 from tests.core.building import THREE, append, at, candidate, follower, leader, receive, take
-from tests.core.nonsense import messages
 from tests.core.test_every_message import campaigning, followers, leaders
 
 SERVERS = (*followers(), *campaigning(), *leaders())

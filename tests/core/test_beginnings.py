@@ -1,4 +1,8 @@
-"""Tests of recovery, new leaders, new configurations, and clusters of sizes other than three."""
+"""Tests of recovery, new leaders, new configurations, and quorums in clusters of any size.
+
+A prefix in a test's name cites the rule that it checks: `test_4_2_3_` is section 4.2.3 of the Raft
+dissertation. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ from tests.core.building import (
 )
 
 
-def test_4_2_3_a_server_starts_its_stickiness_and_election_timers_on_recovery() -> None:
+def test_4_2_3_a_restarted_server_starts_its_leader_stickiness_and_election_timers() -> None:
     _, effects = recover("n1", 2, Limits(), Vote(1), None, at("0:0"), (FIRST,), 1)
 
     assert effects == (
@@ -130,7 +134,7 @@ def test_3_3_a_message_from_an_earlier_term_changes_nothing() -> None:
             assert all(answer.term == 3 for answer in sent(effects))
 
 
-def test_3_4_a_new_leader_replaces_its_election_timer_with_the_leader_timers() -> None:
+def test_3_4_a_new_leader_cancels_its_election_timer_and_starts_its_periodic_timers() -> None:
     server, effects = receive(candidate("1:1", term=1), vote(term=2))
 
     assert isinstance(server.role, Leader)
@@ -141,7 +145,7 @@ def test_3_4_a_new_leader_replaces_its_election_timer_with_the_leader_timers() -
     } <= set(effects)
 
 
-def test_uncommitted_entries_from_earlier_terms_count_against_the_byte_limit() -> None:
+def test_entries_from_earlier_terms_count_against_a_leaders_limit_on_uncommitted_bytes() -> None:
     limits = Limits(uncommitted_bytes=10, command_bytes=5)
     server = leader("1:1", "2:1", "3:1", term=1, commit=2, limits=limits)
     assert server.log[3].size == 3
@@ -186,7 +190,7 @@ def test_10_2_1_a_leader_replicates_an_entry_in_parallel_with_writing_it() -> No
     assert server.disk.outstanding, "and it is not durable yet"
 
 
-def test_4_2_3_a_follower_still_knows_its_leader_after_stickiness_expires() -> None:
+def test_4_2_3_a_follower_still_knows_its_leader_after_leader_stickiness_expires() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2))
 
     server, _ = take(server, TimerExpired(Timer.STICKINESS))

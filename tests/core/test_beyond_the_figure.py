@@ -1,6 +1,11 @@
-"""Tests of what Figure 3.1 leaves out: PreVote, stickiness, CheckQuorum, batching and limits.
+"""Tests of extensions to basic Raft: PreVote, leader stickiness, CheckQuorum and batching.
 
-A number at the start of a test's name is a section of the dissertation.
+A *sticky* follower has recently heard from a leader, and therefore ignores vote requests. With
+CheckQuorum, a leader steps down if a quorum stops responding. A *probe* is an AppendEntries request
+that looks for the point at which a follower's log matches the leader's.
+
+A prefix in a test's name cites the rule that it checks: `test_9_6_` is section 9.6 of the Raft
+dissertation. docs/generated/rules.md states each rule.
 """
 
 from __future__ import annotations
@@ -53,7 +58,7 @@ from tests.core.building import (
 
 
 def appends(effects: tuple[Effect, ...], to: NodeId = "n2") -> list[AppendEntriesRequest]:
-    """Return the appends to one peer in *effects*."""
+    """Return the AppendEntries requests to one peer in *effects*."""
     return [one for one in sent(effects, to) if isinstance(one, AppendEntriesRequest)]
 
 
@@ -97,7 +102,7 @@ def test_9_6_a_pre_candidate_that_grants_a_vote_becomes_a_follower() -> None:
     assert server.role == Follower()
 
 
-def test_4_2_3_a_sticky_follower_ignores_vote_requests_and_their_terms() -> None:
+def test_4_2_3_a_follower_that_recently_heard_from_a_leader_ignores_vote_requests() -> None:
     server, effects = receive(follower("1:1", term=2), append("1:1", term=2))
     assert ResetTimer(Timer.STICKINESS) in effects
 
@@ -115,13 +120,13 @@ def test_4_2_3_a_leader_ignores_vote_requests() -> None:
     assert receive(server, ask("9:9", term=9)) == (server, ())
 
 
-def test_4_2_3_a_restarted_server_ignores_vote_requests_until_stickiness_expires() -> None:
+def test_4_2_3_a_server_ignores_vote_requests_for_a_while_after_a_restart() -> None:
     server = follower("1:1", term=2, sticky=True)
 
     assert receive(server, ask("9:2", term=3)) == (server, ())
 
 
-def test_4_2_3_a_follower_stays_sticky_when_it_learns_of_a_higher_term() -> None:
+def test_4_2_3_learning_of_a_higher_term_does_not_end_a_followers_leader_stickiness() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2))
 
     server, _ = receive(server, appended("1:1", 1, term=3))
@@ -150,7 +155,7 @@ def test_4_1_a_server_without_a_configuration_does_not_campaign() -> None:
     assert effects == (ResetTimer(Timer.ELECTION),)
 
 
-def test_6_2_a_leader_steps_down_if_no_quorum_responds_between_two_checks() -> None:
+def test_6_2_a_leader_steps_down_if_no_majority_responds_between_two_quorum_checks() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((4,)))
 
@@ -168,7 +173,7 @@ def test_6_2_a_leader_steps_down_if_no_quorum_responds_between_two_checks() -> N
 # Replication.
 
 
-def test_10_2_2_pipelining_starts_only_after_a_probe_succeeds() -> None:
+def test_10_2_2_a_leader_pipelines_appends_only_after_the_follower_has_accepted_one() -> None:
     server = leader("1:1", term=1, limits=Limits(entries_per_append=1, appends_in_flight=2))
     server, effects = take(server, ClientRequested(((1, b"a"), (2, b"b"), (3, b"c"))))
     assert not sent(effects), "only one probe is in flight"
@@ -230,7 +235,7 @@ def test_10_2_2_a_peer_that_lacks_committed_entries_catches_up_in_larger_batches
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[4, 5]]
 
 
-def test_10_2_2_a_probe_does_not_use_the_larger_catch_up_batches() -> None:
+def test_10_2_2_large_catch_up_batches_are_not_sent_until_the_peer_accepts_an_append() -> None:
     limits = Limits(entries_per_append=1, catch_up_entries=4, appends_in_flight=1)
     server = committed_without_n2(limits)
 
@@ -239,7 +244,7 @@ def test_10_2_2_a_probe_does_not_use_the_larger_catch_up_batches() -> None:
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[3]]
 
 
-def test_10_2_2_large_entries_are_not_resent_to_a_silent_peer() -> None:
+def test_10_2_2_large_entries_are_not_resent_to_an_unresponsive_peer() -> None:
     server, effects = take(leader("1:1", term=1), TimerExpired(Timer.HEARTBEAT))
     assert appended_to(effects) == [2], "small entries are resent"
     server, _ = take(server, ClientRequested(((1, bytes(2000)),)))
@@ -252,7 +257,7 @@ def test_10_2_2_large_entries_are_not_resent_to_a_silent_peer() -> None:
     assert appended_to(effects) == [2, 3]
 
 
-def test_10_2_2_a_batch_that_is_not_full_waits_for_the_append_in_flight() -> None:
+def test_10_2_2_a_batch_that_is_not_full_is_not_sent_while_an_append_is_in_flight() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
 
     server, first = take(server, ClientRequested(((1, b"a"),)))
@@ -309,7 +314,7 @@ def test_10_2_2_committed_entries_count_toward_a_full_batch_for_a_lagging_peer()
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[4, 5]]
 
 
-def test_10_2_2_after_a_lost_response_the_next_heartbeat_releases_the_waiting_entries() -> None:
+def test_10_2_2_entries_queued_behind_a_lost_response_are_sent_after_the_next_heartbeat() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"a"),)))  # its response is lost
     server, _ = take(server, ClientRequested(((2, b"b"),)))
@@ -331,7 +336,7 @@ def test_10_2_2_a_later_response_also_acknowledges_earlier_appends() -> None:
     assert [[one.index for one in request.entries] for request in appends(effects)] == [[5], [6]]
 
 
-def test_10_2_2_a_new_commit_index_is_sent_to_a_peer_only_after_its_pending_response() -> None:
+def test_10_2_2_a_new_commit_index_is_not_sent_to_a_peer_with_an_append_in_flight() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = receive(server, appended("1:1", 2, term=2, source="n3"))
     server, _ = take(server, ClientRequested(((1, b"a"),)))
@@ -383,7 +388,7 @@ def test_3_5_a_conflict_hint_lets_the_leader_and_the_follower_skip_a_whole_term(
     assert request.prev_log_id == at("2:1"), "no entry of term 3 can precede one of term 2"
 
 
-def test_3_5_a_stale_rejection_is_ignored() -> None:
+def test_3_5_a_leader_ignores_a_stale_append_entries_rejection() -> None:
     server, _ = receive(leader("1:1", "2:1", term=1), appended("2:1", 3, term=2))
 
     late, effects = receive(server, refused("2:1", "1:1", term=2))

@@ -1,4 +1,8 @@
-"""Tests of `canonical`, which makes servers equal if they differ only in how long they have run."""
+"""Tests of `canonical`, which resets a server's counters so that equivalent states are equal.
+
+A prefix in a test's name cites the rule that it checks: `test_w15_` is rule W15 of this project's
+contract for durability and reads. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,7 @@ def long_run() -> CoreCluster:
 
 
 def shifted(effects: tuple[object, ...], by: int) -> list[object]:
-    """Return *effects* with their write numbers lowered by *by*."""
+    """Return *effects* with the sequence numbers of their disk writes lowered by *by*."""
     result: list[object] = []
     for effect in effects:
         match effect:
@@ -52,7 +56,7 @@ def shifted(effects: tuple[object, ...], by: int) -> list[object]:
     return result
 
 
-def test_a_server_and_its_canonical_form_take_the_same_steps() -> None:
+def test_canonicalizing_a_server_does_not_change_how_it_handles_events() -> None:
     server = long_run()["n1"]
     durable = durable_writes(server)
     events: list[tuple[Event, Event]] = [
@@ -70,7 +74,7 @@ def test_a_server_and_its_canonical_form_take_the_same_steps() -> None:
         assert shifted(effects, durable) == list(other_effects), event
 
 
-def test_a_canonical_server_numbers_its_outstanding_writes_from_one() -> None:
+def test_canonicalizing_a_server_renumbers_its_pending_disk_writes_from_one() -> None:
     server = canonical(long_run()["n1"])
 
     assert [write.number for write in server.disk.outstanding] == [1, 2]
@@ -78,7 +82,7 @@ def test_a_canonical_server_numbers_its_outstanding_writes_from_one() -> None:
     assert canonical(server) == server
 
 
-def test_w15_a_canonical_server_also_ignores_a_read_response_for_an_earlier_boot() -> None:
+def test_w15_a_canonicalized_server_still_ignores_a_read_index_from_before_its_restart() -> None:
     cluster = long_run()
     cluster.event("n2", ReadRequested((9,)))
     server, leader = cluster["n2"], cluster["n1"]
@@ -91,7 +95,7 @@ def test_w15_a_canonical_server_also_ignores_a_read_response_for_an_earlier_boot
             assert (ReadReady(9) in effects) is served, (boot, one.boot)
 
 
-def test_the_canonical_form_drops_a_disk_witness_whose_write_is_durable() -> None:
+def test_canonicalizing_a_leader_clears_its_disk_stall_marker_once_that_write_completes() -> None:
     cluster = long_run()
     cluster.expire("n1", Timer.CHECK_QUORUM)
     witnessed: Server = cluster["n1"]

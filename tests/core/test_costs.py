@@ -19,7 +19,7 @@ MANY = 5000
 
 
 def offered(server: Server, *refs: int) -> Server:
-    """Return *server* after one step for each of these commands."""
+    """Return *server* after it has received these commands, one at a time."""
     for ref in refs:
         server, _ = step(server, ClientRequested(((ref, b"x"),)))
     return server
@@ -32,13 +32,13 @@ def in_office() -> Server:
 
 
 def unanswered(count: int) -> Server:
-    """Return a leader with *count* pending commands."""
+    """Return a leader with *count* commands that are not yet committed."""
     commands = tuple((ref, b"x") for ref in range(count))
     return durable(step(in_office(), ClientRequested(commands))[0])
 
 
 def unwritten(count: int) -> Server:
-    """Return a leader with *count* pending writes."""
+    """Return a leader with *count* disk writes that have not completed."""
     return offered(in_office(), *range(count))
 
 
@@ -49,7 +49,7 @@ def lagging(count: int) -> Server:
 
 
 def leader_reading(count: int) -> Server:
-    """Return a leader with *count* reads that wait for the next round."""
+    """Return a leader with *count* reads that wait for the next round of heartbeats."""
     server, _ = step(in_office(), ReadRequested((-1,)))
     return step(server, ReadRequested(tuple(range(count))))[0]
 
@@ -62,7 +62,7 @@ def follower_reading(count: int) -> Server:
 
 
 def least_memory(server: Server, event: Callable[[int], Event]) -> int:
-    """Return a step's peak memory in bytes: the minimum of several, as lists grow in jumps."""
+    """Return a step's peak memory in bytes. Take the best of several, as lists grow in jumps."""
     peaks = []
     tracemalloc.start()
     for ref in range(MANY, MANY + 8):

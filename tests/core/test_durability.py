@@ -1,4 +1,8 @@
-"""Tests of the durability contract: what is written, and what waits for a write. §3.8, §10.2.1"""
+"""Tests of the durability contract: what is written, and what waits for a write. §3.8, §10.2.1
+
+A prefix in a test's name cites the rule that it checks: `test_w1_` is rule W1 of this project's
+contract for durability and reads. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +82,7 @@ def test_w2_a_candidate_requests_votes_only_after_its_own_vote_is_durable() -> N
     assert [one.after for one in sends(effects, RequestVoteRequest)] == [1, 1]
 
 
-def test_w3_an_acknowledgement_waits_for_the_write_that_contains_its_entries() -> None:
+def test_w3_a_follower_acknowledges_entries_only_after_they_are_written_to_disk() -> None:
     server, first = receive(follower("1:1", term=2), append("1:1", "2:2", term=2))
     server, second = receive(server, append("2:2", "3:2", term=2))
     server, repeated = receive(server, append("1:1", "2:2", term=2))
@@ -88,7 +92,7 @@ def test_w3_an_acknowledgement_waits_for_the_write_that_contains_its_entries() -
     assert [getattr(one.message, "match", None) for one in answers] == [2, 3, 2]
 
 
-def test_w3_an_acknowledgement_covers_only_entries_that_the_request_matched() -> None:
+def test_w3_a_follower_does_not_acknowledge_entries_beyond_the_end_of_the_request() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     _, effects = receive(server, append("1:1", term=2))
@@ -134,7 +138,7 @@ def test_w5_a_single_voter_also_commits_only_after_its_write_is_durable() -> Non
     assert server.last_applied == 2
 
 
-def test_w6_truncation_lowers_the_durable_index_in_the_same_step() -> None:
+def test_w6_truncating_the_log_immediately_lowers_the_last_durable_index() -> None:
     server = follower("1:1", "2:1", "3:1", term=2)
 
     server, effects = receive(server, append("1:1", "2:2", "3:2", term=2, commit=3))
@@ -147,7 +151,9 @@ def test_w6_truncation_lowers_the_durable_index_in_the_same_step() -> None:
     )
 
 
-def test_w7_a_completed_write_does_not_cover_entries_that_replaced_its_entries() -> None:
+def test_w7_a_completed_write_of_truncated_entries_does_not_make_their_replacements_durable() -> (
+    None
+):
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", "3:2", term=2))
     server, _ = receive(server, append("1:1", "2:3", "3:3", term=3, source="n3"))
 
@@ -167,7 +173,7 @@ def test_w7_a_duplicate_write_completion_is_ignored() -> None:
     assert (again, effects) == (server, ())
 
 
-def test_w8_a_rejection_waits_until_the_new_term_is_durable() -> None:
+def test_w8_a_server_sends_a_rejection_only_after_its_new_term_is_durable() -> None:
     _, effects = receive(follower("1:1", term=2), ask("0:0", term=5))
 
     assert persisted(effects) == Persist(1, vote=Vote(5, None))
@@ -196,7 +202,7 @@ def test_w10_nothing_is_applied_until_the_term_is_durable() -> None:
     assert [one.entries for one in effects if isinstance(one, Apply)] == [entries("1:1", "2:2")]
 
 
-def test_w13_a_failed_write_replies_to_every_client_and_halts_the_server() -> None:
+def test_w13_after_a_failed_disk_write_the_server_replies_to_every_client_and_halts() -> None:
     server, _ = take(leader(term=1), ClientRequested(((1, b"x"),)))
     server, _ = take(server, ReadRequested((2,)))
 
@@ -239,7 +245,7 @@ def test_w3_and_w8_an_acknowledgement_waits_for_both_its_entries_and_its_term() 
     assert answer.after == 2, "the entries come with write 1, the term with write 2"
 
 
-def test_w15_a_read_waits_for_a_round_that_started_after_it_arrived() -> None:
+def test_w15_a_read_waits_for_a_heartbeat_round_that_started_after_it_arrived() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, begun = take(server, ReadRequested((1,)))
     server, later = take(server, ReadRequested((2,)))
@@ -266,7 +272,7 @@ def test_w15_a_read_waits_for_the_first_commit_of_the_leaders_own_term() -> None
     assert kinds.index(Apply) < kinds.index(ReadReady)
 
 
-def test_writes_are_numbered_and_contain_only_the_changes() -> None:
+def test_disk_writes_are_numbered_and_contain_only_what_changed() -> None:
     server, effects = step(follower("1:1", "2:1", term=1), Received(append("2:1", term=1)))
     assert persisted(effects) is None
 

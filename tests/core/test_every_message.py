@@ -76,7 +76,7 @@ TERM = 3
 
 
 def followers() -> list[Server]:
-    """Return followers with and without a leader, stickiness, a vote, a commit and a write."""
+    """Return followers in various states: with and without a leader, a vote or a pending write."""
     heard, _ = take(follower(*LOG, term=TERM), Received(append("3:2", term=TERM)))
     compacted = follower(*LOG, term=TERM, commit=3, limits=Limits(trailing_entries=1))
     installing = follower(*LOG, term=TERM, commit=1)
@@ -120,7 +120,7 @@ def campaigning() -> list[Server]:
 def under(
     name: str, configuration: Configuration, term: Term, *, commit: LogIndex = 0
 ) -> AppendEntriesRequest:
-    """Return an append from n2 that carries *configuration* as the entry *name*."""
+    """Return an AppendEntries from n2 that has *configuration* at *name* ("index:term")."""
     id_ = at(name)
     prev = at("3:2") if id_.index == 4 else at(f"{id_.index - 1}:{id_.term}")
     entry = Entry(id_.term, id_.index, configuration)
@@ -128,12 +128,12 @@ def under(
 
 
 def install(last: str, term: Term) -> InstallSnapshotRequest:
-    """Return a snapshot from n2 whose last entry is *last*."""
+    """Return an InstallSnapshot request from n2, whose last included entry is *last*."""
     return InstallSnapshotRequest("n2", term, Snapshot(at(last).index, at(last).term, THREE), 1)
 
 
 def leaders() -> list[Server]:
-    """Return leaders that are new, busy, compacted, sending a snapshot, or making a change."""
+    """Return leaders in various states, such as newly elected or sending a snapshot."""
     new = leader(*LOG, term=TERM - 1)
     busy, _ = take(new, Received(AppendEntriesResponse("n3", TERM, at("3:2"), True, 4, None)))
     busy, _ = take(busy, ClientRequested(((1, b"x"), (2, b"y"))))
@@ -153,7 +153,7 @@ def leaders() -> list[Server]:
 
 
 def reading_leaders(busy: Server) -> list[Server]:
-    """Return leaders with a read index request from n2, a pending lease, and a held lease."""
+    """Return three leaders: one serves a follower's read, one awaits a lease, one holds a lease."""
     asked, _ = take(busy, Received(ReadIndexRequest("n2", TERM, 1, 1)))
     leasing = leader(*LOG, term=TERM - 1, commit=3, limits=Limits(lease=True))
     leasing, _ = take(leasing, ReadRequested((61,), lease=True))
@@ -178,7 +178,7 @@ def changing_leaders(new: Server) -> list[Server]:
 
 
 def transferring_leaders(new: Server) -> list[Server]:
-    """Return leaders in a transfer to n3: one has sent TimeoutNow, one has a pending command."""
+    """Return two leaders that are transferring leadership to n3, before and after TimeoutNow."""
     ready, _ = take(new, Received(AppendEntriesResponse("n3", TERM, at("3:2"), True, 4, None)))
     told, _ = take(ready, TransferRequested(81, "n3"))
     owing, _ = take(ready, ClientRequested(((82, b"x"),)))
@@ -248,7 +248,7 @@ def sane(server: Server, message: Message) -> bool:
 
 
 def _violates_log_matching(server: Server, message: Message) -> bool:
-    """Whether *message* has a different entry or configuration under an id in *server*'s log."""
+    """Whether *message* and *server*'s log have different contents for the same index and term."""
     log = server.log
     if isinstance(message, InstallSnapshotRequest):
         last, included = message.snapshot.id, server.snapshot
@@ -289,7 +289,7 @@ def test_every_message_is_handled_in_every_role(role: type[Role], relation: int)
 
 
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
-def test_every_other_event_is_handled_in_every_role(role: type[Role]) -> None:
+def test_every_event_other_than_a_message_is_handled_in_every_role(role: type[Role]) -> None:
     make: Callable[[], list[Server]] = SERVERS[role]
     events: list[Event] = [
         *(TimerExpired(timer) for timer in Timer),
@@ -337,5 +337,5 @@ def recovered(server: Server, last_applied: LogIndex) -> None:
     )
 
 
-def test_the_shared_log_has_the_expected_entry_ids() -> None:
+def test_the_log_fixture_has_the_expected_indexes_and_terms() -> None:
     assert [entry.id for entry in entries(*LOG)] == [at(name) for name in LOG]

@@ -1,8 +1,9 @@
-"""Tests for each line of Figure 3.1 in the dissertation.
+"""Tests for each line of Figure 3.1 in the Raft dissertation (Figure 2 in the paper).
 
-A test's name starts with the id of its rule: RV is RequestVote, AE is AppendEntries, ALL is all
-servers, F is followers, C is candidates and L is leaders. `patches.py` breaks each rule on its own,
-and checks that its test fails.
+A test's name starts with the id of the rule that it checks: `test_ae_3_` is the third rule of
+AppendEntries. RV is RequestVote, ALL is all servers, F is followers, C is candidates and L is
+leaders. docs/generated/rules.md states each rule. `patches.py` breaks each one on its own, and
+checks that its test fails.
 """
 
 from __future__ import annotations

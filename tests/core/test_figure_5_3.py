@@ -1,6 +1,12 @@
-"""Tests of Figure 5.3 and of how snapshots are taken, sent, installed and restored.
+"""Tests of how snapshots are taken, sent, installed and restored.
 
-IS.2 to IS.4 are about chunks, which the runtime and the store handle, and are tested there.
+Steps 2 to 4 of InstallSnapshot are about chunks. The runtime and the store handle those, and have
+their own tests.
+
+A prefix in a test's name cites the rule that it checks: `test_5_1_` is section 5.1 of the Raft
+dissertation, `test_is_1_` is step 1 of InstallSnapshot in Figure 5.3 of the Raft dissertation,
+`test_ae_2_` is step 2 of AppendEntries in Figure 3.1, and `test_w11_` is rule W11 of this project's
+contract for durability and reads. docs/generated/rules.md states each rule.
 """
 
 from __future__ import annotations
@@ -90,12 +96,12 @@ def progress_of(server: Server, peer: NodeId = "n2") -> Progress:
 
 
 def streams(effects: tuple[object, ...]) -> list[NodeId]:
-    """Return the peers to which *effects* send a snapshot."""
+    """Return the peers that are sent a snapshot in *effects*."""
     return [one.to for one in effects if isinstance(one, SendSnapshot)]
 
 
 def compacted() -> Server:
-    """Return n1 leading term 2, compacted up to 3:1. n3 is up to date; n2 has not responded."""
+    """Return n1 as leader of term 2, with entries 1 to 3 compacted. Only n3 has responded."""
     server = leader("1:1", "2:1", "3:1", "4:1", term=1, commit=1, limits=SHORT)
     server, _ = receive(server, appended("4:1", 5, term=2, source="n3"))
     assert (server.commit_index, server.last_applied) == (5, 5)
@@ -104,7 +110,7 @@ def compacted() -> Server:
 
 
 def appends(effects: tuple[object, ...], to: NodeId = "n2") -> list[AppendEntriesRequest]:
-    """Return the appends to one peer in *effects*."""
+    """Return the AppendEntries requests to one peer in *effects*."""
     return [
         one.message
         for one in effects
@@ -115,7 +121,7 @@ def appends(effects: tuple[object, ...], to: NodeId = "n2") -> list[AppendEntrie
 # Taking a snapshot.
 
 
-def test_5_1_compaction_keeps_trailing_entries_and_takes_one_write() -> None:
+def test_5_1_compaction_keeps_some_recent_entries_and_needs_only_one_disk_write() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=4, limits=SHORT)
 
     server, effects = take(server, SnapshotTaken(4))
@@ -125,7 +131,7 @@ def test_5_1_compaction_keeps_trailing_entries_and_takes_one_write() -> None:
     assert server.log.last_index == 5
 
 
-def test_5_1_compaction_keeps_fewer_trailing_entries_if_they_are_large() -> None:
+def test_5_1_compaction_keeps_fewer_recent_entries_if_they_are_large() -> None:
     for most, base in ((0, "4:1"), (5, "3:1"), (6, "2:1"), (100, "1:1")):
         limits = Limits(trailing_entries=3, trailing_bytes=most)
         server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=4, limits=limits)
@@ -196,7 +202,7 @@ def test_is_5_a_snapshot_of_already_committed_entries_is_not_installed() -> None
     assert sent(effects) == [InstallSnapshotResponse("n1", 1, 2)]
 
 
-def test_is_6_entries_after_a_matching_last_included_entry_are_kept() -> None:
+def test_is_6_if_the_log_has_the_snapshots_last_entry_the_entries_after_it_are_kept() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=1)
 
     server, effects = receive(server, install("3:1", term=1))
@@ -229,7 +235,7 @@ def test_is_8_the_state_machine_is_restored_before_later_entries_are_applied() -
     assert server.last_applied == 4
 
 
-def test_is_8_the_snapshots_configuration_is_adopted() -> None:
+def test_is_8_a_follower_adopts_the_configuration_in_an_installed_snapshot() -> None:
     other = Configuration.of({"n2": "n2:1", "n3": "n3:1", "n4": "n4:1"})
     request = InstallSnapshotRequest("n2", 1, snapshot("9:1", other))
 
@@ -240,7 +246,7 @@ def test_is_8_the_snapshots_configuration_is_adopted() -> None:
     assert not may_campaign(server)
 
 
-def test_w11_the_restore_and_the_response_wait_until_the_install_is_durable() -> None:
+def test_w11_a_follower_restores_and_acknowledges_a_snapshot_only_once_it_is_durable() -> None:
     server, effects = receive(follower("1:1", "2:1", commit=1), install("9:1", term=1))
 
     assert [one.after for one in answers(effects)] == [1]
@@ -249,7 +255,7 @@ def test_w11_the_restore_and_the_response_wait_until_the_install_is_durable() ->
     assert Restore(snapshot("9:1")) in effects
 
 
-def test_w11_recovery_requests_a_restore_that_a_crash_prevented() -> None:
+def test_w11_a_snapshot_that_was_saved_but_not_restored_is_restored_after_a_crash() -> None:
     _, behind = recover("n1", 2, SHORT, Vote(1), snapshot("9:1"), at("9:1"), (), 1)
     server, restored = recover("n1", 2, SHORT, Vote(1), snapshot("9:1"), at("9:1"), (), 9)
 
@@ -258,14 +264,14 @@ def test_w11_recovery_requests_a_restore_that_a_crash_prevented() -> None:
     assert (server.last_applied, server.commit_index, server.disk.snapshot_index) == (9, 9, 9)
 
 
-def test_w12_an_install_is_one_write_even_in_a_new_term() -> None:
+def test_w12_installing_a_snapshot_takes_one_disk_write_even_if_the_term_changes() -> None:
     _, effects = receive(follower("1:1", "2:1", term=1, commit=1), install("9:2", term=2))
 
     (write,) = (one for one in effects if isinstance(one, Persist))
     assert write == Persist(1, vote=Vote(2), snapshot=snapshot("9:2"), base=at("9:2"))
 
 
-def test_w6_an_install_invalidates_earlier_writes_of_the_discarded_entries() -> None:
+def test_w6_installing_a_snapshot_invalidates_pending_writes_of_the_discarded_entries() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", "3:2", term=2))
     server, _ = receive(server, install("3:3", term=3))
 
@@ -276,7 +282,9 @@ def test_w6_an_install_invalidates_earlier_writes_of_the_discarded_entries() -> 
 
 
 @pytest.mark.parametrize("prev", ["0:0", "1:1", "2:1"])
-def test_ae_2_a_previous_entry_inside_the_snapshot_counts_as_a_match(prev: str) -> None:
+def test_ae_2_an_append_is_accepted_if_its_previous_entry_is_covered_by_the_snapshot(
+    prev: str,
+) -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", commit=4, limits=SHORT)
     server, _ = take(server, SnapshotTaken(4))
     index = at(prev).index
@@ -313,7 +321,7 @@ def test_5_1_a_peer_that_needs_compacted_entries_gets_a_snapshot_and_only_heartb
     assert not streams(beat)
 
 
-def test_5_1_a_rejected_heartbeat_during_an_install_only_marks_the_peer_as_active() -> None:
+def test_5_1_a_rejected_heartbeat_during_a_snapshot_transfer_only_marks_the_peer_as_alive() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     before = progress_of(server)
 
@@ -345,7 +353,9 @@ def test_5_1_replication_resumes_once_the_peer_has_all_compacted_entries(match: 
     assert fed == ([[at(name) for name in expected]] if expected else [])
 
 
-def test_5_1_a_stale_acknowledgement_does_not_end_the_wait_for_an_install() -> None:
+def test_5_1_a_stale_acknowledgement_does_not_resume_replication_during_a_snapshot_transfer() -> (
+    None
+):
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, effects = receive(server, appended("1:1", 1, term=2))
@@ -354,7 +364,7 @@ def test_5_1_a_stale_acknowledgement_does_not_end_the_wait_for_an_install() -> N
     assert not streams(effects)
 
 
-def test_5_1_a_peer_is_probed_as_soon_as_its_snapshot_has_been_sent() -> None:
+def test_5_1_a_peer_is_sent_an_append_as_soon_as_its_snapshot_has_been_sent() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
 
     server, effects = take(server, SnapshotSent("n2", ok=True))
@@ -374,7 +384,7 @@ def test_5_1_a_snapshot_that_could_not_be_sent_is_retried_at_the_next_heartbeat(
     assert streams(beat) == ["n2"]
 
 
-def test_5_1_a_failed_snapshot_is_not_resent_to_a_silent_peer() -> None:
+def test_5_1_a_failed_snapshot_is_not_resent_to_an_unresponsive_peer() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     for _ in range(2):
         server, _ = receive(server, appended("4:1", 5, term=2, source="n3"))
@@ -389,7 +399,7 @@ def test_5_1_a_failed_snapshot_is_not_resent_to_a_silent_peer() -> None:
     assert streams(take(server, TimerExpired(Timer.HEARTBEAT))[1]) == ["n2"], "it is back"
 
 
-def test_5_1_the_end_of_an_old_snapshot_stream_is_not_mistaken_for_the_current_one() -> None:
+def test_5_1_the_result_of_an_old_snapshot_transfer_is_not_mistaken_for_the_current_one() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     server, _ = receive(server, append("4:1", term=3, source="n3"))  # n3 leads briefly
     server = _elected(server)
@@ -414,7 +424,9 @@ def _elected(server: Server) -> Server:
     return durable(server)
 
 
-def test_5_1_compaction_during_a_stream_leads_to_a_probe_before_another_snapshot() -> None:
+def test_5_1_a_leader_that_compacts_while_sending_a_snapshot_tries_an_append_before_another() -> (
+    None
+):
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     server, _ = take(server, ClientRequested(((1, b"x"), (2, b"y"))))
     server, _ = receive(durable(server), appended("5:2", 7, term=2, source="n3"))
@@ -429,7 +441,7 @@ def test_5_1_compaction_during_a_stream_leads_to_a_probe_before_another_snapshot
     assert streams(effects) == ["n2"], "the peer got the older snapshot after all"
 
 
-def test_5_1_the_end_of_an_unknown_snapshot_stream_is_ignored() -> None:
+def test_5_1_the_result_of_an_unknown_snapshot_transfer_is_ignored() -> None:
     server = compacted()
 
     for one in (server, follower()):

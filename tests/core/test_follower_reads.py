@@ -1,4 +1,8 @@
-"""Tests of linearizable reads on a follower, which asks its leader for the read index. §6.4"""
+"""Tests of linearizable reads on a follower, which asks its leader for the read index. §6.4
+
+A prefix in a test's name cites the rule that it checks: `test_w15_` is rule W15 of this project's
+contract for durability and reads. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +59,7 @@ def following(*log: str) -> Server:
 def request(
     number: int, *, source: NodeId = "n1", boot: int = 1, term: Term = 2
 ) -> ReadIndexRequest:
-    """Return the read index request with this *number* and *boot*."""
+    """Return read index request *number*, from the follower's start-up number *boot*."""
     return ReadIndexRequest(source, term, boot, number)
 
 
@@ -123,7 +127,7 @@ def test_w15_a_read_index_request_is_resent_with_the_same_number_at_each_heartbe
     )
 
 
-def test_w15_the_first_append_of_a_new_read_round_does_not_cause_a_resend() -> None:
+def test_w15_a_read_index_request_is_not_resent_on_the_first_heartbeat_of_a_new_round() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
     server, effects = receive(server, append("2:2", term=2, commit=2, round_=1))
@@ -132,7 +136,9 @@ def test_w15_the_first_append_of_a_new_read_round_does_not_cause_a_resend() -> N
     assert request(1) in sent(effects, "n2"), "the heartbeat after it"
 
 
-def test_w15_an_append_that_advances_the_commit_index_does_not_cause_a_resend() -> None:
+def test_w15_a_read_index_request_is_not_resent_on_an_append_that_advances_the_commit_index() -> (
+    None
+):
     server, _ = receive(following(), append("2:2", "3:2", term=2, commit=2))
     server, _ = take(server, ReadRequested((1,)))
 
@@ -155,7 +161,7 @@ def test_w15_a_follower_eventually_rejects_reads_if_its_leader_never_responds() 
     assert len(replies) > 8 * REPEATS
 
 
-def test_w15_a_response_that_does_not_match_the_request_is_ignored() -> None:
+def test_w15_a_read_index_response_that_does_not_match_the_request_is_ignored() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
     for other in (
@@ -169,7 +175,7 @@ def test_w15_a_response_that_does_not_match_the_request_is_ignored() -> None:
     assert ReadReady(1) in receive(server, response(1, 2))[1]
 
 
-def test_w15_request_numbers_are_not_reused_under_a_new_leader() -> None:
+def test_w15_read_index_request_numbers_are_not_reused_under_a_new_leader() -> None:
     server, _ = take(following(), ReadRequested((1,)))
     server, _ = receive(server, append("2:2", term=3, source="n3"))
 
@@ -218,7 +224,7 @@ def test_w15_a_follower_without_a_leader_rejects_reads() -> None:
 # On the leader.
 
 
-def test_w15_the_leader_returns_a_read_index_only_after_a_new_round() -> None:
+def test_w15_the_leader_returns_a_read_index_only_after_a_new_heartbeat_round() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
     server, effects = receive(server, request(7, source="n3"))
@@ -231,7 +237,7 @@ def test_w15_the_leader_returns_a_read_index_only_after_a_new_round() -> None:
     assert sent(effects, "n3") == [response(7, 2, source="n1")]
 
 
-def test_w15_a_duplicate_read_index_request_does_not_start_another_round() -> None:
+def test_w15_a_duplicate_read_index_request_does_not_start_another_heartbeat_round() -> None:
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
     server, effects = receive(server, request(7, source="n3"))
     assert len(sent(effects)) == 2, "the round that it opens"

@@ -1,6 +1,7 @@
-"""Shows that the invariants of a step can fail.
+"""Shows that the invariant checks on a single step of a server can fail.
 
-Each case takes a correct step, corrupts one field or effect, and expects a named violation.
+Each case takes a correct step, corrupts one field or effect, and expects a particular invariant to
+be reported as violated.
 """
 
 from __future__ import annotations
@@ -80,17 +81,17 @@ Step: TypeAlias = tuple[Server, Event, Server, tuple[Effect, ...]]
 
 
 def of(server: Server, event: Event) -> Step:
-    """Take a correct step, and return its inputs and outputs."""
+    """Apply *event* to *server*, and return the step's inputs and outputs."""
     return server, event, *step(server, event)
 
 
 def proposing() -> Step:
-    """A leader appends a command."""
+    """Return a step in which a leader appends a command."""
     return of(leader("1:1", term=1), ClientRequested(((1, b"x"),)))
 
 
 def committing() -> Step:
-    """A leader commits, applies and answers a command."""
+    """Return a step in which a leader commits and applies a command, and replies to the client."""
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"x"),)))
     server, _ = take(server, Persisted(server.disk.issued))
@@ -98,66 +99,66 @@ def committing() -> Step:
 
 
 def reading() -> Step:
-    """A leader serves a read."""
+    """Return a step in which a leader serves a read."""
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
     return of(server, Received(appended("2:2", 2, term=2, round_=1)))
 
 
 def following() -> Step:
-    """A follower truncates conflicting entries, appends, and learns of a commit."""
+    """Return a step in which a follower replaces conflicting entries and learns of a commit."""
     server = follower("1:1", "2:1", "3:1", term=2)
     return of(server, Received(append("1:1", "2:2", term=2, commit=1)))
 
 
 def learning() -> Step:
-    """A follower learns of a commit."""
+    """Return a step in which a follower advances its commit index."""
     return of(follower("1:1", "2:1", term=2), Received(append("2:1", term=2, commit=2)))
 
 
 def voting() -> Step:
-    """A follower grants its vote."""
+    """Return a step in which a follower grants its vote."""
     return of(follower("1:1", term=1), Received(ask("1:1", term=2)))
 
 
 def winning() -> Step:
-    """A candidate becomes leader."""
+    """Return a step in which a candidate becomes leader."""
     return of(candidate("1:1", term=1), Received(vote(term=2)))
 
 
 def leaving() -> Step:
-    """A leader without a quorum steps down, with a command pending."""
+    """Return a step in which a leader without a quorum steps down, with a command pending."""
     server, _ = take(leader("1:1", term=1), ClientRequested(((1, b"x"),)))
     return of(server, TimerExpired(Timer.CHECK_QUORUM))
 
 
 def completing() -> Step:
-    """One of two writes becomes durable."""
+    """Return a step in which the first of two pending disk writes completes."""
     server, _ = receive(follower("1:1", term=2), append("1:1", "2:2", term=2))
     server, _ = receive(server, append("2:2", "3:2", term=2))
     return of(server, Persisted(1))
 
 
 def taking() -> Step:
-    """A follower takes a snapshot."""
+    """Return a step in which a follower takes a snapshot."""
     server = follower("1:1", "2:1", "3:1", commit=3, limits=SHORT)
     return of(server, SnapshotTaken(3))
 
 
 def installing() -> Step:
-    """A follower replaces its log with a leader's snapshot."""
+    """Return a step in which a follower replaces its log with a leader's snapshot."""
     return of(follower("1:1", "2:1", commit=1), Received(_install("9:1")))
 
 
 def restoring() -> Step:
-    """An install becomes durable. The state machine is restored, and applies a later entry."""
+    """Return a step in which a follower restores a snapshot and then applies a later entry."""
     server, _ = receive(follower("1:1", "2:1", commit=1), _install("3:1"))
     server, _ = receive(server, append("3:1", "4:1", term=1, commit=4))
     return of(server, Persisted(2))
 
 
 def sending() -> Step:
-    """A leader starts to send a snapshot."""
+    """Return a step in which a leader starts to send a snapshot."""
     server = leader("1:1", "2:1", "3:1", term=1, commit=3, limits=SHORT)
     server, _ = take(server, SnapshotTaken(3))
     return of(server, Received(refused("3:1", "1:1", term=2)))
@@ -177,39 +178,39 @@ def _ready() -> Server:
 
 
 def _removing(node: str) -> Server:
-    """Return a leader that alone has the joint configuration that removes *node*."""
+    """Return a leader that has appended, but not replicated, a joint entry that removes *node*."""
     server, _ = take(_ready(), _asking(" ".join({"n1", "n2", "n3"} - {node})))
     return durable(server)
 
 
 def admitting() -> Step:
-    """A leader adds a learner."""
+    """Return a step in which a leader adds a learner."""
     return of(_ready(), _asking("n1 n2 n3", "n4"))
 
 
 def changing() -> Step:
-    """A leader begins to remove a voter."""
+    """Return a step in which a leader begins to remove a voter."""
     return of(_ready(), _asking("n1 n2"))
 
 
 def confirming() -> Step:
-    """A leader is asked for its current configuration."""
+    """Return a step in which a leader is asked to change to the configuration that it has."""
     return of(_ready(), _asking("n1 n2 n3"))
 
 
 def leaving_joint() -> Step:
-    """A leader learns that the joint configuration is committed, and appends the final one."""
+    """Return a step in which a leader commits a joint configuration and appends the final one."""
     return of(_removing("n3"), Received(appended("2:2", 3, term=2)))
 
 
-def telling() -> Step:
-    """A leader learns that the configuration without n3 is committed."""
+def notifying_a_removed_server() -> Step:
+    """Return a step in which a leader commits the removal of n3, and must notify n3."""
     server, _ = receive(_removing("n3"), appended("2:2", 3, term=2))
     return of(durable(server), Received(appended("3:2", 4, term=2)))
 
 
 def retiring() -> Step:
-    """A leader learns that the configuration without itself is committed."""
+    """Return a step in which a leader commits its own removal."""
     server, _ = receive(_removing("n1"), appended("2:2", 3, term=2))
     server, _ = receive(server, appended("2:2", 3, term=2, source="n3"))
     server, _ = receive(durable(server), appended("3:2", 4, term=2))
@@ -217,7 +218,7 @@ def retiring() -> Step:
 
 
 def asking() -> Step:
-    """A voter requests pre-votes."""
+    """Return a step in which a follower times out and requests pre-votes."""
     return of(follower("1:1", term=1), TimerExpired(Timer.ELECTION))
 
 
@@ -226,7 +227,7 @@ def _install(last: str) -> InstallSnapshotRequest:
 
 
 def _snapshot(**changes: object) -> Callable[[Step], Step]:
-    """Corrupt the snapshot, both in the server and in its write."""
+    """Corrupt the snapshot, both in the server's memory and in its disk write."""
 
     def change(taken: Step) -> Step:
         assert taken[2].snapshot is not None
@@ -419,18 +420,18 @@ def _without(kind: type) -> Callable[[Step], Step]:
 
 
 def changing_follower() -> Step:
-    """A follower learns of a new learner, to which it sends nothing."""
+    """Return a step in which a follower receives a configuration with a new learner."""
     entry = Entry(1, 2, _group("n1 n2 n3", "n4"))
     return of(follower("1:1"), Received(replace(append("1:1", term=1), entries=(entry,))))
 
 
 def refusing_a_gap() -> Step:
-    """A follower lacks the entry before those that its leader sends."""
+    """Return a step in which a follower rejects entries because it lacks the previous one."""
     return of(follower("1:1"), Received(append("5:1", term=1)))
 
 
-def refusing_the_past() -> Step:
-    """A follower hears from the leader of an earlier term."""
+def refusing_an_old_term() -> Step:
+    """Return a step in which a follower rejects an AppendEntries from an earlier term."""
     return of(follower("1:1", term=2), Received(append("1:1", term=1)))
 
 
@@ -517,13 +518,13 @@ CORRUPTIONS: list[tuple[str, Callable[[], Step], Callable[[Step], Step]]] = [
     ("NewVotersCaughtUp", changing, _appends(THREE.entering(_group("n1 n2 n3 n4")))),
     ("EveryMemberIsFed", admitting, _knows_no_learner),
     ("RemovedLeaderRetires", retiring, _leads_on),
-    ("LeaversAreTold", telling, _not_to_the_leaver),
+    ("LeaversAreTold", notifying_a_removed_server, _not_to_the_leaver),
     ("AddressBeforeMessage", admitting, _effects(_change_last)),
     ("AddressesAreReported", changing_follower, _without(ConfigurationChanged)),
     ("AppendResetsTimer", refusing_a_gap, _without(ResetTimer)),
     (
         "OnlyLeaderResetsTimer",
-        refusing_the_past,
+        refusing_an_old_term,
         _effects(lambda all_: (*all_, ResetTimer(Timer.ELECTION))),
     ),
     ("VotersCampaign", asking, _learner_before),

@@ -1,4 +1,4 @@
-"""Shows that the invariants of a cluster can fail, by corrupting a correct cluster."""
+"""Shows that the checks of cluster-wide invariants can fail, by corrupting a correct cluster."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def another_entry_committed(servers: Servers, disks: Disks) -> tuple[Message, ..
 
 
 def forgetful(server: Server) -> Server:
-    """*server* without the last entry."""
+    """Return *server* without its last log entry."""
     return replace(server, log=server.log.truncated(LAST), commit_index=LAST - 1)
 
 
@@ -108,7 +108,7 @@ def leads_without_it(servers: Servers, disks: Disks) -> tuple[Message, ...]:
 
 
 def shorter(disk: Image) -> Image:
-    """*disk* without the last entry."""
+    """Return *disk* without its last log entry."""
     return replace(disk, log=disk.log.truncated(LAST))
 
 
@@ -200,7 +200,7 @@ def test_a_server_whose_term_is_behind_its_disk_is_a_violation() -> None:
         cluster.check()
 
 
-def test_the_history_remembers_a_commit_that_only_a_crashed_server_knew_of() -> None:
+def test_no_violation_is_reported_if_the_only_server_that_knew_of_a_commit_crashes() -> None:
     cluster = CoreCluster(3)
     cluster.expire("n2", Timer.STICKINESS)
     cluster.campaign("n1")

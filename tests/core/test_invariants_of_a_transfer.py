@@ -45,46 +45,46 @@ Corruption: TypeAlias = Callable[[Step], Step]
 
 
 def of(server: Server, event: Event) -> Step:
-    """Take a correct step, and return its inputs and outputs."""
+    """Apply *event* to *server*, and return the step's inputs and outputs."""
     return server, event, *step(server, event)
 
 
-def telling() -> Step:
-    """A leader sends TimeoutNow to n2."""
+def sending_timeout_now() -> Step:
+    """Return a step in which a leader sends TimeoutNow to n2."""
     return of(ready(), TransferRequested(1, "n2"))
 
 
 def proposing() -> Step:
-    """A leader without a pending transfer appends a command."""
+    """Return a step in which a leader that is not transferring leadership appends a command."""
     return of(ready(), ClientRequested(((2, b"x"),)))
 
 
 def handing_over() -> Step:
-    """A leader receives the vote request of its target."""
+    """Return a step in which a leader receives a vote request from its chosen successor."""
     server, _ = take(ready(), TransferRequested(1, "n2"))
     return of(server, Received(RequestVoteRequest("n2", 3, at("2:2"), leadership_transfer=True)))
 
 
 def expiring() -> Step:
-    """A transfer expires after TimeoutNow was sent."""
+    """Return a step in which a leadership transfer times out after TimeoutNow was sent."""
     server, _ = take(ready(), TransferRequested(1, "n2"))
     return of(server, TimerExpired(Timer.TRANSFER))
 
 
 def giving_up() -> Step:
-    """A transfer expires before TimeoutNow was sent."""
+    """Return a step in which a leadership transfer times out before TimeoutNow was sent."""
     server, _ = take(ready(), ClientRequested(((2, b"x"),)))
     server, _ = take(durable(server), TransferRequested(1, "n2"))
     return of(server, TimerExpired(Timer.TRANSFER))
 
 
 def refusing() -> Step:
-    """A follower is asked for a transfer."""
+    """Return a step in which a follower rejects a request to transfer leadership."""
     return of(follower("1:1", term=2), TransferRequested(1, "n2"))
 
 
 def campaigning() -> Step:
-    """A follower receives TimeoutNow."""
+    """Return a step in which a follower receives TimeoutNow and starts an election."""
     server, _ = receive(follower("1:1", term=1), append("1:1", "2:2", term=2))
     return of(durable(server), Received(TimeoutNow("n2", 2)))
 
@@ -157,13 +157,13 @@ def _during_a_transfer(taken: Step) -> Step:
 
 
 CORRUPTIONS: list[tuple[str, Callable[[], Step], Corruption]] = [
-    ("AnswerOnce", telling, _role(transfer=None)),
-    ("AnswerOnce", telling, _role(transfer=Transfer(7, "n2", told=True))),
-    ("TransferIsAsked", telling, _unasked),
-    ("TimeoutNowOnce", telling, _to_another),
-    ("TimeoutNowOnce", telling, _role(transfer=Transfer(1, "n2"))),
-    ("TransferToVoter", telling, _to_a_learner),
-    ("TransferToCaughtUp", telling, _behind),
+    ("AnswerOnce", sending_timeout_now, _role(transfer=None)),
+    ("AnswerOnce", sending_timeout_now, _role(transfer=Transfer(7, "n2", told=True))),
+    ("TransferIsAsked", sending_timeout_now, _unasked),
+    ("TimeoutNowOnce", sending_timeout_now, _to_another),
+    ("TimeoutNowOnce", sending_timeout_now, _role(transfer=Transfer(1, "n2"))),
+    ("TransferToVoter", sending_timeout_now, _to_a_learner),
+    ("TransferToCaughtUp", sending_timeout_now, _behind),
     ("TransferStillsTheLog", proposing, _during_a_transfer),
     ("TransferAnswerIsTrue", handing_over, _outcome(HandedOver("n3"))),
     ("TransferAnswerIsTrue", handing_over, _outcome(Rejected(Reason.NOT_LEADER, None))),

@@ -1,6 +1,8 @@
 """Tests of messages that arrive late, twice or out of order.
 
-A test's name starts with the section or rule that it checks.
+A prefix in a test's name cites the rule that it checks: `test_9_6_` is section 9.6 of the Raft
+dissertation, and `test_w14_` is rule W14 of this project's contract for durability and reads.
+docs/generated/rules.md states each rule.
 """
 
 from __future__ import annotations
@@ -79,7 +81,7 @@ def test_3_5_an_append_response_from_an_earlier_term_is_ignored() -> None:
     assert (same, effects) == (server, ())
 
 
-def test_3_5_the_rejection_of_an_earlier_probe_is_ignored() -> None:
+def test_3_5_a_leader_ignores_the_rejection_of_an_append_that_it_has_already_retried() -> None:
     server = leader("1:1", "2:1", "3:1", term=3)
     server, _ = receive(server, refused("3:1", "2:1", term=4))
     assert progress_of(server, "n2").next_index == 3
@@ -91,7 +93,7 @@ def test_3_5_the_rejection_of_an_earlier_probe_is_ignored() -> None:
     assert not effects
 
 
-def test_3_5_a_stale_rejection_does_not_back_up_past_the_match_index() -> None:
+def test_3_5_a_stale_rejection_does_not_move_next_index_back_past_match_index() -> None:
     server, _ = receive(leader("1:1", "2:1", term=1), appended("2:1", 2, term=2))
     server, _ = take(server, ClientRequested(((1, b"x"),)))
 
@@ -101,14 +103,16 @@ def test_3_5_a_stale_rejection_does_not_back_up_past_the_match_index() -> None:
     assert getattr(request, "prev_log_id", None) == at("2:1")
 
 
-def test_3_5_a_rejection_without_a_hint_still_lowers_next_index() -> None:
+def test_3_5_a_rejection_without_a_conflict_hint_still_lowers_next_index() -> None:
     log = leader("1:1", "2:1", "3:1", term=1).log
     refusal = replace(refused("3:1", "0:0", term=2), conflict=None)
 
     assert after_refusal(Progress(next_index=4), refusal, log).next_index == 3
 
 
-def test_6_4_a_late_response_does_not_lower_a_peers_read_round() -> None:
+def test_6_4_a_late_response_does_not_undo_a_peers_confirmation_of_a_newer_heartbeat_round() -> (
+    None
+):
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2, round_=0))
     server, _ = take(server, ReadRequested((1,)))
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
@@ -152,7 +156,7 @@ def test_w14_a_deposed_leader_names_the_new_leader_if_it_is_known() -> None:
     assert deposed.leader is None
 
 
-def test_w15_a_response_for_a_round_that_has_not_started_is_ignored() -> None:
+def test_w15_a_response_for_a_heartbeat_round_that_has_not_started_is_ignored() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2))
     forged = (
         appended("2:2", 2, term=2, round_=7),
@@ -166,7 +170,7 @@ def test_w15_a_response_for_a_round_that_has_not_started_is_ignored() -> None:
     assert ReadReady(1) not in effects
 
 
-def test_w15_the_rejection_of_a_request_from_an_earlier_term_confirms_no_round() -> None:
+def test_w15_the_rejection_of_an_append_from_an_earlier_term_does_not_confirm_leadership() -> None:
     server, _ = receive(leader("1:1", term=2), appended("1:1", 2, term=3))
     server, _ = take(server, ReadRequested((1,)))
     # n1 also led term 2, and sent these requests in its round 1 of that term.

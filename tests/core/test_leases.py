@@ -1,4 +1,12 @@
-"""Tests of leases: after a quorum has responded, a leader serves reads without a round. W16"""
+"""Tests of leader leases, which let a leader serve reads without contacting its followers.
+
+A *round* is one exchange of heartbeats with a quorum, which confirms that the leader still leads.
+
+A prefix in a test's name cites the rule that it checks: `test_6_4_1_` is section 6.4.1 of the Raft
+dissertation, `test_w16_` is rule W16 of this project's contract for durability and reads, and
+`test_o5_` is obligation O5 of a program that embeds the Raft core. docs/generated/rules.md states
+each rule.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +52,7 @@ def reading(ref: int) -> ReadRequested:
 
 
 def holding() -> Server:
-    """Return n1 leading term 2, with its no-op committed and a lease from round 1."""
+    """Return n1 as leader of term 2, with its no-op committed and a valid lease."""
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
     server, _ = take(server, reading(100))
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))
@@ -59,11 +67,11 @@ def lease(server: Server) -> Lease | None:
 
 
 def timers(effects: Iterable[Effect]) -> list[Effect]:
-    """Return the effects on the lease timer."""
+    """Return the effects that start or cancel the lease timer."""
     return [one for one in effects if one in (ResetTimer(Timer.LEASE), CancelTimer(Timer.LEASE))]
 
 
-def test_6_4_1_a_leader_that_holds_a_lease_serves_without_a_round() -> None:
+def test_6_4_1_a_leader_that_holds_a_lease_serves_reads_without_a_heartbeat_round() -> None:
     server, effects = take(holding(), reading(1))
 
     assert effects == (ReadReady(1),)
@@ -83,14 +91,14 @@ def test_6_4_1_lease_reads_also_wait_for_the_first_commit_of_the_leaders_term() 
     assert [one for one in effects if isinstance(one, ReadReady)] == [ReadReady(1), ReadReady(2)]
 
 
-def test_6_4_1_a_read_that_does_not_allow_a_lease_still_waits_for_a_round() -> None:
+def test_6_4_1_a_read_that_opts_out_of_the_lease_still_waits_for_a_heartbeat_round() -> None:
     _, effects = take(holding(), ReadRequested((1,)))
 
     assert ReadReady(1) not in effects
     assert len(sent(effects)) == 2
 
 
-def test_w16_the_lease_timer_starts_before_the_round_is_sent() -> None:
+def test_w16_the_lease_timer_starts_before_the_heartbeats_are_sent() -> None:
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
 
     server, effects = take(server, reading(1))
@@ -100,7 +108,7 @@ def test_w16_the_lease_timer_starts_before_the_round_is_sent() -> None:
     assert lease(server) == Lease(1)
 
 
-def test_w16_a_lease_is_held_once_a_quorum_has_acknowledged_its_round() -> None:
+def test_w16_a_leader_holds_a_lease_once_a_quorum_has_acknowledged_its_heartbeats() -> None:
     server, _ = receive(leader(term=1, limits=LEASES), appended("1:1", 2, term=2))
     server, _ = take(server, ReadRequested((1,)))
     server, _ = receive(server, appended("2:2", 2, term=2))
@@ -112,7 +120,7 @@ def test_w16_a_lease_is_held_once_a_quorum_has_acknowledged_its_round() -> None:
     assert lease(server) == Lease(1, held=True)
 
 
-def test_w16_later_rounds_do_not_restart_the_lease_timer() -> None:
+def test_w16_later_heartbeat_rounds_do_not_restart_the_lease_timer() -> None:
     server, effects = take(holding(), ReadRequested((1,)))
     assert timers(effects) == []
     server, effects = receive(server, appended("2:2", 2, term=2, round_=2))
@@ -120,7 +128,7 @@ def test_w16_later_rounds_do_not_restart_the_lease_timer() -> None:
     assert lease(server) == Lease(1, held=True)
 
 
-def test_w16_after_a_lease_expires_the_next_read_starts_a_round_and_a_new_lease() -> None:
+def test_w16_after_a_lease_expires_the_next_read_sends_heartbeats_to_acquire_a_new_one() -> None:
     server, effects = take(holding(), TimerExpired(Timer.LEASE))
     assert (lease(server), effects) == (None, ())
 

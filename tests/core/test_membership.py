@@ -1,6 +1,11 @@
-"""Tests of membership changes (chapter 4). A test's name starts with its section.
+"""Tests of membership changes (chapter 4 of the Raft dissertation).
 
-n1 leads n1, n2 and n3 in term 2. Entry 2:2 is its no-op.
+Unless a test says otherwise, n1 is the leader of n1, n2 and n3 in term 2, and its no-op is at index
+2.
+
+A prefix in a test's name cites the rule that it checks: `test_4_1_` is section 4.1 of the Raft
+dissertation, and `test_w13_` is rule W13 of this project's contract for durability and reads.
+docs/generated/rules.md states each rule.
 """
 
 from __future__ import annotations
@@ -62,7 +67,7 @@ from tests.core.building import (
 
 
 def group(voters: str, learners: str = "") -> Configuration:
-    """The configuration of these voters and learners, at their usual addresses."""
+    """Return the configuration with these voters and learners."""
     return Configuration.of(dict(addressed(voters.split())), dict(addressed(learners.split())))
 
 
@@ -93,7 +98,7 @@ def with_learner(limits: Limits | None = None) -> Server:
 
 
 def joint(voters: str) -> Server:
-    """Return n1 in a joint change to *voters*, out of n1 to n4. Only n1 has that entry, at 4."""
+    """Return n1 after it has appended a joint configuration at index 4, to change to *voters*."""
     server, _ = acked(with_learner(), 3, "n4")
     server, _ = take(server, ask_for(2, voters))
     return durable(server)
@@ -109,7 +114,7 @@ def refusals(effects: tuple[Effect, ...]) -> list[Reason]:
 
 
 def restarted(*log: Entry, term: int = 2, applied: int = 0, node: NodeId = "n1") -> Server:
-    """Return *node*, recovered from *log*, after its stickiness has expired."""
+    """Return *node* after a restart from *log*, once it no longer ignores vote requests."""
     server, _ = recover(node, 2, Limits(), Vote(term), None, at("0:0"), log, applied)
     return take(server, TimerExpired(Timer.STICKINESS))[0]
 
@@ -129,14 +134,14 @@ def elected(server: Server, *voters: NodeId) -> Server:
 # §4.1: configurations as entries.
 
 
-def test_4_1_a_change_waits_for_an_entry_of_this_term_to_commit() -> None:
+def test_4_1_a_leader_accepts_a_membership_change_only_after_a_commit_in_its_term() -> None:
     server, effects = take(leader("1:1", term=1), ask_for(1, "n1 n2"))
 
     assert refusals(effects) == [Reason.NOT_READY]
     assert server.configuration == THREE
 
 
-def test_4_1_a_second_change_is_rejected_while_one_is_pending() -> None:
+def test_4_1_a_second_membership_change_is_rejected_while_one_is_pending() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     _, effects = take(durable(server), ask_for(2, "n1 n2 n3", "n5"))
@@ -153,7 +158,7 @@ def silent_since_the_last_check(server: Server, *speaking: NodeId) -> Server:
     return server
 
 
-def test_4_2_2_a_change_that_would_lose_the_quorum_is_rejected_unless_forced() -> None:
+def test_4_2_2_a_membership_change_that_would_lose_the_quorum_is_rejected_unless_forced() -> None:
     server = silent_since_the_last_check(ready(), "n2")  # n3 is down
 
     _, effects = take(server, ask_for(1, "n1 n3"))
@@ -178,7 +183,7 @@ def test_4_2_2_a_peer_that_has_not_had_time_to_respond_is_not_considered_down() 
         assert not refusals(take(server, ask_for(1, "n1 n3"))[1])
 
 
-def test_4_2_2_a_new_leader_does_not_count_on_a_peer_that_it_has_not_heard_from() -> None:
+def test_4_2_2_a_new_leader_does_not_consider_a_peer_alive_until_it_hears_from_it() -> None:
     server, _ = acked(leader("1:1", term=1), 2, "n2")  # n2 also voted; n3 is down
 
     refused, effects = take(server, ask_for(1, "n1 n3"))
@@ -258,7 +263,7 @@ def test_4_1_requesting_the_current_configuration_succeeds_after_it_is_compacted
     assert effects == (Reply(7, Committed(2, 2)),)
 
 
-def test_4_1_repeating_a_pending_change_is_rejected() -> None:
+def test_4_1_repeating_a_pending_membership_change_is_rejected() -> None:
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", "n4"))
 
     _, effects = take(durable(server), ask_for(2, "n1 n2 n3", "n4"))
@@ -413,7 +418,9 @@ def test_4_3_a_joint_configuration_needs_both_majorities_to_commit() -> None:
     assert server.commit_index == 4
 
 
-def test_4_3_a_majority_of_the_combined_voters_is_not_a_quorum() -> None:
+def test_4_3_a_majority_of_the_old_and_new_voters_combined_is_not_enough_for_a_joint_quorum() -> (
+    None
+):
     server, _ = acked(joint("n4"), 4, "n2", "n3")
 
     assert server.commit_index == 3
@@ -428,7 +435,7 @@ def campaigning() -> Server:
     return server
 
 
-def test_4_3_one_of_the_two_majorities_cannot_elect_a_leader() -> None:
+def test_4_3_a_joint_configuration_needs_both_majorities_to_elect_a_leader() -> None:
     for voters in (("n2", "n3"), ("n4", "n5")):
         server = campaigning()
         for voter in voters:
@@ -444,7 +451,7 @@ def test_4_3_one_of_the_two_majorities_cannot_elect_a_leader() -> None:
         assert isinstance(server.role, Candidate)
 
 
-def test_4_3_reads_and_quorum_checks_need_both_majorities() -> None:
+def test_4_3_in_a_joint_configuration_reads_and_quorum_checks_need_both_majorities() -> None:
     for peers, last in ((("n2", "n3"), "n4"), (("n4",), "n2")):
         server, _ = take(joint("n4"), ReadRequested((9,)))
         for peer in peers:
@@ -473,7 +480,7 @@ def test_4_3_the_final_configuration_is_appended_when_the_joint_one_commits() ->
     assert write.entries == (Entry(2, 5, group("n1 n4")),)
 
 
-def test_4_3_the_client_gets_its_reply_when_the_final_configuration_is_applied() -> None:
+def test_4_3_a_membership_change_is_answered_when_its_final_configuration_is_applied() -> None:
     server, effects = acked(joint("n1 n4"), 4, "n2", "n4")
     assert not any(isinstance(one, Reply) for one in effects)
 
@@ -483,7 +490,7 @@ def test_4_3_the_client_gets_its_reply_when_the_final_configuration_is_applied()
     assert kinds == [Apply((Entry(2, 5, group("n1 n4")),)), Reply(2, Committed(5, 2))]
 
 
-def test_4_3_a_pending_change_has_an_unknown_outcome_if_the_leader_steps_down() -> None:
+def test_4_3_a_pending_membership_change_has_an_unknown_outcome_if_the_leader_steps_down() -> None:
     _, effects = receive(joint("n1 n4"), append("3:2", term=3, source="n3"))
 
     assert Reply(2, Unknown("n3")) in effects
@@ -523,7 +530,7 @@ def test_4_3_a_snapshot_taken_during_a_change_stores_the_joint_configuration() -
 # §4.2.2: removing servers, the leader among them.
 
 
-def test_4_2_2_a_leader_that_is_being_removed_does_not_count_itself() -> None:
+def test_4_2_2_a_leader_that_is_being_removed_does_not_count_itself_toward_the_quorum() -> None:
     server, _ = acked(joint("n2 n3 n4"), 4, "n2", "n3")
     assert server.configuration == group("n2 n3 n4")
 
@@ -532,7 +539,7 @@ def test_4_2_2_a_leader_that_is_being_removed_does_not_count_itself() -> None:
 
 
 def retiring() -> tuple[Server, tuple[Effect, ...]]:
-    """Return n1 just as its own removal commits, with a later command still pending."""
+    """Return the leader n1 just after its own removal commits, with a later command pending."""
     server, _ = acked(joint("n2 n3"), 4, "n2", "n3")
     server, _ = take(durable(server), ClientRequested(((8, b"x"),)))
     return acked(durable(server), 5, "n2", "n3")
@@ -588,7 +595,7 @@ def test_4_2_2_a_candidate_that_is_being_removed_does_not_count_its_own_vote() -
 
 
 def leaving() -> tuple[Server, tuple[Effect, ...]]:
-    """Return n1 just as the removal of n3 commits. n3 does not have that entry yet."""
+    """Return the leader n1 just after the removal of n3 commits, before n3 has that entry."""
     server, _ = acked(joint("n1 n2 n4"), 4, "n2", "n4")
     return acked(durable(server), 5, "n2")
 
@@ -619,7 +626,7 @@ def test_4_2_2_replication_to_a_removed_server_stops_once_it_has_the_final_entry
     assert [peer for peer, _ in told.role.progress] == ["n2", "n4"]
 
 
-def test_4_2_2_the_leader_drops_a_removed_server_that_is_silent() -> None:
+def test_4_2_2_the_leader_stops_replicating_to_a_removed_server_that_does_not_respond() -> None:
     server, _ = leaving()
     server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
     server, _ = acked(server, 5, "n2")
@@ -629,7 +636,7 @@ def test_4_2_2_the_leader_drops_a_removed_server_that_is_silent() -> None:
     assert server.peers == ("n2", "n4")
 
 
-def test_4_2_2_the_leader_keeps_a_departing_server_until_its_removal_is_committed() -> None:
+def test_4_2_2_the_leader_keeps_replicating_to_a_server_until_its_removal_is_committed() -> None:
     server, _ = acked(joint("n1 n2 n4"), 4, "n2", "n4")
     server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
     server, _ = acked(durable(server), 4, "n2")
@@ -639,14 +646,14 @@ def test_4_2_2_the_leader_keeps_a_departing_server_until_its_removal_is_committe
     assert server.peers == ("n2", "n3", "n4")
 
 
-def test_4_2_2_acknowledgements_from_a_departing_server_are_not_counted() -> None:
+def test_4_2_2_acknowledgements_from_a_removed_server_are_not_counted() -> None:
     server, _ = acked(joint("n1 n4"), 4, "n2", "n4")
     server, _ = acked(durable(server), 5, "n2", "n3")
 
     assert server.commit_index == 4
 
 
-def test_4_2_2_a_new_leader_replicates_to_departing_servers() -> None:
+def test_4_2_2_a_new_leader_replicates_to_servers_that_are_being_removed() -> None:
     change = THREE.entering(group("n1 n2"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change), Entry(2, 4, group("n1 n2")))
 
@@ -657,7 +664,7 @@ def test_4_2_2_a_new_leader_replicates_to_departing_servers() -> None:
     assert [peer for peer, _ in server.role.progress] == ["n2", "n3"]
 
 
-def test_4_2_2_a_follower_forgets_departing_servers_when_their_removal_commits() -> None:
+def test_4_2_2_a_follower_forgets_the_address_of_a_server_once_its_removal_commits() -> None:
     change = THREE.entering(group("n1 n2"))
     log = (*entries("1:1", "2:2"), Entry(2, 3, change))
     server = restarted(*log)
@@ -670,7 +677,7 @@ def test_4_2_2_a_follower_forgets_departing_servers_when_their_removal_commits()
     assert ConfigurationChanged(group("n1 n2")) in effects
 
 
-def test_w13_halt_is_the_last_effect_at_every_stage_of_a_removal() -> None:
+def test_w13_a_leader_that_fails_while_removing_a_member_does_nothing_after_halting() -> None:
     stages = [joint("n1 n2 n4")]
     for index in (4, 5):
         stages.append(durable(acked(stages[-1], index, "n2", "n4")[0]))

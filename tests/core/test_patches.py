@@ -1,4 +1,4 @@
-"""Every rule has a test that fails when the rule alone is broken."""
+"""Every Raft rule has a test that fails when a patch breaks only that rule."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 
 @pytest.mark.deep  # a fork for each patch
 @pytest.mark.timeout(600)
-def test_every_patch_is_killed_by_the_test_named_after_its_rule() -> None:
+def test_every_planted_bug_is_caught_by_the_test_for_the_rule_that_it_breaks() -> None:
     command = [sys.executable, "-m", "tests.core.patches"]
 
     run = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -29,7 +29,7 @@ def test_every_patch_is_killed_by_the_test_named_after_its_rule() -> None:
     ],
     ids=["breaks-the-program", "does-not-parse", "is-out-of-date", "breaks-nothing"],
 )
-def test_an_invalid_or_harmless_patch_is_not_reported_as_killed(old: str, new: str) -> None:
+def test_an_invalid_or_harmless_patch_is_not_reported_as_a_caught_bug(old: str, new: str) -> None:
     patch = f"Patch('huffleraft.core.election', {old!r}, {new!r})"
     program = f"from tests.core.patches import *; print(verdict('figure_3_1', 'rv_2', ({patch},)))"
 

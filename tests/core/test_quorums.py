@@ -1,4 +1,4 @@
-"""Tests of `who_may_be_missed`, which must consider every configuration that may still apply."""
+"""Tests of the helper that finds the nodes which a cluster can lose without losing its quorum."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from tests.core.quorums import who_may_be_missed
 
 
-def test_a_configuration_that_exists_only_in_a_message_is_taken_into_account() -> None:
+def test_a_node_is_needed_for_a_quorum_even_if_its_configuration_is_only_in_a_message() -> None:
     cluster = CoreCluster(3)
     cluster.expire("n2", Timer.STICKINESS)
     cluster.campaign("n1")

@@ -1,4 +1,4 @@
-"""Each golden script must produce exactly the output that is in its file.
+"""Each golden script (a scenario with its expected output) must still produce that output.
 
 `pytest tests/core/test_scripts.py --rewrite` records the output again. Commit the result only if
 you can explain every changed line.
@@ -15,7 +15,9 @@ SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.txt"))
 
 
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda path: path.stem)
-def test_script(script: Path, request: pytest.FixtureRequest) -> None:
+def test_a_golden_script_produces_its_recorded_output(
+    script: Path, request: pytest.FixtureRequest
+) -> None:
     actual = run_script(script.read_text("utf-8"))
 
     if request.config.getoption("--rewrite"):
@@ -36,5 +38,5 @@ def test_in_figure_8_an_entry_is_on_a_majority_and_is_then_overwritten() -> None
     assert (committed.index, committed.term) == (2, 3)
 
 
-def test_the_scripts_are_found() -> None:
+def test_at_least_60_golden_scripts_are_collected() -> None:
     assert len(SCRIPTS) >= 60

@@ -1,6 +1,10 @@
-"""Tests of leadership transfer (§3.10).
+"""Tests of leadership transfer.
 
-n1 leads n1, n2 and n3 in term 2. Entry 2:2 is its no-op.
+Unless a test says otherwise, n1 is the leader of n1, n2 and n3 in term 2, and its no-op is at index
+2. The *target* is the server that is meant to become leader.
+
+A prefix in a test's name cites the rule that it checks: `test_3_10_` is section 3.10 of the Raft
+dissertation. docs/generated/rules.md states each rule.
 """
 
 from __future__ import annotations
@@ -64,7 +68,7 @@ def transfer_to(to: NodeId | None = None, *, ref: int = 9) -> TransferRequested:
 
 
 def outcomes(effects: tuple[Effect, ...], ref: int = 9) -> list[Outcome]:
-    """Return the outcomes of the replies to request *ref*."""
+    """Return the outcomes that *effects* report for the client request with the id *ref*."""
     return [one.outcome for one in effects if isinstance(one, Reply) and one.ref == ref]
 
 
@@ -80,7 +84,7 @@ def transfer(server: Server) -> Transfer | None:
 
 
 def with_proposal() -> Server:
-    """Return n1 with a pending command: ref 1, entry 3:2, which only n1 has stored."""
+    """Return the leader n1 with an unreplicated command at index 3, whose request id is 1."""
     return durable(take(ready(), ClientRequested(((1, b"x"),)))[0])
 
 
@@ -92,7 +96,7 @@ def transferring() -> Server:
 # Choosing the target.
 
 
-def test_3_10_an_up_to_date_target_is_sent_timeout_now_immediately() -> None:
+def test_3_10_an_up_to_date_transfer_target_is_sent_timeout_now_immediately() -> None:
     server, effects = take(ready(), transfer_to("n3"))
 
     assert sent(effects) == [TimeoutNow("n1", 2)]
@@ -102,7 +106,7 @@ def test_3_10_an_up_to_date_target_is_sent_timeout_now_immediately() -> None:
     assert outcomes(effects) == []
 
 
-def test_3_10_a_lagging_target_is_sent_timeout_now_once_it_has_caught_up() -> None:
+def test_3_10_a_lagging_transfer_target_is_sent_timeout_now_once_it_has_caught_up() -> None:
     server, effects = take(with_proposal(), transfer_to("n3"))
     assert timeout_nows(effects) == 0
 
@@ -113,7 +117,7 @@ def test_3_10_a_lagging_target_is_sent_timeout_now_once_it_has_caught_up() -> No
     assert timeout_nows(effects, "n3") == 1
 
 
-def test_3_10_timeout_now_waits_until_every_proposal_has_its_reply() -> None:
+def test_3_10_timeout_now_is_delayed_until_every_pending_command_is_answered() -> None:
     server, _ = take(ready(), ClientRequested(((1, b"x"),)))
     server, _ = take(server, transfer_to("n2"))
 
@@ -128,7 +132,7 @@ def test_3_10_timeout_now_waits_until_every_proposal_has_its_reply() -> None:
     assert transfer(server) == Transfer(9, "n2", told=True)
 
 
-def test_3_10_replies_to_clients_come_before_timeout_now() -> None:
+def test_3_10_a_leader_replies_to_its_clients_before_it_sends_timeout_now() -> None:
     _, effects = acked(take(with_proposal(), transfer_to("n2"))[0], 3, "n2")
 
     kinds = [type(one).__name__ for one in effects]
@@ -145,7 +149,7 @@ def test_3_10_timeout_now_is_sent_only_once() -> None:
     assert transfer(server) == Transfer(9, "n2", told=True)
 
 
-def test_3_10_the_default_target_is_the_voter_with_the_longest_log() -> None:
+def test_3_10_by_default_leadership_is_transferred_to_the_voter_with_the_longest_log() -> None:
     behind, _ = acked(with_proposal(), 3, "n3")
 
     server, effects = take(behind, transfer_to())
@@ -154,7 +158,7 @@ def test_3_10_the_default_target_is_the_voter_with_the_longest_log() -> None:
     assert timeout_nows(effects, "n3") == 1
 
 
-def test_3_10_a_silent_peer_is_never_the_target() -> None:
+def test_3_10_leadership_is_never_transferred_to_an_unresponsive_peer() -> None:
     server = ready()
     for _ in range(2):
         server, _ = acked(server, 2, "n3")
@@ -165,7 +169,7 @@ def test_3_10_a_silent_peer_is_never_the_target() -> None:
     assert outcomes(effects) == [Rejected(Reason.TARGET_BEHIND, "n1")]
 
 
-def test_3_10_a_peer_that_has_not_had_time_to_respond_can_be_the_target() -> None:
+def test_3_10_leadership_can_be_transferred_to_a_peer_that_has_not_had_time_to_respond() -> None:
     server, _ = take(ready(), TimerExpired(Timer.CHECK_QUORUM))
 
     assert transfer(take(server, transfer_to("n2"))[0]) == Transfer(9, "n2", told=True)
@@ -178,7 +182,7 @@ def test_3_10_a_new_leader_does_not_transfer_to_a_peer_that_it_has_not_heard_fro
     assert transfer(take(server, transfer_to())[0]) == Transfer(9, "n2", told=True)
 
 
-def test_3_10_a_target_that_lags_too_far_is_rejected() -> None:
+def test_3_10_a_leadership_transfer_to_a_peer_that_lags_too_far_is_rejected() -> None:
     server = ready(Limits(promotion_lag=1))
     for ref, index in ((1, 3), (2, 4)):
         server = durable(take(server, ClientRequested(((ref, b"x"),)))[0])
@@ -191,7 +195,7 @@ def test_3_10_a_target_that_lags_too_far_is_rejected() -> None:
     assert transfer(take(server, transfer_to("n2"))[0]) == Transfer(9, "n2")
 
 
-def test_3_10_a_target_that_is_receiving_a_snapshot_is_rejected() -> None:
+def test_3_10_a_leadership_transfer_to_a_peer_that_is_receiving_a_snapshot_is_rejected() -> None:
     server = leader("1:1", "2:1", "3:1", term=1, commit=3, limits=Limits(trailing_entries=0))
     server, _ = acked(server, 4, "n3")
     server, _ = take(server, SnapshotTaken(4))
@@ -203,7 +207,7 @@ def test_3_10_a_target_that_is_receiving_a_snapshot_is_rejected() -> None:
     assert transfer(take(server, transfer_to())[0]) == Transfer(9, "n3", told=True)
 
 
-def test_3_10_learners_non_members_and_the_leader_are_invalid_targets() -> None:
+def test_3_10_leadership_cannot_be_transferred_to_a_learner_a_non_member_or_the_leader() -> None:
     for server, to in ((with_learner(), "n4"), (ready(), "n9"), (ready(), "n1")):
         _, effects = take(server, transfer_to(to))
 
@@ -302,7 +306,7 @@ def test_3_10_a_transfer_fails_if_the_leader_is_deposed_before_sending_timeout_n
     assert outcomes(effects, 1) == [Unknown("n3")]
 
 
-def test_3_10_a_transfer_that_expires_leaves_the_leader_in_office() -> None:
+def test_3_10_a_leader_keeps_leading_if_its_leadership_transfer_times_out() -> None:
     waiting, _ = take(with_proposal(), transfer_to("n2"))
 
     server, effects = take(waiting, TimerExpired(Timer.TRANSFER))
@@ -324,7 +328,7 @@ def test_3_10_a_transfer_that_expires_after_timeout_now_has_an_unknown_outcome()
     assert outcomes(effects, 2) == [Unknown(None)]
 
 
-def test_3_10_losing_the_quorum_makes_the_outcome_unknown_only_after_timeout_now() -> None:
+def test_3_10_on_quorum_loss_a_transfers_outcome_is_unknown_only_if_timeout_now_was_sent() -> None:
     def deposed(server: Server) -> list[Outcome]:
         server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
         server, effects = take(server, TimerExpired(Timer.CHECK_QUORUM))
@@ -337,7 +341,7 @@ def test_3_10_losing_the_quorum_makes_the_outcome_unknown_only_after_timeout_now
     ]
 
 
-def test_3_10_a_leader_that_halts_replies_to_its_pending_transfer() -> None:
+def test_3_10_a_leader_that_halts_answers_its_pending_transfer_request() -> None:
     failed = StorageFailed("no such disk")
 
     assert outcomes(take(transferring(), failed)[1]) == [Unknown(None)]
@@ -354,12 +358,12 @@ def test_3_10_a_stale_transfer_timer_is_ignored() -> None:
 
 
 def targets_request(*, term: int, source: NodeId = "n2") -> RequestVoteRequest:
-    """Return the vote request of a transfer's target."""
+    """Return the vote request that a server sends after it has received TimeoutNow."""
     return RequestVoteRequest(source, term, at("2:2"), leadership_transfer=True)
 
 
 def following() -> Server:
-    """Return n1 just after an append from n2, the leader of term 2."""
+    """Return n1 just after an AppendEntries from n2, the leader of term 2."""
     return durable(receive(follower("1:1", term=1), append("1:1", "2:2", term=2))[0])
 
 
@@ -414,7 +418,7 @@ def test_3_10_a_non_voter_ignores_timeout_now() -> None:
         assert receive(server, TimeoutNow("n1", 2)) == (server, ())
 
 
-def test_3_10_a_target_that_loses_its_election_retries_with_a_pre_vote() -> None:
+def test_3_10_a_transfer_target_that_loses_its_election_retries_with_a_pre_vote() -> None:
     server = durable(receive(following(), TimeoutNow("n2", 2))[0])
 
     server, effects = take(server, TimerExpired(Timer.ELECTION))
@@ -427,7 +431,7 @@ def test_3_10_a_target_that_loses_its_election_retries_with_a_pre_vote() -> None
 # On the other servers.
 
 
-def test_3_10_a_sticky_follower_votes_for_the_target_of_a_transfer() -> None:
+def test_3_10_a_follower_with_a_live_leader_still_votes_for_a_transfer_target() -> None:
     for server in (following(), follower("1:1", "2:2", term=2, sticky=True)):
         new, effects = receive(server, targets_request(term=3, source="n3"))
 
@@ -435,7 +439,7 @@ def test_3_10_a_sticky_follower_votes_for_the_target_of_a_transfer() -> None:
         assert new.vote == Vote(3, "n3")
 
 
-def test_3_10_a_sticky_follower_ignores_ordinary_vote_requests() -> None:
+def test_3_10_a_follower_with_a_live_leader_ignores_vote_requests_outside_a_transfer() -> None:
     server = following()
 
     assert receive(server, ask("9:2", term=3, source="n3")) == (server, ())
@@ -461,7 +465,7 @@ def test_3_10_a_transfer_vote_request_from_an_earlier_term_is_rejected() -> None
     assert sent(effects) == [RequestVoteResponse("n1", 5, vote_granted=False)]
 
 
-def test_3_10_the_target_requests_votes_only_after_its_own_vote_is_durable() -> None:
+def test_3_10_a_transfer_target_requests_votes_only_after_its_own_vote_is_durable() -> None:
     _, effects = receive(following(), TimeoutNow("n2", 2))
 
     assert [one.after for one in effects if isinstance(one, Send)] == [2, 2]

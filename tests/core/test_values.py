@@ -22,7 +22,7 @@ def test_equal_servers_hash_alike_and_survive_pickling() -> None:
     assert pickle.loads(pickle.dumps(one)) == one
 
 
-def test_the_cores_replace_matches_dataclasses_replace() -> None:
+def test_the_custom_replace_function_matches_dataclasses_replace() -> None:
     server = leader("1:1", "2:1", term=1)
 
     ours = replace(server, role=Follower("n2"), commit_index=1)
@@ -62,7 +62,7 @@ def test_a_pickled_log_does_not_include_truncated_entries() -> None:
     assert len(pickle.dumps(log.truncated(2))) < len(pickle.dumps(log))
 
 
-def test_a_log_shares_its_storage_with_the_first_append_and_copies_it_for_a_second() -> None:
+def test_appending_twice_to_the_same_log_copies_its_entries_only_the_second_time() -> None:
     log = Log(entries=entries("1:1", "2:1"))
 
     tip = log.append(entries("3:1"))

@@ -1,4 +1,8 @@
-"""The driver keeps each obligation, or names the one that the host breaks."""
+"""The driver meets each obligation of a host program, or reports the one that its caller broke.
+
+A prefix in a test's name cites the rule that it checks: `test_o1_` is obligation O1 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 import math
 from contextlib import contextmanager
@@ -52,7 +56,7 @@ def breaks(obligation):
     assert raised.value.obligation == obligation
 
 
-def test_o1_a_step_inside_a_step_is_refused():
+def test_o1_a_reentrant_call_to_the_driver_is_rejected():
     observer = SimpleNamespace(recovered=lambda *_: None, stepped=lambda *_: driver.tick(1))
     driver = follower(observer=observer)
     with breaks("O1"):
@@ -78,7 +82,7 @@ def test_o1_results_stay_in_order_when_they_are_consumed_reentrantly():
     assert applied == [b"a", b"b", b"c"]
 
 
-def test_o1_a_snapshot_cannot_include_a_command_that_the_embedder_has_not_applied():
+def test_o1_a_snapshot_cannot_include_a_command_that_the_application_has_not_applied():
     replica, _ = sole_leader()
     replica.propose(b"a", 0)
     flush(replica)
@@ -109,7 +113,7 @@ def test_o2_only_one_batch_is_in_flight_and_later_writes_form_the_next_batch():
         driver.handle(core.Persisted(3), 0.7)
 
 
-def test_o2_a_replica_refuses_a_write_that_is_reported_twice():
+def test_o2_a_replica_rejects_a_second_completion_of_the_same_disk_write():
     replica = Replica("n1", b"", 0, members=THREE)
     replica.written(write := replica.next_write(), 0)
     with breaks("O2"):
@@ -126,7 +130,7 @@ def test_o3_a_vote_is_sent_only_when_it_is_durable():
     assert driver.deadline <= 0.7
 
 
-def test_o3_held_messages_beyond_the_limit_are_dropped():
+def test_o3_messages_are_dropped_if_too_many_are_waiting_for_a_disk_write():
     driver = follower(max_held=2)
     for _ in range(5):
         driver.handle(VOTE_REQUEST, 0.7)
@@ -134,14 +138,14 @@ def test_o3_held_messages_beyond_the_limit_are_dropped():
     assert len(messages(driver)) == 2
 
 
-def test_o4_an_expired_timer_is_delivered_before_the_event():
+def test_o4_an_expired_timer_fires_before_an_incoming_message_is_handled():
     sticky, expired = follower(), follower()
     sticky.handle(VOTE_REQUEST, 0.59)
     expired.handle(VOTE_REQUEST, 0.6)
     assert (sticky.server.current_term, expired.server.current_term) == (1, 2)
 
 
-def test_o4_an_expired_timer_is_delivered_before_a_completed_write():
+def test_o4_an_expired_timer_fires_before_a_completed_write_is_handled():
     events = []
     observer = SimpleNamespace(recovered=lambda *_: None, stepped=lambda *a: events.append(a[1]))
     driver = follower(observer=observer)
@@ -152,7 +156,7 @@ def test_o4_an_expired_timer_is_delivered_before_a_completed_write():
 
 
 @pytest.mark.parametrize("time", [0.4, math.nan, math.inf])
-def test_o4_time_must_move_forwards(time):
+def test_o4_the_driver_rejects_an_invalid_time_and_a_timer_event_from_its_caller(time):
     driver = follower()
     driver.tick(0.5)
     with breaks("O4"):
@@ -163,14 +167,14 @@ def test_o4_time_must_move_forwards(time):
 
 
 @pytest.mark.parametrize("may_hold_lease, deadline", [(True, 0.7), (False, 0.3)])
-def test_o5_stickiness_ends_early_only_if_the_lost_leader_holds_no_lease(may_hold_lease, deadline):
+def test_o5_a_lost_leader_is_given_up_early_only_if_it_holds_no_lease(may_hold_lease, deadline):
     driver = follower()
     driver.handle(core.Received(core.AppendEntriesRequest("n2", 1, core.ORIGIN, (), 0)), 0.1)
     driver.leader_disconnected(0.1, may_hold_lease=may_hold_lease)
     assert driver.deadline == pytest.approx(deadline)
 
 
-def test_o6_a_ref_cannot_be_reused_while_its_request_is_outstanding():
+def test_o6_a_request_id_cannot_be_reused_while_its_request_is_outstanding():
     driver = Driver(DiskImage.new("n1", {"n1": "a"}).next_boot(), 0)
     driver.tick(0)
     driver.written(driver.next_batch())
@@ -183,7 +187,7 @@ def test_o6_a_ref_cannot_be_reused_while_its_request_is_outstanding():
     driver.handle(core.ReadRequested((7,)), 0)
 
 
-def test_o6_no_packet_leaves_before_the_boot_number_is_durable():
+def test_o6_no_packet_is_sent_before_the_restart_counter_is_durable():
     replica = Replica("n1", b"", 0, members=THREE)
     write = replica.next_write()
     replica.tick(2)
@@ -193,7 +197,7 @@ def test_o6_no_packet_leaves_before_the_boot_number_is_durable():
     assert [address for address, _ in replica.outgoing()] == ["b", "c"]
 
 
-def test_o6_the_boot_is_incremented_and_a_journal_belongs_to_one_node():
+def test_o6_a_restart_increments_the_restart_counter_and_rejects_another_nodes_journal():
     _, journal = sole_leader(sole_leader()[1])
     assert decode_journal(journal).boot == 2
     for node_id, cluster in (("n2", ""), ("n1", "another")):
@@ -241,7 +245,7 @@ def test_o7_a_halted_driver_sends_no_messages_and_starts_no_writes():
         driver.handle(VOTE_REQUEST, 9)
 
 
-def test_o7_a_replica_answers_every_request_and_then_halts():
+def test_o7_after_a_failed_write_a_replica_answers_every_request_and_then_halts():
     replica, _ = sole_leader()
     first = replica.propose(b"a", 0)
     replica.next_write()

@@ -1,4 +1,8 @@
-"""The deadlines and the durations of the core's timers."""
+"""The deadlines and the durations of the core's timers.
+
+A prefix in a test's name cites the rule that it checks: `test_o4_` is obligation O4 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 import pytest
 
@@ -31,7 +35,7 @@ def test_o4_a_timer_that_is_reset_or_cancelled_loses_its_old_deadline():
     assert timers.earliest == 20.4
 
 
-def test_o5_election_timeouts_are_random_and_stickiness_lasts_for_their_minimum():
+def test_o5_election_timeouts_are_random_and_leader_stickiness_lasts_for_their_minimum():
     timing = Timing(election_min=0.5, election_max=0.7, clock_drift=0.2)
     assert {one: timing.duration(one, lambda low, high: (low + high) / 2) for one in Timer} == {
         Timer.ELECTION: 0.6,

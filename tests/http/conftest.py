@@ -1,4 +1,4 @@
-"""Fixtures for the HTTP tests: each parser in turn, and a node to send requests to."""
+"""Fixtures for the HTTP tests: each HTTP parser in turn, and a node to send requests to."""
 
 import pytest
 

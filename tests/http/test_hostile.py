@@ -13,7 +13,7 @@ import pytest
 
 from tests.cli.nodes import alone, ask, stop
 from tests.http.documented import operations
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 EXAMPLES = 100
 
@@ -48,7 +48,7 @@ def test_a_node_gives_no_answer_that_its_page_does_not_know(tmp_path: Path) -> N
             check=False,
         )
 
-        with told_how_to_repeat("make hostile"):
+        with seed_on_failure("make hostile"):
             assert attack.returncode == 0, f"{attack.stdout}\n{attack.stderr}"
         attacked = len(operations()) - 2  # all but the page itself and watches
         assert f"Tested: {attacked}" in attack.stdout, attack.stdout

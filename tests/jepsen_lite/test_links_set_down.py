@@ -40,7 +40,7 @@ from jepsen_lite.verdict import Verdict
 from jepsen_lite.verdicts.record import HISTORY
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from tests.namespaces import ROOT, run_in_namespaces
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 PATIENCE = 40.0
 CHANGES = 40
@@ -78,7 +78,7 @@ done
 def test_nodes_in_namespaces_stay_linearizable_while_links_are_down(tmp_path: Path) -> None:
     again = f".venv/bin/python -m pytest -s {Path(__file__).relative_to(ROOT)}"
     itself = ("-m", "tests.jepsen_lite.test_links_set_down", str(tmp_path), str(SEED))
-    with told_how_to_repeat(again):
+    with seed_on_failure(again):
         told = run_in_namespaces(*itself, setup=LINKS, hosts=HOSTS)
     print(told)  # noqa: T201  # what happened, for who wants to see it
 

@@ -1,4 +1,8 @@
-"""A client's stamped writes, repeated, delayed and reordered as a network may."""
+"""Writes in a client session run exactly once, even if duplicated, delayed or reordered.
+
+A prefix in a test's name cites the rule that it checks: `test_6_3_` is section 6.3 of the Raft
+dissertation. docs/generated/rules.md states each rule.
+"""
 
 from hypothesis import given
 from hypothesis import strategies as st

@@ -19,7 +19,7 @@ from huffleraft.errors import StateNotSaved
 from huffleraft.machine.commands import Register, SessionStamp
 from huffleraft.machine.format import encode
 from tests.kv.memory_rows import Copied, MemoryRows
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 SESSION = 2
 """The session that every replica has."""
@@ -104,5 +104,5 @@ def for_many_seeds(check: Callable[[Random], Any], count: int, test: str) -> Non
             except Exception as error:
                 raise AssertionError(f"case {number} failed: {error!r}") from error
 
-    with told_how_to_repeat(f".venv/bin/python -m pytest -m '' '{test}'"):
+    with seed_on_failure(f".venv/bin/python -m pytest -m '' '{test}'"):
         anyio.run(run)

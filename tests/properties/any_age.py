@@ -43,7 +43,7 @@ class AnyAge(AnySchedule):
     """A cluster whose network can redeliver any message."""
 
     def past(self, kind: type[Message], *, earlier: bool) -> list[Packet]:
-        """Return old messages of *kind* to running nodes, except heartbeats.
+        """Return the past messages of *kind* that can be redelivered to a running node.
 
         With *earlier*, return only those from before the receiver's term.
         """
@@ -59,7 +59,7 @@ class AnyAge(AnySchedule):
 
     @precondition(lambda self: self.cluster.gone)
     @rule(kind=KIND, earlier=st.booleans(), picks=st.lists(SOME, min_size=1, max_size=4))
-    def hear_the_past(self, kind: type[Message], earlier: bool, picks: list[int]) -> None:
+    def redeliver_old_messages(self, kind: type[Message], earlier: bool, picks: list[int]) -> None:
         """Some old messages are delivered again, possibly only those of earlier terms."""
         for pick in picks:
             if past := self.past(kind, earlier=earlier):
@@ -67,7 +67,7 @@ class AnyAge(AnySchedule):
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), count=st.integers(1, 3))
     def work(self, pick: int, start: int, length: int, count: int) -> None:
-        """A leader accepts some commands, each of which settles on one side of a partition."""
+        """A leader accepts some commands, and replicates each within one side of a partition."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -77,7 +77,7 @@ class AnyAge(AnySchedule):
 
     @rule(pick=NODE, count=st.integers(2, 4), lost=SOME)
     def skip(self, pick: int, count: int, lost: int) -> None:
-        """One of a leader's appends is lost. The others arrive, but are not durable yet."""
+        """One AppendEntries is lost. The others arrive, but are not yet written to disk."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -92,7 +92,7 @@ class AnyAge(AnySchedule):
         self.cluster_is_safe()
 
     @rule(turns=st.lists(TURN, min_size=1, max_size=4))
-    def rise(self, turns: list[tuple[int, int, int, int]]) -> None:
+    def rotate_leaders(self, turns: list[tuple[int, int, int, int]]) -> None:
         """Nodes are elected in turn, each by its side of a partition, and accept some commands.
 
         At each stage the candidate first receives old responses, and possibly a read.
@@ -109,7 +109,7 @@ class AnyAge(AnySchedule):
                     self.pass_on(side, AppendEntriesRequest)
 
     def elect_slowly(self, node: NodeId, side: set[NodeId], *, read: bool) -> None:
-        """Let *node* campaign on its *side*, one exchange of messages at a time."""
+        """Let *node* campaign among the nodes of *side*, one exchange of messages at a time."""
         for one in sorted(side):
             self.cluster.expire(one, Timer.STICKINESS)
         self.cluster.campaign(node)
@@ -157,7 +157,7 @@ class AnyOldRequests(AnyAge):
 
     @rule(pick=NODE, read=st.booleans())
     def repeat_old_requests(self, pick: int, read: bool) -> None:
-        """A leader's last appends of earlier terms arrive again. A read may precede the replies."""
+        """Redeliver a leader's appends from its earlier terms, and possibly send it a read."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -176,10 +176,10 @@ class AnyOldRequests(AnyAge):
 
 
 class AnyReturn(AnySnapshots):
-    """A cluster in which partitioned servers return with a divergent log."""
+    """A cluster in which a partitioned server reconnects with a divergent log."""
 
     @rule(pick=NODE, more=st.integers(1, 6), fewer=st.integers(1, 3))
-    def linger(self, pick: int, more: int, fewer: int) -> None:
+    def reconnect_old_leader(self, pick: int, more: int, fewer: int) -> None:
         """An isolated leader accepts *more* commands; its successor accepts *fewer* and compacts.
 
         The old leader then reconnects, and is sent a snapshot that may end before its log does.

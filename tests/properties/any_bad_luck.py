@@ -1,8 +1,8 @@
 """Schedules with slow or failing disks, in which the most important messages are lost.
 
-In the other machines, one side of a partition works well. Here one disk stalls, a candidate enters
-a term that no other server learns of, two leaders diverge, and responses are lost. At the end, a
-leader that receives nothing must step down.
+In the other Hypothesis state machines, one side of a partition works well. Here one disk stalls, a
+candidate enters a term that no other server learns of, two leaders diverge, and responses are lost.
+At the end, a leader that receives nothing must step down.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _ROUNDS = 12
 
 
 class AnyBadLuck(AnySnapshots):
-    """A cluster that is never entirely healthy."""
+    """A cluster with stalled or broken disks, failed elections and lost responses."""
 
     def settle_but(self, idle: NodeId, side: set[NodeId]) -> None:
         """Let the nodes of *side* exchange messages, while the disk of *idle* is stalled."""
@@ -60,7 +60,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE)
     def break_a_disk(self, pick: int) -> None:
-        """A write fails, with all later ones. The node restarts from what is on its disk."""
+        """A node's disk fails, so its pending writes are lost. The node then restarts."""
         node = self.node(pick)
         self.cluster.event(node, StorageFailed("it is full of holes"))
         if self.cluster.halted.pop(node, None):
@@ -70,7 +70,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, crash=st.booleans())
     def save(self, pick: int, crash: bool) -> None:
-        """A node's state machine becomes durable, and power may then fail."""
+        """A node saves its state machine to disk, and may then crash."""
         node = self.node(pick)
         if self.restored(node):
             self.cluster.save_machine(node)
@@ -79,7 +79,7 @@ class AnyBadLuck(AnySnapshots):
             self.cluster.restart(node)
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), hears=st.booleans())
-    def stand_in_vain(self, pick: int, start: int, length: int, hears: bool) -> None:
+    def lose_election(self, pick: int, start: int, length: int, hears: bool) -> None:
         """A node enters a new term, but its vote requests or the responses are lost."""
         node = self.node(pick)
         side = {node, *self.side(start, length)}
@@ -97,7 +97,7 @@ class AnyBadLuck(AnySnapshots):
                     self.cluster.deliver(packet)
 
     @rule(pick=NODE, count=st.integers(1, 9), heard=st.integers(0, 3))
-    def lose_answers(self, pick: int, count: int, heard: int) -> None:
+    def lose_responses(self, pick: int, count: int, heard: int) -> None:
         """A leader's commands reach all peers, but only the last few responses arrive."""
         leader = self.some_leader(pick)
         if leader is None:
@@ -116,8 +116,12 @@ class AnyBadLuck(AnySnapshots):
             self.cluster.lose(packet)
 
     @rule(pick=NODE, more=st.integers(1, 5), fewer=st.integers(0, 2), commits=st.booleans())
-    def go_separate_ways(self, pick: int, more: int, fewer: int, commits: bool) -> None:
-        """An isolated leader accepts *more* commands, its successor *fewer*; then it campaigns."""
+    def diverge_logs(self, pick: int, more: int, fewer: int, commits: bool) -> None:
+        """Make the logs of two leaders diverge, and then let the old leader campaign.
+
+        The old leader accepts *more* commands while it is isolated, and the new one accepts
+        *fewer*.
+        """
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -146,9 +150,9 @@ class AnyBadLuck(AnySnapshots):
             self.cluster.event(node, ClientRequested(tuple((ref, b"%d" % ref) for ref in refs)))
 
     def finish(self) -> None:
-        """Heal the cluster, then drop all messages to the leader.
+        """Heal the cluster, drop all messages to the leader, and check that it steps down.
 
-        Its heartbeats keep the followers sticky, so it must step down on its own.
+        The followers still get its heartbeats, so they will not elect another leader until it does.
         """
         super().finish()
         deaf = next(node for node in self.cluster.running if self.leads(node))
@@ -165,6 +169,6 @@ class AnyBadLuck(AnySnapshots):
 
 
 class AnyBadLuckOfBatches(AnyBadLuck):
-    """The same, with several appends in flight and small byte limits."""
+    """`AnyBadLuck` with several AppendEntries requests in flight and small byte limits."""
 
     limits = AnyScheduleOfBatches.limits

@@ -33,7 +33,7 @@ CHANGE = st.sampled_from(["learn", "learn", "promote", "promote", "remove", "dem
 
 
 def forced(change: str) -> bool:
-    """Whether to force *change*, since the most interesting changes put the quorum at risk."""
+    """Whether to request *change* with `force`, which skips the check for a live quorum."""
     return change != "demote"
 
 
@@ -55,7 +55,7 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, change=CHANGE, which=NODE, start=NODE, length=st.integers(2, 5))
     def reconfigure(self, pick: int, change: str, which: int, start: int, length: int) -> None:
-        """A leader is asked for a change, which settles on one side of a partition."""
+        """A leader is asked for a membership change, and reaches only one side of a partition."""
         leader, other = self.some_leader(pick), self.node(which)
         if leader is None:
             return
@@ -67,8 +67,10 @@ class AnyMembership(AnySnapshots):
         self.cluster.stabilize(side)
 
     @rule(pick=NODE, change=CHANGE, which=NODE, start=NODE, length=st.integers(2, 5))
-    def usurp(self, pick: int, change: str, which: int, start: int, length: int) -> None:
-        """A node is elected by one side of a partition, and is asked for a change at once."""
+    def win_and_reconfigure(
+        self, pick: int, change: str, which: int, start: int, length: int
+    ) -> None:
+        """One side of a partition elects a leader, which at once changes the membership."""
         node = self.node(pick)
         side = {node, *self.side(start, length)}
         for one in sorted(side):
@@ -88,9 +90,9 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, change=CHANGE, which=NODE, survive=st.integers(0, 2))
     def change_alone(self, pick: int, change: str, which: int, survive: int) -> None:
-        """A leader loses power before a change reaches any peer. It may be on the disk."""
+        """A leader crashes before a membership change reaches any peer, but may have stored it."""
         leader = self.some_leader(pick)
-        if leader is None or (change == "promote" and not self.teach(leader)):
+        if leader is None or (change == "promote" and not self.add_learners(leader)):
             return
         voters, learners = self.changed(leader, change, self.node(which))
         self.cluster.configure(leader, voters, learners, force=forced(change))
@@ -106,13 +108,13 @@ class AnyMembership(AnySnapshots):
         Only then can a majority of the new voters be disjoint from a majority of the old ones.
         """
         leader = self.some_leader(pick)
-        if leader is None or not (others := self.teach(leader)):
+        if leader is None or not (others := self.add_learners(leader)):
             return
         stays = set() if kept is None else {self.node(kept)} - others
         self.cluster.configure(leader, others | stays, force=True)
         self.cluster.stabilize({leader, *self.side(start, length)})
 
-    def teach(self, leader: NodeId) -> set[NodeId]:
+    def add_learners(self, leader: NodeId) -> set[NodeId]:
         """Add all non-voters as learners, and return them if *leader* still leads."""
         voters = set(self.cluster[leader].configuration.voters)
         others = set(self.cluster.nodes) - voters
@@ -137,7 +139,7 @@ class AnyMembership(AnySnapshots):
                 self.cluster.expire(node, Timer.STICKINESS)
 
     def changed(self, node: NodeId, change: str, other: NodeId) -> tuple[set[NodeId], set[NodeId]]:
-        """The voters and the learners that *node*'s configuration has after *change*."""
+        """Return the voters and learners that result from *change* to *node*'s configuration."""
         configuration = self.cluster[node].configuration
         voters, learners = set(configuration.voters), set(configuration.learners)
         match change:

@@ -1,8 +1,8 @@
-"""Schedules in which clients read from every node, with rounds and with leases.
+"""Schedules in which clients read from every node, using ReadIndex or leader leases.
 
 A read goes to a leader, a follower, or a deposed leader that does not know it yet, while leadership
-and membership change. `CoreCluster` keeps to the clock assumptions of O5. At the end, every read
-must have a reply, unless its node has crashed since.
+and membership change. `CoreCluster` never lets a lease outlast the followers' refusal to vote (rule
+O5). At the end, every read must have a reply, unless its node has crashed since.
 """
 
 from __future__ import annotations
@@ -61,15 +61,15 @@ class AnyReads(AnySchedule):
         self.ask_to_read(self.node(pick), lease=lease, crash=crash)
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), lease=LEASE)
-    def read_here(self, pick: int, start: int, length: int, lease: bool) -> None:
-        """A client reads from a node, and one side of a partition then settles."""
+    def read_in_partition(self, pick: int, start: int, length: int, lease: bool) -> None:
+        """A client reads from a node that can reach only one side of a partition."""
         node = self.node(pick)
         self.ask_to_read(node, lease=lease)
         self.cluster.stabilize({node, *self.side(start, length)})
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), lease=LEASE)
-    def read_from_the_past(self, pick: int, start: int, length: int, lease: bool) -> None:
-        """One side elects a new leader, which commits. Then a client reads from the old one."""
+    def read_from_old_leader(self, pick: int, start: int, length: int, lease: bool) -> None:
+        """A new leader commits a write behind a partition. Then a client reads from the old one."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -86,19 +86,19 @@ class AnyReads(AnySchedule):
         self.ask_to_read(leader, lease=lease)
 
     @rule(pick=NODE)
-    def hear_it_twice(self, pick: int) -> None:
-        """A node reads, a write commits, and it reads again, with duplicated read messages."""
+    def duplicate_read_messages(self, pick: int) -> None:
+        """A node serves a read before and after a write, with ReadIndex messages duplicated."""
         node, leader = self.node(pick), self.some_leader(pick)
         for _ in range(2):
             self.ask_to_read(node, lease=False)
             for _ in range(5):  # the request, the round, its responses, the response
-                self.pass_all_and_keep_words()
+                self.deliver_and_duplicate_reads()
             if leader is not None and self.leads(leader):
                 ref = self.cluster.new_ref()
                 self.cluster.event(leader, ClientRequested(((ref, b"%d" % ref),)))
                 self.cluster.stabilize(set(self.cluster.running) - {node})
 
-    def pass_all_and_keep_words(self) -> None:
+    def deliver_and_duplicate_reads(self) -> None:
         """Deliver all messages in flight, and keep a duplicate of each read index message."""
         words = (ReadIndexRequest, ReadIndexResponse)
         for node in self.cluster.running:
@@ -114,8 +114,8 @@ class AnyReads(AnySchedule):
         self.cluster.expire(self.node(pick), Timer.LEASE)
 
     @rule(pick=NODE, to=NODE, start=NODE, length=st.integers(2, 5))
-    def go_while_read(self, pick: int, to: int, start: int, length: int) -> None:
-        """A leader transfers leadership, on one side of a partition."""
+    def give_up_leadership(self, pick: int, to: int, start: int, length: int) -> None:
+        """A leader transfers leadership while it can reach only one side of a partition."""
         leader = self.some_leader(pick)
         if leader is not None:
             self.cluster.event(leader, TransferRequested(self.cluster.new_ref(), self.node(to)))
@@ -124,7 +124,7 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE, gone=NODE, start=NODE, length=st.integers(2, 5))
     def change_voters(self, pick: int, gone: int, start: int, length: int) -> None:
-        """A voter is demoted, or all nodes become voters again, on one side of a partition."""
+        """During a partition, a leader demotes a voter or makes all nodes voters again."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -162,7 +162,7 @@ class AnyReads(AnySchedule):
                 self.cluster.expire(node, Timer.ELECTION)
 
     def leader_of_all(self) -> NodeId | None:
-        """Return the leader, if all running nodes follow it and are its members."""
+        """Return the leader if every running node follows it and is in its configuration."""
         led = {self.cluster[node].leader for node in self.cluster.running}
         leader = led.pop() if len(led) == 1 else None
         if leader is None or leader not in self.cluster.running:

@@ -1,10 +1,10 @@
-"""A Hypothesis state machine that generates schedules for a cluster of cores.
+"""A Hypothesis state machine that generates schedules (sequences of events) for a Raft cluster.
 
 Uniformly random steps rarely reach the states that break Raft. So each rule is a step of a
-scenario: a node campaigns or proposes, one side of a partition settles, a message is duplicated, or
-power fails after the k-th effect. An append carries one entry, as in raft.tla, because large
-batches hide the rule of §3.6.2. A second machine uses batches of three, to test batches that are
-not full.
+scenario: a node campaigns or proposes, one side of a partition exchanges all its messages, a
+message is duplicated, or power fails partway through a step. An AppendEntries request carries one
+entry, as in raft.tla, because large batches hide bugs in committing entries of earlier terms
+(§3.6.2). A second machine uses batches of three, to test batches that are not full.
 
 The machine checks every step (`check_step` and the monitor), every state (`check_cluster`), and
 every read against the writes acknowledged before it. At the end, the healed cluster must make
@@ -59,7 +59,7 @@ SOME = st.integers(0, 30)
 
 
 class AnySchedule(RuleBasedStateMachine):
-    """A cluster of cores, and the events that Hypothesis can apply to it."""
+    """A cluster of Raft servers without I/O, and the events that Hypothesis can apply to it."""
 
     check_steps: ClassVar[bool] = True
     """If false, the invariants of single steps are skipped."""
@@ -80,7 +80,7 @@ class AnySchedule(RuleBasedStateMachine):
         self.start_cluster(size, self.limits)
 
     def start_cluster(self, size: int, limits: Limits, spares: int = 0) -> None:
-        """Create the cluster, with the checks that this machine asks for."""
+        """Create the cluster, with the checks that are enabled in the class attributes."""
         self.cluster = RecordedCluster(
             size, spares=spares, limits=limits, check_steps=self.check_steps
         )
@@ -90,17 +90,17 @@ class AnySchedule(RuleBasedStateMachine):
     # Selecting nodes and packets.
 
     def node(self, pick: int) -> NodeId:
-        """Return the node that *pick* selects."""
+        """Map the generated integer *pick* to a node."""
         ids = sorted(self.cluster.nodes)
         return ids[pick % len(ids)]
 
     def side(self, start: int, length: int) -> list[NodeId]:
-        """Return one side of a partition: neighbours on the ring of all nodes, at least two."""
+        """Return one side of a partition: at least two consecutive nodes, wrapping around."""
         size = len(self.cluster.nodes)
         return [self.node(start + step) for step in range(max(2, length % (size + 1)))]
 
     def packet(self, pick: int) -> Packet:
-        """Return the packet that *pick* selects, counted from the newest."""
+        """Map the generated integer *pick* to a message in flight, counting from the newest."""
         network = self.cluster.network
         return network[-1 - pick % len(network)]
 
@@ -161,13 +161,13 @@ class AnySchedule(RuleBasedStateMachine):
     @precondition(lambda self: self.cluster.network)
     @rule(pick=SOME, count=st.integers(1, 6))
     def lose(self, pick: int, count: int) -> None:
-        """Messages are lost."""
+        """The network drops some messages."""
         for _ in range(min(count, len(self.cluster.network))):
             self.cluster.lose(self.packet(pick))
 
     @rule(pick=NODE, writes=st.none() | st.integers(1, 2))
     def flush(self, pick: int, writes: int | None) -> None:
-        """A disk finishes its oldest writes."""
+        """A node's oldest pending disk writes complete."""
         self.cluster.flush(self.node(pick), writes)
 
     @rule(pick=NODE, survive=st.integers(0, 3))
@@ -178,7 +178,7 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(pick=NODE)
     def heartbeat(self, pick: int) -> None:
-        """A heartbeat is due."""
+        """A node's heartbeat timer expires."""
         self.cluster.expire(self.node(pick), Timer.HEARTBEAT)
 
     @rule(pick=NODE)
@@ -190,7 +190,7 @@ class AnySchedule(RuleBasedStateMachine):
 
     @invariant()
     def cluster_is_safe(self) -> None:
-        """The invariants between servers, disks and messages hold."""
+        """Check the invariants that span all servers, their disks and the messages in flight."""
         require(not self.cluster.halted, "NobodyHalts", "{}", self.cluster.halted)
         self.cluster.check()
 
@@ -247,7 +247,7 @@ class AnySchedule(RuleBasedStateMachine):
 
 
 class AnyScheduleOfBatches(AnySchedule):
-    """The same with batches, where one that is not full waits for the append in flight.
+    """`AnySchedule` with batching: a partial batch waits for the request in flight.
 
     A command has one or two bytes, so the byte limits are reached before the limit on appends. A
     peer that lacks committed entries gets larger batches.

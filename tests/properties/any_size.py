@@ -18,7 +18,7 @@ from tests.properties.any_transfers import AnyTransfers
 
 
 class AnySize(AnyTransfers, AnyReads):
-    """A cluster of any size, with the events of snapshots, members, transfers and reads."""
+    """A cluster of any size, with snapshots, membership changes, leadership transfers and reads."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -37,9 +37,9 @@ class AnySize(AnyTransfers, AnyReads):
 
     @rule(first=st.integers(0, 6))
     def turn(self, first: int) -> None:
-        """Shift the nodes that picks select, since the other rules reach only five of the seven."""
+        """Rotate the nodes, since the other rules choose among only the first five of seven."""
         self.first = first
 
     def node(self, pick: int) -> NodeId:
-        """Return the node that *pick* selects."""
+        """Map the generated integer *pick* to a node, after the rotation."""
         return super().node(self.first + pick)

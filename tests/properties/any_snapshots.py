@@ -1,7 +1,7 @@
 """Schedules in which snapshots are taken, sent and installed.
 
-This is a separate machine because its rules make the other scenarios rarer, and those find other
-bugs.
+This is a separate Hypothesis state machine, because adding these rules to `AnySchedule` would make
+its own scenarios rarer.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class AnySnapshots(AnySchedule):
 
     @initialize(size=st.sampled_from([3, 3, 5]), trailing=st.sampled_from([0, 1]))
     def found(self, size: int, trailing: int) -> None:
-        """Start with three or five nodes, which keep at most one entry that a snapshot covers."""
+        """Start with three or five nodes, which keep at most one old entry after compaction."""
         limits = replace(self.limits, trailing_entries=trailing)
         self.start_cluster(size, limits)
 
@@ -60,8 +60,8 @@ class AnySnapshots(AnySchedule):
         self.cluster.expire(leader, Timer.HEARTBEAT)
 
     @rule(pick=NODE)
-    def speak(self, pick: int) -> None:
-        """All snapshot streams are cut, and a leader exchanges heartbeats with every node."""
+    def send_heartbeats(self, pick: int) -> None:
+        """Abort all snapshot transfers, and let a leader exchange heartbeats with every node."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -81,7 +81,7 @@ class AnySnapshots(AnySchedule):
     @precondition(lambda self: self.streams())
     @rule(pick=SOME, arrives=st.sampled_from([0, 1, 1, 2]), survive=SURVIVE)
     def install(self, pick: int, arrives: int, survive: int | None) -> None:
-        """A stream is cut, or it arrives and power may then fail, with some writes completed.
+        """A snapshot transfer is aborted, or it completes and the receiver may then crash.
 
         A snapshot that has arrived may arrive again later.
         """
@@ -97,7 +97,7 @@ class AnySnapshots(AnySchedule):
     @precondition(lambda self: self.streams())
     @rule()
     def cut(self) -> None:
-        """Every stream is cut. None is retried before a leader's next heartbeat."""
+        """Abort all snapshot transfers. A leader retries them only at its next heartbeat."""
         for packet in self.streams():
             self.cluster.lose(packet)
 

@@ -1,9 +1,9 @@
 """Schedules with leadership transfers, membership changes and compaction.
 
-A leader is asked to transfer to a given node or to any. The transfer settles on one side of a
-partition, overlaps a command, or expires while TimeoutNow is in flight. At the end, every transfer
-must have one reply, unless its node has crashed since, and one more transfer must succeed in the
-healed cluster.
+A leader is asked to transfer leadership to a given node or to any. The transfer happens during a
+partition, overlaps a command, or times out while TimeoutNow is in flight. At the end, every
+transfer must have one reply, unless its node has crashed since, and one more transfer must succeed
+in the healed cluster.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class AnyTransfers(AnyMembership):
         self.wished: dict[Ref, tuple[NodeId, int]] = {}
 
     def ask(self, node: NodeId, to: int | None, crash: int | None = None) -> None:
-        """Ask *node* to transfer leadership to the node that *to* selects."""
+        """Ask *node* to transfer leadership. The generated integer *to* chooses the target."""
         ref = self.cluster.new_ref()
         self.wished[ref] = (node, self.cluster.nodes[node].boot)
         wish = TransferRequested(ref, None if to is None else self.node(to))
@@ -51,7 +51,7 @@ class AnyTransfers(AnyMembership):
 
     @rule(pick=NODE, to=TO, start=NODE, length=st.integers(2, 5))
     def hand_over(self, pick: int, to: int | None, start: int, length: int) -> None:
-        """A leader with a pending command transfers leadership, on one side of a partition."""
+        """During a partition, a leader with a pending command transfers leadership."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -61,7 +61,7 @@ class AnyTransfers(AnyMembership):
         self.cluster.stabilize({leader, *self.side(start, length)})
 
     @rule(pick=NODE, to=NODE)
-    def think_better_of_it(self, pick: int, to: int) -> None:
+    def transfer_to_demoted_node(self, pick: int, to: int) -> None:
         """TimeoutNow is delayed until its target has been demoted to a learner."""
         leader, successor = self.some_leader(pick), self.node(to)
         if leader is None or leader == successor:
@@ -85,7 +85,7 @@ class AnyTransfers(AnyMembership):
         self.cluster.expire(self.node(pick), Timer.TRANSFER)
 
     def finish(self) -> None:
-        """Expire all transfers, and check their replies. Then heal, and transfer once more."""
+        """Time out pending transfers and check their replies. Then heal, and transfer again."""
         for node in self.cluster.running:
             self.cluster.expire(node, Timer.TRANSFER)
         waiting = {

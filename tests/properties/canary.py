@@ -18,7 +18,7 @@ from tests.tools.known_bugs.catalogue import BUGS
 
 
 def main() -> int:
-    """Plant the bug, run the machine, and print the result."""
+    """Plant the bug, run the Hypothesis state machine, and print the result."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bug", choices=[*BUGS, "none"], metavar="BUG", help="a name, or none")
     parser.add_argument(

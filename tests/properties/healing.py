@@ -1,4 +1,4 @@
-"""Ends a schedule: all faults stop, and the cluster must then make progress.
+"""Ends a generated test run: all faults stop, and the cluster must then make progress.
 
 About half of the schedules heal in two stages. At first only a quorum runs, possibly after all
 nodes have lost power. That quorum must make progress on its own.

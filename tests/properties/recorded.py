@@ -36,7 +36,7 @@ LINEARIZABLE = "LinearizableHistory"
 
 
 class RecordedCluster(RecordingCluster):
-    """A cluster of cores that records a history, in which each client makes one request."""
+    """A Raft cluster that records a history of operations. Each client makes one request."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class RecordedCluster(RecordingCluster):
         super().__init__(size, spares=spares, limits=limits, check_steps=check_steps)
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Record the invocations in *event*, and then deliver it."""
+        """Record the client requests in *event* as invocations, and then deliver it."""
         match event:
             case ClientRequested(requests):
                 for ref, command in requests:
@@ -91,7 +91,7 @@ class RecordedCluster(RecordingCluster):
         )
 
     def judge(self, node: NodeId | None) -> None:
-        """Read every command's own key from the state machine of *node*, and check the history.
+        """Read the key that each command wrote from *node*, and check for linearizability.
 
         If *node* is None, the history is checked without these final reads.
         """

@@ -1,4 +1,4 @@
-"""The core passes all checks in the schedules that Hypothesis generates.
+"""The Raft core passes all checks in the event sequences that Hypothesis generates.
 
 The profiles `quick` and `ci` generate the same schedules on every machine. `make schedules` uses a
 new seed, which it prints, and runs many more with PROFILE=long. The variants marked `deep` run only
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.timeout(300 if ASKED_FOR <= 100 else 0)
 
 
 def schedules(count: int, *, steps: int = 40) -> settings:
-    """Return settings for *count* schedules: more in a long profile, fewer if derandomized."""
+    """Return Hypothesis settings for *count* examples, scaled for the active profile."""
     asked = count if ASKED_FOR == 100 else ASKED_FOR
     if settings().derandomize:
         asked = max(1, count * ASKED_FOR // 500)

@@ -1,4 +1,4 @@
-"""The generated schedules catch each planted bug, through the invariant that it violates.
+"""The Hypothesis state machines catch each planted bug, and report the expected invariant.
 
 Each case runs in its own process, because a bug must be planted before the core is imported.
 """
@@ -25,12 +25,12 @@ SOON = {"R21", "E20"}
 `make properties` runs all bugs, and the tests of scripts run one for each other machine.
 """
 
-RETOLD = {"C01", "a-request-of-any-size", "M11", "T08", "Q06b"}
+REPLAYED = {"C01", "a-request-of-any-size", "M11", "T08", "Q06b"}
 """The bugs whose printed counterexample must violate the same invariant when it is replayed."""
 
 CAUGHT = [
     pytest.param(
-        (bug.name, "--machine", check.machine, *["--retell"] * (bug.name in RETOLD)),
+        (bug.name, "--machine", check.machine, *["--retell"] * (bug.name in REPLAYED)),
         check.invariant,
         marks=[] if bug.name in SOON else [pytest.mark.deep],
     )
@@ -60,7 +60,7 @@ def name(value: object) -> str | None:
 
 
 def run_canary(canary: Arguments) -> str:
-    """Run *canary* and return its last line, which names the violated invariant."""
+    """Run `tests.properties.canary`. Return its last line, which names the violated invariant."""
     command = [sys.executable, "-m", "tests.properties.canary", *canary]
     run = subprocess.run(command, capture_output=True, text=True, check=False)
     output = f"{' '.join(command)}\n{run.stdout[-2000:]}{run.stderr[-2000:]}"

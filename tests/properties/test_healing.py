@@ -1,4 +1,4 @@
-"""Healing reports a cluster that cannot recover."""
+"""The progress check at the end of a test run fails if the cluster cannot recover."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from tests.properties.healing import heal
 
 
-def test_healing_fails_if_no_server_may_campaign() -> None:
+def test_the_progress_check_fails_if_no_server_may_campaign() -> None:
     cluster = CoreCluster(1, spares=3)
     del cluster.nodes["n1"]
 

@@ -10,7 +10,7 @@ from tests.properties.recorded import RecordedCluster
 
 
 def led() -> RecordedCluster:
-    """A cluster in which n1 leads."""
+    """Return a cluster whose leader is n1."""
     cluster = RecordedCluster(3)
     elect(cluster, "n1")
     cluster.stabilize()
@@ -18,14 +18,14 @@ def led() -> RecordedCluster:
 
 
 def elect(cluster: RecordedCluster, node: str) -> None:
-    """Expire the stickiness of every node, and let *node* campaign."""
+    """Make every node willing to vote, and let *node* campaign."""
     for one in cluster.running:
         cluster.expire(one, Timer.STICKINESS)
     cluster.campaign(node)
 
 
 def command(cluster: RecordedCluster) -> int:
-    """Send n1 a client's command, and return its ref."""
+    """Send n1 a client's command, and return the request's id."""
     ref = cluster.new_ref()
     cluster.event("n1", ClientRequested(((ref, b"%d" % ref),)))
     return ref

@@ -23,7 +23,7 @@ from tests.cli.processes import Running
 from tests.runtime.attack import GROWTH_MAX, Attack, Resources, Tally
 from tests.runtime.hostile import Forge
 from tests.runtime.judge import Judge
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.slow
 
@@ -55,7 +55,7 @@ def test_a_decoder_takes_what_it_is_given_or_raises_frame_invalid(
     outcomes: Counter[str] = Counter()
     tracemalloc.start()
     try:
-        with told_how_to_repeat(again(frames)):
+        with seed_on_failure(again(frames)):
             for _ in range(frames):
                 drawn = forge.spoilt()
                 _, refusal = Judge(CALLER).hear(drawn.sent)
@@ -95,7 +95,7 @@ def tell(frames: int, capsys: pytest.CaptureFixture[str], *lines: str) -> None:
 def test_a_node_bears_hostile_callers_and_serves_on(
     frames: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with told_how_to_repeat(again(frames)), three_of_four(tmp_path) as nodes:
+    with seed_on_failure(again(frames)), three_of_four(tmp_path) as nodes:
         attacked = nodes["n1"]
         attack = Attack(address_of(attacked), forge_for(address_of(attacked)))
         attack.run(FEW // 4)  # to get warm

@@ -1,4 +1,8 @@
-"""One node, alone or among peers that the test plays: timers, waits for writes, bounds, ends."""
+"""Tests of a single node with scripted peers: timers, waiting for disk writes, limits, shutdown.
+
+A prefix in a test's name cites the rule that it checks: `test_o4_` is obligation O4 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +85,7 @@ async def test_o4_timers_already_due_are_delivered_before_any_other_event() -> N
     assert before == [TimerExpired(Timer.STICKINESS), TimerExpired(Timer.ELECTION)]
 
 
-async def test_o3_no_message_leaves_before_its_write_is_durable() -> None:
+async def test_o3_no_message_is_sent_before_the_write_it_depends_on_is_durable() -> None:
     wire, disk, clock, steps = Wire(), HandDisk(), HandClock(), Steps()
     recovered = KeptDisk(founders("n1", "n2", "n3")).recovered("n1")
     node = node_over(recovered, disk, wire, clock=clock, observe=steps)

@@ -1,4 +1,8 @@
-"""What an embedder owes the core (O1-O7), where no test of one part shows it."""
+"""Tests of the runtime's obligations to the Raft core that span several components.
+
+A prefix in a test's name cites the rule that it checks: `test_o1_` is obligation O1 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The receiving end of a stream: whose bytes are staged, and when the core hears of it."""
+"""Tests of receiving a snapshot: which chunks are stored, and when the core is notified.
+
+A prefix in a test's name cites the rule that it checks: `test_is_4_` is step 4 of InstallSnapshot
+in Figure 5.3 of the Raft dissertation. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -180,7 +184,7 @@ async def test_is_4_a_snapshot_reaches_the_core_only_once_it_is_verified_and_dur
         assert play.disk.staged.waits
 
 
-async def test_is_3_a_chunk_of_a_replaced_stream_is_rejected_and_not_stored() -> None:
+async def test_is_3_a_chunk_of_a_superseded_snapshot_is_rejected_and_not_stored() -> None:
     async with receiver() as play:
         old, old_data = await a_copy(5, b"a" * 500)
         new, new_data = await a_copy(7, b"b" * 500)

@@ -1,4 +1,4 @@
-"""The fixture that finds TLC for the tests of the specification."""
+"""A fixture that finds the TLC model checker for the tests of the TLA+ specification."""
 
 import os
 
@@ -10,7 +10,7 @@ from huffleraft.spec.tools import Tools, find_tools
 
 @pytest.fixture(scope="session")
 def tlc() -> Tools:
-    """Return TLC's tools. If they are missing, skip the test, or fail it in CI."""
+    """Return the TLA+ tools. If they are missing, skip the test, or fail it in CI."""
     try:
         return find_tools()
     except CheckerMissing as missing:

@@ -1,4 +1,8 @@
-"""What every store promises, shown for each of them, on both backends."""
+"""The guarantees of the storage interface, checked for every store on asyncio and on trio.
+
+A prefix in a test's name cites the rule that it checks: `test_o6_` is obligation O6 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +78,9 @@ async def test_a_newcomer_begins_with_nothing_but_its_identity(open_store: Open)
     assert (recovered.node_id, recovered.vote, recovered.entries) == ("n9", Vote(0, None), ())
 
 
-async def test_o6_the_boot_number_increases_each_time_the_store_is_opened(open_store: Open) -> None:
+async def test_o6_the_restart_counter_increases_each_time_the_store_is_opened(
+    open_store: Open,
+) -> None:
     boots = []
     for _ in range(3):
         store, recovered = await open_store(FOUNDING)

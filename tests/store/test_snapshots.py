@@ -1,4 +1,8 @@
-"""What every store promises of copies, on both backends: frozen, whole, resumed, all or nothing."""
+"""Every store's snapshots are consistent, can be resumed, and are installed atomically.
+
+A prefix in a test's name cites the rule that it checks: `test_is_3_` is step 3 of InstallSnapshot
+in Figure 5.3 of the Raft dissertation. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -135,7 +139,7 @@ async def test_a_restored_store_is_its_sender_to_the_last_bit(open_store: Open) 
     await store.close()
 
 
-async def test_is_3_a_chunk_at_an_unexpected_offset_is_ignored(open_store: Open) -> None:
+async def test_is_3_a_snapshot_chunk_at_an_unexpected_offset_is_ignored(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
     assert await store.stage(SNAPSHOT, copy) == 0

@@ -1,4 +1,8 @@
-"""One thread, one order."""
+"""Tests of the thread that runs all database jobs, one at a time and in order.
+
+A prefix in a test's name cites the rule that it checks: `test_o2_` is obligation O2 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from huffleraft.store.writer import Writer, _Job
 pytestmark = pytest.mark.anyio
 
 
-async def test_o2_all_jobs_run_once_on_the_writer_thread() -> None:
+async def test_o2_each_database_job_runs_exactly_once_on_the_writer_thread() -> None:
     writer = Writer("writer")
     done: list[tuple[int, str]] = []
 

@@ -22,7 +22,7 @@ from huffleraft.tls.files import TlsFiles
 from tests.cli.nodes import founded, knows_a_leader, stop
 from tests.cli.processes import PATIENCE, Running
 from tests.runtime.attack import Resources
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 from tests.tls import certificates
 from tests.tls.hostile_callers import HostileCallers
 
@@ -55,7 +55,7 @@ def test_the_leader_stays_and_others_get_in_while_strangers_call(
     layout = founded(3, tmp_path)
     join = ("--join", ",".join(layout.addresses.values()))
     callers = HostileCallers(SEED)
-    with told_how_to_repeat(again), ExitStack() as running:
+    with seed_on_failure(again), ExitStack() as running:
 
         def start(name: str, address: str, *beginning: str) -> Running:
             files = certificates.node(name)

@@ -126,7 +126,7 @@ def _read(sources):
 
 
 def _remove_async(text):
-    """Translate async code into blocking code. Words after a backtick are prose, and stay."""
+    """Remove `async` and `await` from the code, except where a backtick precedes them."""
     text = re.sub(r"(?<!`)\b(async (?=def|for|with)|await )", "", text)
     text = re.sub(r"for (\w+) in (\S+):\s+yield \1\n", r"yield from \2\n", text)
     text = text.replace("-> AsyncChanges", "-> Generator[Change, None, None]")

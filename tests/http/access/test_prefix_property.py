@@ -22,7 +22,7 @@ from tests.http.access.generated import ABOUT_THE_NODE, Requests
 from tests.http.access.planted_bugs import PLANTED_BUGS
 from tests.http.access.wire import Call, exchange, open_node
 from tests.http.access.worlds import SECRET, Names, World
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio
 
@@ -101,7 +101,7 @@ async def run(folder, seed: int, level: int) -> Counter:
     [(0, NEWEST), *(pytest.param(n, 4 + n % 2, marks=pytest.mark.deep) for n in range(1, 5))],
 )
 async def test_nothing_outside_the_prefix_is_read_or_changed(tmp_path, request, offset, level):
-    with told_how_to_repeat(f"pytest -m '' '{request.node.nodeid}'"):
+    with seed_on_failure(f"pytest -m '' '{request.node.nodeid}'"):
         statuses = await run(tmp_path, SEED + offset, level)
 
         assert min(statuses[200], statuses[403]) > statuses.total() / 8, statuses

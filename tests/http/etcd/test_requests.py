@@ -15,7 +15,7 @@ from tests.http.etcd.stories import ALL, b
 from tests.http.etcd.test_routes import alone
 from tests.http.test_metrics import families
 from tests.raftstore.test_levels import unpacked
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 
@@ -50,7 +50,7 @@ async def test_a_range_has_the_same_result_inside_a_transaction(tmp_path: Path, 
         for read in reads:
             read.update(rng.choice([{}, {}, {}, {"revision": now}, {"min_mod_revision": 9}]))
         inside = await ask("kv/txn", success=[{"request_range": read} for read in reads])
-        with told_how_to_repeat(f"pytest {__file__}"):
+        with seed_on_failure(f"pytest {__file__}"):
             for read, response in zip(reads, inside["responses"], strict=True):
                 outside = await ask("kv/range", **read)
                 assert {**response["response_range"], "header": 0} == {**outside, "header": 0}, read

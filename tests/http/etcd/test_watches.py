@@ -14,7 +14,7 @@ from huffleraft.http.etcd.watchers import Watcher
 from tests.http.etcd.stories import Document, b
 from tests.http.etcd.test_routes import alone, asking
 from tests.raftstore.stores import PATIENCE, SWIFT, stores
-from tests.seed import SEED, told_how_to_repeat
+from tests.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio
 
@@ -130,5 +130,5 @@ async def test_each_watch_of_a_stream_gets_exactly_its_own_events() -> None:
                     key, kind = b64decode(kv["key"]).decode(), event.get("type", "PUT")
                     watch_id = int(result.get("watch_id", 0))
                     found[watch_id].append((int(kv["mod_revision"]), key, kind, previous))
-    with told_how_to_repeat(f"pytest {__file__}"):
+    with seed_on_failure(f"pytest {__file__}"):
         assert found == expected

@@ -1,4 +1,4 @@
-"""The fixture that runs a copy of an example node."""
+"""A fixture that runs a copy of one of the example Maelstrom nodes."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""Run the shipped clients under simulated faults, one seed after another.
+"""Run the Python clients under simulated faults, one seed after another.
 
 Exits with 1 if a check fails.
 """
@@ -73,7 +73,7 @@ def _parser():
 
 
 def _prepare(arguments):
-    """Turn this process into a simulation, and return the function that runs a seed."""
+    """Switch this process to simulated time, and return a function that runs one seed."""
     bug = BUGS.get(arguments.bug)
     if bug is not None:
         plant(arguments.bug, bug.patches)

@@ -1,4 +1,4 @@
-"""Requests and watches of `SyncClient`, made by the thread that drives the loop.
+"""A workload of `SyncClient` requests and watches, run on the simulation's only thread.
 
 Its locks are not run here, since a second thread renews them.
 """

@@ -1,6 +1,6 @@
-"""Blocking calls for the one thread of a simulation: while it waits, the loop runs everything else.
+"""Simulated blocking sockets: while a call waits, the event loop runs the rest of the simulation.
 
-That is enough for `SyncClient` and its own transport, except for what starts a thread.
+This is enough to run `SyncClient` and its transport, except for the parts that start a thread.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 
 
 def sleep(seconds):
-    """Replace `time.sleep`."""
+    """Replace `time.sleep`: run the simulation for *seconds*."""
     _wait(asyncio.sleep(seconds), None)
 
 

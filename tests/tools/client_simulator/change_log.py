@@ -1,4 +1,4 @@
-"""Every change that a node has applied, recorded below the code that serves reads and watches."""
+"""A record of every change that the nodes apply, against which reads and watches are checked."""
 
 from bisect import bisect_right
 from collections import defaultdict
@@ -51,7 +51,7 @@ class ChangeLog:
             listener(change)
 
     def first_kept(self):
-        """Return the index before which the cluster may have forgotten changes."""
+        """Return the index before which the cluster may have discarded its history of changes."""
         return 0 if self._newest_history is None else self._newest_history.first
 
     def acknowledge(self, index):
@@ -67,7 +67,7 @@ class ChangeLog:
         return versions[count - 1 :] if count else [KeyValue(key, None), *versions]
 
     def next_change(self, after, matches):
-        """Return the first change after the index *after* of the keys that match, or None."""
+        """Return the first change to a matching key after the index *after*, or None."""
         for place in range(bisect_right(self.changes, after, key=_index), len(self.changes)):
             change = self.changes[place]
             if keys := tuple(one for one in change.keys if matches(one.key)):

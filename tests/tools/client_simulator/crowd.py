@@ -1,4 +1,4 @@
-"""Many waiters for one lock, without faults: a handover must cost as much as with few."""
+"""Checks that passing a lock on costs no more with many waiters than with few."""
 
 import asyncio
 

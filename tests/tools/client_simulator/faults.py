@@ -33,7 +33,7 @@ class Faults:
         self.journal = []
 
     def at_most(self, severity, since):
-        """Whether no worse fault has had an effect from the time *since* until now."""
+        """Whether no fault worse than *severity* has been active since the time *since*."""
         return all(end + SETTLE <= since for one, end in self._ended.items() if one > severity)
 
     def none(self, since):
@@ -55,7 +55,7 @@ class Faults:
         await asyncio.sleep(then_wait)
 
     def maybe_kill(self, host):
-        """Take this moment to kill *host*, if faults that bad are being injected."""
+        """Possibly kill *host* now, if this run injects faults of that severity."""
 
         async def kill():
             async with self._active(Severity.ANY):
@@ -166,7 +166,7 @@ class Faults:
     # Hosts.
 
     def _host_names(self):
-        """Also the network's name for the thread of `SyncClient`."""
+        """Return the hosts' network names, including the one that `SyncClient` uses."""
         return [CLIENTS, *(host.name for host in self._world.hosts)]
 
     def _host(self, name):

@@ -1,4 +1,4 @@
-"""The invariants of locks, checked against the log many times a second."""
+"""The invariants of locks, which are checked against the applied changes many times a second."""
 
 import math
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ GUARDED = "guarded/"
 
 @dataclass(eq=False)
 class Attempt:
-    """One call of `lock`.  Times are true times."""
+    """One call of `lock`. Its times come from the simulation's clock, which does not drift."""
 
     key: str
     value: bytes
@@ -41,7 +41,7 @@ class Attempt:
 
     @property
     def is_held(self):
-        """The client's `is_held`, evaluated by its own clock, even while it is frozen."""
+        """Evaluate the lock's `is_held` on its client's clock, even if that client is paused."""
         if self.lock is None or self.life.is_dead:
             return False
         return self.life.context().run(lambda: self.lock.is_held)
@@ -121,7 +121,7 @@ class LockChecks:
             self._check_progress(key)
 
     def _check_holders(self):
-        """Only the creator of the key may report `is_held`, so two never do."""
+        """Check that only the client that created the lock's key reports `is_held`."""
         world = self._world
         for one in self._active:
             if not one.is_held:
@@ -143,7 +143,7 @@ class LockChecks:
             world.fail("lock-freed", f"{owner} ended at {owner.finished:.3f} s; its key remains")
 
     def _is_overdue(self, due, undisturbed_since):
-        """Whether what was *due* then is late.  After a fault it may wait for a lease to expire."""
+        """Whether the deadline *due* was missed. After a fault, allow for a lease to expire."""
         now, faults = self._world.now, self._world.faults
         allowed = self._world.poll_pause + (PROMPT if faults.none(undisturbed_since) else EXPIRY)
         return now - due > allowed and faults.none(now - allowed)

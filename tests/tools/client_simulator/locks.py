@@ -133,7 +133,7 @@ class Locks:
         await asyncio.sleep(0 if steps else seconds)
 
     async def _contend_as_old_release(self, client, rng):
-        """Take locks as releases without a queue do: put the key with a TTL if it is missing."""
+        """Take locks as older releases do, without queueing: create the key with a TTL."""
         while True:
             attempt = self._new_attempt(rng, is_old=True, gives_up=0)
             key, until = attempt.key, time.monotonic() + attempt.ttl
@@ -150,7 +150,7 @@ class Locks:
             await asyncio.sleep(rng.uniform(0, 0.5))
 
     async def _tamper(self, client, rng):
-        """Delete or replace the key of a held lock, or end its lease."""
+        """Delete or replace the key of a held lock, or revoke its lease."""
         world = self._world
         while True:
             await asyncio.sleep(rng.uniform(0, 3))

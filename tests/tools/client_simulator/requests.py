@@ -1,6 +1,6 @@
-"""Reads and writes in bursts, so that they are pipelined; some are cancelled.
+"""A workload of reads and writes. They come in bursts, so they are pipelined; some are cancelled.
 
-Every value is unique, so an answer that belongs to another request matches nothing in the log.
+Every value is unique, so a response that is matched to the wrong request is detected.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ class Requests:
         Host(self._world, [self.bursts], patience)
 
     async def bursts(self, client, rng):
-        """Send requests for ever, with silences in which a lost wakeup would show."""
+        """Send bursts of requests forever, with pauses that would expose a lost wakeup."""
         while True:
             await self._burst(client, rng)
 

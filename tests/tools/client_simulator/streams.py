@@ -1,4 +1,4 @@
-"""Raw streams of changes, on /v1/watch and etcd's /v3/watch, each at one fixed node."""
+"""A workload of raw HTTP watch streams (/v1/watch and etcd's /v3/watch), each to a fixed node."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ from tests.tools.client_simulator.world import Host
 
 
 class _Ended(Exception):  # noqa: N818  # our style omits the Error suffix
-    """The node refused or ended the stream, and said why."""
+    """The node refused or closed the stream with an error."""
 
     def __init__(self, *, history_gone):
         self.history_gone = history_gone
@@ -35,7 +35,7 @@ class Streams:
         Host(self._world, [partial(self._open_briefly, node) for node in nodes])
 
     async def _open_briefly(self, node, _client, rng):
-        """Open one stream after another at *node*, each without an index to start after."""
+        """Open short-lived watch streams on *node*, one after another, without a start index."""
         while True:
             cursor = Cursor(self._world, f"a new stream on {node}", prefix="data/", can_move=False)
             with suppress(_Ended, NoConnection, Broken, TimeoutError):
@@ -44,7 +44,7 @@ class Streams:
             await asyncio.sleep(0.1)
 
     async def _stream(self, node, api, _client, rng):
-        """Follow one prefix at *node*, and resume after the last change when the stream ends."""
+        """Watch one key prefix on *node*, and resume after the last change if the stream ends."""
         world, prefix, cursor = self._world, rng.choice(PREFIXES), None
         while True:
             name, after = f"{api.NAME} on {node}", max(1, world.log.last)
@@ -94,7 +94,7 @@ class _NativeApi:
 
     @staticmethod
     def parse(line):
-        """Return the changes in *line*, and the index up to which it says that all were sent."""
+        """Return the changes in *line*, and the index up to which the stream is now complete."""
         document = json.loads(line)
         if "error" in document:
             raise _Ended(history_gone=document["error"]["code"] == "history-gone")

@@ -1,4 +1,4 @@
-"""The shipped clients keep their promises under simulated faults, and the checks can fail."""
+"""The Python clients keep their guarantees under simulated faults, and planted bugs are caught."""
 
 import os
 import subprocess
@@ -32,7 +32,7 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
 
 
 @pytest.mark.deep
-def test_a_reader_that_cancels_its_waits_gets_changes_when_there_is_no_room_for_long_polls():
+def test_a_watcher_that_cancels_its_waits_still_gets_changes_at_the_long_poll_limit():
     ran = simulate("--seed=2014", "--duration=3")
 
     assert ran.returncode == 0, ran.stdout + ran.stderr
@@ -40,7 +40,7 @@ def test_a_reader_that_cancels_its_waits_gets_changes_when_there_is_no_room_for_
 
 
 @pytest.mark.deep
-def test_the_printed_command_repeats_a_failure_in_a_process_with_other_hashes():
+def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed():
     bug = "--bug=write-is-repeated-without-a-session"
     first = simulate(
         bug, "--check=at-most-once", "--workload=requests", "--faults=any", "--count=20"

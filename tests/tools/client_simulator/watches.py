@@ -1,4 +1,4 @@
-"""Watches of the shipped client, compared change by change with the log."""
+"""A workload of client watches, each compared with the changes that the nodes applied."""
 
 import asyncio
 from contextlib import contextmanager
@@ -31,7 +31,7 @@ _GIVE_UP_SECONDS = 6.0
 
 
 class Cursor:
-    """Checks what one watch delivers.  Its start is an index from *earliest* to *latest*."""
+    """Checks the changes that one watch delivers. It starts between *earliest* and *latest*."""
 
     def __init__(self, world, name, *, key=None, prefix="", after=None, can_move=True):
         self._world = world
@@ -45,7 +45,7 @@ class Cursor:
         self.latest = after
 
     def has_started(self, at=None):
-        """Note that the watch has started. It may claim that it did so *at* some index."""
+        """Record that the watch has started. *at* is the start index that it reports, if any."""
         if at is not None:
             is_in_time = at >= self.earliest
             self._world.require(is_in_time, "watch-exact", f"{self.name} claims to start at {at}")
@@ -54,7 +54,7 @@ class Cursor:
             self.latest = self._world.log.last if at is None else at
 
     def pending(self):
-        """Return the first change that it must still deliver, if there is one."""
+        """Return the next change that the watch must deliver, if there is one."""
         if self.latest is None:
             return None
         return self._world.log.next_change(self.latest, self._matches)
@@ -68,7 +68,7 @@ class Cursor:
         self.earliest = self.latest = index
 
     def advance(self, index):
-        """Check its claim that it has delivered everything up to *index*."""
+        """Check that the watch has really delivered every change up to *index*."""
         self._require_complete(index)
         self.earliest = self.latest = max(self.latest, index)
 
@@ -78,7 +78,7 @@ class Cursor:
 
     @contextmanager
     def waiting(self):
-        """While its reader waits in this block, changes must arrive promptly."""
+        """Require that changes arrive promptly while the reader waits inside this block."""
         world, began, life = self._world, self._world.now, NODE.get()
 
         def check():
@@ -98,7 +98,7 @@ class Cursor:
 
     @contextmanager
     def checking_errors(self):
-        """Catch the errors that end a watch, and check that they had a cause."""
+        """Catch the errors that end a watch, and check that each was justified."""
         world = self._world
         try:
             yield
@@ -126,7 +126,7 @@ class Watches:
         self._requests = requests
 
     def start(self, rng):
-        """Start more watches on one client than it has connections, beside its requests."""
+        """Start more watches than the client has connections, while it also makes requests."""
         many = [self._watch_again_and_again] * rng.choice([2, 10])
         Host(self._world, [*many, self._requests.bursts])
         for _ in range(3):

@@ -47,7 +47,7 @@ class World:
 
     @property
     def now(self):
-        """True time.  Nodes and hosts have clocks that drift."""
+        """The simulation's reference time. The clocks of nodes and hosts drift from it."""
         return self.network.loop.now
 
     @property
@@ -114,10 +114,10 @@ class Host:
 
 
 def with_new_clients(world, program):
-    """Return a program that runs *program* again and again, each time with a new client.
+    """Return a program that runs *program* repeatedly, each time with a new client.
 
-    A new client begins at any node, while one that has written stays with the leader.  It must be
-    the only program of its host.
+    A new client may connect to any node, while one that has written stays with the leader. The
+    result must be the only program on its host.
     """
 
     async def repeat(_client, rng):
@@ -132,7 +132,7 @@ def with_new_clients(world, program):
 
 
 def any_duration(rng, shortest, longest):
-    """Draw seconds so that each order of magnitude is equally likely."""
+    """Return a random number of seconds, with each order of magnitude equally likely."""
     return math.exp(rng.uniform(math.log(shortest), math.log(longest)))
 
 

@@ -46,7 +46,7 @@ class Clients:
         self._processes = 0
 
     def come(self, nodes: list[NodeId]) -> None:
-        """Start a reader that is pinned to each of *nodes*, and clients that may use any node."""
+        """Start one reader for each of *nodes*, and other clients that may use any node."""
         self.nodes = nodes
         for place, node in enumerate(nodes):
             Client(self, pinned=node)
@@ -55,7 +55,7 @@ class Clients:
         Client(self)
 
     def new_process(self) -> int:
-        """Return an unused process number."""
+        """Return an unused process id, which identifies a client in the history."""
         self._processes += 1
         return self._processes
 

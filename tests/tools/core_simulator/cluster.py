@@ -124,11 +124,11 @@ class SimulatedCluster(CoreCluster):
             self.restart(node)
 
     def pause(self, node: NodeId, milliseconds: int) -> None:
-        """Pause *node*. Its clock keeps running (O4)."""
+        """Pause *node*, while its clock keeps running (rule O4)."""
         self.paused[node] = self.timeline.now + milliseconds
 
     def fill_disk(self, node: NodeId, milliseconds: int) -> None:
-        """Delay all further writes of *node*, as a full disk does (W13)."""
+        """Delay all further writes of *node*, as a full disk does (rule W13)."""
         self._disks[node] = max(self._disks[node], self.timeline.now) + milliseconds
 
     def break_disk(self, node: NodeId) -> None:
@@ -164,7 +164,7 @@ class SimulatedCluster(CoreCluster):
     # Steps.
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Deliver *event*. If *node* is in ``fuses``, power fails after that many effects."""
+        """Deliver *event*. If *node* has a count in ``fuses``, crash after that many effects."""
         crash_after = self.fuses.pop(node, crash_after)
         old = self[node]
         new, effects = step(old, event)
@@ -184,7 +184,7 @@ class SimulatedCluster(CoreCluster):
             self.look()
 
     def look(self) -> None:
-        """Check the invariants between the nodes."""
+        """Check the cluster-wide invariants."""
         require(not self.halted, "NobodyHalts", "{}", self.halted)
         self.check()
 
@@ -207,7 +207,7 @@ class SimulatedCluster(CoreCluster):
         return server
 
     def ask(self, node: NodeId, refs: Sequence[Ref], event: Event) -> None:
-        """Deliver *event*, which holds the requests *refs*, to *node* if it is running."""
+        """Deliver *event* to *node* if it is running. *refs* are the ids of the requests in it."""
         if self.nodes[node].server is None:
             return
         for ref in refs:
@@ -215,7 +215,7 @@ class SimulatedCluster(CoreCluster):
         self.event(node, event)
 
     def unanswered(self) -> list[Ref]:
-        """Return the refs that have no reply, unless their node has crashed since."""
+        """Return the ids of the requests without a reply, unless their node has crashed since."""
         return [
             ref
             for ref, (node, boot) in self.asked.items()
@@ -267,7 +267,7 @@ class SimulatedCluster(CoreCluster):
         self._ring_at(node, timer, wait)
 
     def _share(self, node: NodeId) -> float:
-        """Return the length of a timer of *node*, from 0 for the shortest to 1 for the longest."""
+        """Choose a timeout for *node*, on a scale from 0 (the shortest) to 1 (the longest)."""
         if not self.hasty:
             return self.dice.random()
         return 0.0 if node in self.hasty else self.dice.uniform(0.6, 1.0)
@@ -296,7 +296,7 @@ class SimulatedCluster(CoreCluster):
     # Disks.
 
     def _write(self, node: NodeId, write: WriteNumber) -> None:
-        """Start a write, which completes after all earlier ones (O2)."""
+        """Start a disk write, which completes after all earlier ones (rule O2)."""
         began = max(self.timeline.now, self._disks[node])
         self._disks[node] = began + self.dice.randint(0, self.conditions.disk)
         wait = self._disks[node] - self.timeline.now

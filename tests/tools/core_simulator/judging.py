@@ -31,7 +31,7 @@ class Judgement:
 
 
 def judge(events: Sequence[Event]) -> Judgement:
-    """Check that one machine that runs each operation once could have produced *events*."""
+    """Check that the history *events* is linearizable, and that no write was applied twice."""
     history = History.of(events, KV)
     result = check_linearizable(history, nodes_max=NODES_MAX)
     if result.valid is Verdict.FALSE:

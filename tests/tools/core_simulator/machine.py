@@ -11,7 +11,7 @@ from huffleraft.ports import Row, SessionRow
 
 
 class Machine:
-    """Rows and sessions, and the results of the entries that this instance has applied."""
+    """A key-value state machine in memory, with the results of the entries that it has applied."""
 
     def __init__(self, rows: dict[str, Row], sessions: dict[LogIndex, SessionRow]) -> None:
         self.rows = rows

@@ -20,7 +20,7 @@ _KINDS = ["read"] * 8 + ["write"] * 6 + ["cas"] * 4 + ["delete"] + ["once"] * 2
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """The function *f* on *key*, with the value that the history records for it."""
+    """One client operation: its type *f*, its *key*, and the value that the history records."""
 
     f: str
     key: str
@@ -108,7 +108,7 @@ class Mixer:
                 return Operation(kind, key)
 
     def saw(self, operation: Operation, end: Heard) -> None:
-        """Remember the value of *operation*'s key, if the outcome *end* reveals it."""
+        """Remember the key's current value, if the outcome *end* of *operation* reveals it."""
         if end.observed is not None:
             self.seen[operation.key] = end.observed.value
         elif end.type is EventType.OK:

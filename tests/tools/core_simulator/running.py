@@ -35,12 +35,12 @@ class Judge(Enum):
 
     @property
     def judges(self) -> bool:
-        """Whether the history is checked."""
+        """Whether the clients' history is checked for linearizability."""
         return self in {Judge.HISTORY, Judge.BOTH}
 
     @property
     def monitors(self) -> bool:
-        """Whether the monitor follows the run."""
+        """Whether the run is compared with the formally proved protocol."""
         return self in {Judge.MONITOR, Judge.BOTH}
 
 

@@ -63,7 +63,7 @@ def test_a_harmless_change_is_not_flagged() -> None:
 
 
 def told(process: int, f: str, key: str, value: object, **extra: object) -> list[Event]:
-    """Return the two events of an operation that succeeded."""
+    """Return the invocation and the completion of an operation that succeeded."""
     asked = None if f == "read" else value
     return [
         Event(process=process, type=EventType.INVOKE, f=f, key=key, value=asked, time=0),

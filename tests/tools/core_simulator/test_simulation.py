@@ -42,7 +42,7 @@ def test_the_real_core_passes_all_checks_with_a_random_seed() -> None:
     assert found is None, f"{found.broken}\n{found.seen}\nto reproduce: {found.command}"
 
 
-def test_a_step_leaves_no_work_for_a_later_no_op_event(
+def test_a_no_op_event_never_changes_a_server_that_has_no_pending_writes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     look, looked = SimulatedCluster.look, list[str]()

@@ -1,4 +1,4 @@
-"""Draws what happened in a cluster of cores as a sequence diagram, in text or SVG.
+"""Draws a run of a Raft cluster as a sequence diagram, in text or SVG.
 
 `of_cluster` builds a diagram from a golden script, a generated schedule or a counterexample.
 `huffleraft.notation.diagram` defines diagrams and renders them as text, and `svg` renders SVG.

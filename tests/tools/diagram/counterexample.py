@@ -17,7 +17,7 @@ def describe(cluster: RecordingCluster, error: BaseException) -> str:
 
 
 def save(script: str, bug: str | None = None) -> str:
-    """Save *script*, which was found with *bug* planted. Return a message on how to open it."""
+    """Save *script*, which was found with *bug* planted. Return instructions for viewing it."""
     if bug is None or bug in BUGS:
         return save_counterexample(script, bug)
     note = f"The playground does not offer the bug {bug}, so it will run the correct core."

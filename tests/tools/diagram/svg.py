@@ -30,7 +30,7 @@ _INK, _SOFT, _LANE, _LEADS, _LOST, _BAND = (
 
 @dataclass(frozen=True, slots=True)
 class _Text:
-    """Lines of text beside a lane. ``below`` is the offset of the first line from its row."""
+    """A label beside a node's vertical lane. ``below`` is its offset from the top of its row."""
 
     lane: int
     below: float

@@ -15,7 +15,7 @@ CHECKS = "-m", "tests.tools.interpreters.checks"
 
 
 def check(command, expected=None):
-    """Run the checks. Return their digest, and an error message or None."""
+    """Run the checks on one interpreter. Return a hash of the results, and any error message."""
     done = finding.run(*command, *CHECKS)
     digest = done.stdout.strip()
     if done.returncode or not digest:

@@ -25,7 +25,7 @@ THREADS = 4
 
 
 def check_script(path):
-    """Run a golden script on the core and the driver. Return its encoded messages and writes."""
+    """Run a scripted scenario on the core and the driver. Return the messages and writes."""
     text, story = path.read_text(encoding="utf-8"), Scenario(cluster_type=DrivenCluster)
     try:
         assert run_script(text, story) == text, "the output differs from the script"

@@ -24,7 +24,7 @@ RESULTS = core.Apply | core.Restore | core.Reply | core.ReadReady | core.Halt
 
 
 class ScriptedDriver(Driver):
-    """A driver that accepts every event of a script."""
+    """A `Driver` that lets a script fire any timer and complete any pending write."""
 
     def _duration(self, timer):
         return 1.0  # only the script fires timers, even those of a single voter
@@ -45,7 +45,7 @@ class ScriptedDriver(Driver):
 
 
 class Shadow:
-    """Checks one boot of one server. Every message and write is added to *encoded* as bytes."""
+    """Compares a `Driver` with one server until it restarts. Output is added to *encoded*."""
 
     def __init__(self, name, node, limits, encoded):
         self.encoded = encoded
@@ -86,7 +86,7 @@ class Shadow:
 
 
 class DrivenCluster(RecordingCluster):
-    """A script's cluster, in which each running server has a `Shadow`."""
+    """A scripted cluster in which each running server is compared with a `Driver`."""
 
     def __init__(self, *args, **kwargs):
         self.shadows, self.encoded = {}, []

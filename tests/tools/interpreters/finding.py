@@ -29,7 +29,7 @@ if sys.version_info.releaselevel == "final":
 
 
 class Interpreter(NamedTuple):
-    """A command that takes the options `-c` and `-m`. Instances sort by version."""
+    """A command that starts a Python interpreter. Instances sort by version."""
 
     version: tuple[int, ...]
     command: tuple[str, ...]

@@ -23,7 +23,7 @@ from tests.tools.known_bugs.table import ABOVE_CORE_ROWS, PAGE, holes, holes_of,
 
 
 def main() -> int:
-    """Run the selected bugs, print the holes, and return the exit code."""
+    """Run the selected bugs, print any misses and false alarms, and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.known_bugs", description=__doc__)
     add = parser.add_argument
     add("--bug", choices=[*MATRIX, "all"], default="all", metavar="ID", help="rerun only this bug")
@@ -53,7 +53,7 @@ def main() -> int:
 
 
 def _measure(arguments: argparse.Namespace) -> list[str]:
-    """Update the selected results and the page, and return the problems found."""
+    """Rerun the selected bugs, rewrite the page of results, and return the problems found."""
     results = Results(arguments.results)
     rows = ABOVE_CORE_ROWS if arguments.above else list(MATRIX)
     rows = [row for row in rows if arguments.bug in {"all", row}]

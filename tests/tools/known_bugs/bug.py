@@ -18,7 +18,7 @@ class Bug:
 
 
 def bug(name: str, *parts: str | Check | Patch) -> Bug:
-    """Build a bug from its description, checks and patches. A clear name needs no description."""
+    """Build a bug from its checks and patches. The description is optional if the name is clear."""
     about = next((part for part in parts if isinstance(part, str)), name.replace("-", " "))
     checks = tuple(part for part in parts if isinstance(part, Check))
     return Bug(name, about, checks, tuple(part for part in parts if isinstance(part, Patch)))
@@ -35,5 +35,5 @@ def core(module: str, old: str, new: str) -> Patch:
 
 
 def playground(name: str) -> tuple[Patch, ...]:
-    """Return the patches of a bug that the playground offers. They ship with it."""
+    """Return the patches of one of the bugs that ship in `huffleraft.playground`."""
     return bugs.BUGS[name].patches

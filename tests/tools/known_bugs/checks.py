@@ -32,7 +32,7 @@ class Script(Check):
 
 @dataclass(frozen=True)
 class Schedules(Check):
-    """A Hypothesis state machine of `tests.properties.canary` must find *invariant* violated."""
+    """The Hypothesis state machine *machine* must report a violation of *invariant*."""
 
     machine: str
     invariant: str
@@ -40,7 +40,7 @@ class Schedules(Check):
 
 @dataclass(frozen=True)
 class World(Check):
-    """The state explorer must find *invariant* violated in the world *name*.
+    """The exhaustive search of the small cluster *name* must report a violation of *invariant*.
 
     Only the invariants between servers are checked, unless *by_steps* adds those of single steps.
     """
@@ -62,14 +62,14 @@ class History(Check):
 
 @dataclass(frozen=True)
 class Spec(Check):
-    """The bug breaks *rule*, and `tests.spec.divergences` must see the code deviate from TLA+."""
+    """The bug breaks *rule*, and the comparison with the TLA+ specification must detect it."""
 
     rule: str
 
 
 @dataclass(frozen=True)
 class Clients(Check):
-    """The client simulator's check *name* must fail. *workload* and *faults* trigger it soonest."""
+    """The client simulator's check *name* must fail when run with *workload* and *faults*."""
 
     name: str
     workload: str
@@ -85,7 +85,7 @@ class Processes(Check):
 
 
 class Breaks(Enum):
-    """What a bug of the kill matrix breaks. This decides which layers must catch it."""
+    """The kind of property that a bug violates. This decides which tests must catch it."""
 
     SAFETY = "safety"
     LIVENESS = "liveness"
@@ -96,7 +96,7 @@ class Breaks(Enum):
 
 @dataclass(frozen=True)
 class Matrix(Check):
-    """A row of the kill matrix, which `make mutants` runs against each of *layers*.
+    """`make mutants` runs the bug against each kind of test in *layers*.
 
     *source* names the system or paper in which the bug was seen. For a control, it explains why
     the change is harmless. Two fields apply only to controls:
@@ -116,27 +116,27 @@ class Matrix(Check):
 
 
 def safety(source: str, **options) -> Matrix:
-    """Return the row of a bug that lets servers disagree or lose acknowledged data."""
+    """Return the check for a bug that lets servers disagree or lose acknowledged data."""
     return Matrix(Breaks.SAFETY, source, **options)
 
 
 def liveness(source: str) -> Matrix:
-    """Return the row of a bug that stops a cluster from making progress."""
+    """Return the check for a bug that stops a cluster from making progress."""
     # Small worlds do not model time. The history and the protocol allow clients to wait forever.
     layers = tuple(name for name in OF_CORE if name not in {"worlds", "history", "monitor"})
     return Matrix(Breaks.LIVENESS, source, layers)
 
 
 def answers(source: str) -> Matrix:
-    """Return the row of a bug that causes a missing or redundant message, and no disagreement."""
+    """Return the check for a bug that causes a missing or redundant message, but is safe."""
     return Matrix(Breaks.ANSWERS, source, tuple(name for name in OF_CORE if name != "monitor"))
 
 
 def promise(*layers: str, source: str = "") -> Matrix:
-    """Return the row of a bug outside the core, which one of *layers* must catch."""
+    """Return the check for a bug outside the Raft core, which a test in *layers* must catch."""
     return Matrix(Breaks.PROMISES, source, layers)
 
 
 def control(why: str, **options) -> Matrix:
-    """Return the row of a harmless change, which no invariant may flag."""
+    """Return the check for a harmless change, which must not violate any invariant."""
     return Matrix(Breaks.NOTHING, why, **options)

@@ -1,4 +1,4 @@
-"""Digests of the code that a result was measured on.
+"""Hashes of the source code, which show whether a saved test result is out of date.
 
 A digest ignores comments, docstrings and layout. In the core it also ignores the text of messages,
 so rewording the core does not invalidate any result.
@@ -45,13 +45,13 @@ def commit() -> str:
 
 @cache
 def of_core() -> str:
-    """Return the digest of the core, including its invariants."""
+    """Return a hash of the Raft core's source, including its invariant checks."""
     files = sorted((ROOT / "huffleraft/core").rglob("*.py"))
     return _hash([bare_code(file.read_text("utf-8"), messages=False) for file in files])
 
 
 def of_tests(row: str, layer: str) -> str:
-    """Return the digest of all else that a result depends on: the patches and the layer's code."""
+    """Return a hash of the patches of the bug *row* and of the test code in *layer*."""
     return _hash([_of_layer(layer), repr(BUGS[row].patches)])
 
 

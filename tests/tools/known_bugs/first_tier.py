@@ -1,7 +1,7 @@
-"""The sample of the kill matrix for CI: the worst bugs, some outside the core, and all controls.
+"""The planted bugs that CI runs: the worst ones, some outside the core, and all harmless changes.
 
 Limits count steps of the core, so a slow machine takes longer and gets the same results. Each bug
-starts with the layers and seeds that caught it when the matrix was last measured.
+starts with the kinds of test and the seeds that caught it in the last full run.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ to a node changes which seeds do.
 
 
 def misses(jobs: int) -> list[str]:
-    """Return the bugs that too few layers have caught, and the controls that were flagged."""
+    """Return the bugs that too few kinds of test caught, and the harmless changes that failed."""
     results, saved = Results(), Results(RESULTS)
     controls = [row for row, one in MATRIX.items() if one.breaks is Breaks.NOTHING]
     with ThreadPoolExecutor(jobs) as pool:
@@ -53,7 +53,7 @@ def misses(jobs: int) -> list[str]:
 
 
 def _try_bug(row: str, results: Results, saved: Results) -> None:
-    """Run layer after layer until two have caught the bug, so that one is not `check_step`."""
+    """Try each kind of test until two catch the bug, so that `check_step` is not the only one."""
     layers = sorted(SEARCHING, key=lambda layer: saved.seconds_to_kill(row, layer))
     for steps in STEPS_OF_A_BUG:
         for layer in layers:
@@ -64,7 +64,7 @@ def _try_bug(row: str, results: Results, saved: Results) -> None:
 
 
 def _try_around(row: str, results: Results, saved: Results) -> None:
-    """Run layer after layer until one has caught the bug."""
+    """Try each kind of test until one catches the bug, which is outside the Raft core."""
     for layer in sorted(MATRIX[row].layers, key=lambda layer: saved.seconds_to_kill(row, layer)):
         if not any(results.killed(row, one) for one in ABOVE_CORE):
             _try_out(row, layer, STEPS_OF_A_BUG_AROUND, results, saved.seed(row, layer))

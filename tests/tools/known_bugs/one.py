@@ -1,4 +1,4 @@
-"""The process for one bug, which forks once for each layer."""
+"""The worker process for one planted bug, which forks once for each kind of test."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ def try_out(
     first_seed: int | None,
     answers: Connection,
 ) -> None:
-    """Plant the bug, then import and run each layer, and send its outcome to *answers*.
+    """Plant the bug, run each kind of test against it, and send each outcome to *answers*.
 
-    Nothing is sent for a layer whose process dies.
+    Nothing is sent for a test whose process dies.
     """
     os.setsid()  # so that the parent can kill this process and its forks together
     nowhere = os.open(os.devnull, os.O_RDWR)

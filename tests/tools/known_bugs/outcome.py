@@ -1,4 +1,4 @@
-"""The outcome of running one bug against one layer."""
+"""The outcome of running one kind of test against one planted bug."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ OWN_CODE = "/huffleraft/core/"
 
 
 class Verdict(Enum):
-    """A layer's verdict on a bug."""
+    """Whether a test caught a planted bug, missed it, crashed or could not run."""
 
     KILLED = "killed"
     SURVIVED = "survived"
@@ -37,10 +37,11 @@ class Outcome:
 
 
 def judge(error: BaseException) -> tuple[Verdict, str]:
-    """Return the verdict and a description for a layer that raised *error*.
+    """Classify the *error* that a test raised, and return the verdict and a description.
 
-    A violated invariant or a failed assertion, even one in the core itself, is a kill. An error in
-    the patch or the harness means that the run is broken. Any other exception is a crash.
+    A violated invariant or a failed assertion, even one in the core itself, means that the bug was
+    caught (killed). An error in the patch or the harness means that the run is broken. Any other
+    exception is a crash.
     """
     if isinstance(error, Flaky | ImportError | SyntaxError | NameError | MemoryError):
         return Verdict.BROKEN, _said(error)

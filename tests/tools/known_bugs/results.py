@@ -1,4 +1,4 @@
-"""The measurements behind the kill matrix, stored as one line of JSON for each bug and layer.
+"""The saved results of `make mutants`: one line of JSON for each bug and kind of test.
 
 A result is appended as soon as it is known, so an interrupted run can resume.
 """
@@ -18,7 +18,7 @@ RESULTS = Path(__file__).with_name("results.jsonl")
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The outcome of running the bug *row* in *layer* for at most *limit* CPU seconds.
+    """The outcome of running the tests *layer* on the bug *row*, for at most *limit* CPU seconds.
 
     *core* and *tests* are digests of the code that it was measured on, and *commit* names that
     code for readers. *seed* is the seed that killed the bug, in a layer that has seeds.
@@ -38,7 +38,7 @@ class Result:
 
 
 class Results:
-    """The latest result for each bug and layer, optionally backed by a file."""
+    """The latest result for each bug and kind of test, optionally backed by a file."""
 
     def __init__(self, path: Path | None = None) -> None:
         """Load *path*. Skip incomplete lines, and results for bugs that no longer exist."""
@@ -55,29 +55,29 @@ class Results:
                     self.latest[one.row, one.layer] = one
 
     def verdict(self, row: str, layer: str) -> Verdict | None:
-        """Return the latest verdict, or None if *row* has not been run in *layer*."""
+        """Return the latest verdict of the tests *layer* on the bug *row*, if there is one."""
         one = self.latest.get((row, layer))
         return Verdict(one.verdict) if one else None
 
     def killed(self, row: str, layer: str) -> bool:
-        """Return whether *layer* caught *row*."""
+        """Return whether the tests *layer* caught the bug *row*."""
         return self.verdict(row, layer) is Verdict.KILLED
 
     def seconds_to_kill(self, row: str, layer: str) -> float:
-        """Return how long *layer* took to catch *row*, or infinity if it did not."""
+        """Return how long the tests *layer* took to catch the bug *row*, or else infinity."""
         return self.latest[row, layer].seconds if self.killed(row, layer) else math.inf
 
     def seed(self, row: str, layer: str) -> int | None:
-        """Return the seed with which *layer* caught *row*, if there is one."""
+        """Return the seed with which the tests *layer* caught the bug *row*, if there is one."""
         return self.latest[row, layer].seed if self.killed(row, layer) else None
 
     def is_current(self, row: str, layer: str) -> bool:
-        """Return whether the result was measured on today's code."""
+        """Return whether the result was measured on the current code."""
         one = self.latest[row, layer]
         return one.core == digests.of_core() and one.tests == digests.of_tests(row, layer)
 
     def suffices(self, row: str, layer: str, limit: float) -> bool:
-        """Return whether the result is up to date, and a run of *limit* seconds adds nothing."""
+        """Return whether the saved result makes a new run of *limit* seconds unnecessary."""
         one = self.latest.get((row, layer))
         if one is None or one.verdict == Verdict.BROKEN.value:
             return False
@@ -91,7 +91,7 @@ class Results:
             self._write([one], "a")
 
     def forget(self, pairs: list[tuple[str, str]]) -> None:
-        """Drop the results for these pairs of bug and layer."""
+        """Drop the results for these pairs of a bug and a kind of test."""
         for pair in pairs:
             self.latest.pop(pair, None)
 

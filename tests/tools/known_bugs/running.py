@@ -1,4 +1,4 @@
-"""Runs each pair of bug and layer in its own process, and saves the results.
+"""Runs each kind of test on each planted bug in a separate process, and saves the results.
 
 The processes are forked from a server that has already imported the libraries, because many bugs
 are killed in a tenth of the time that those imports take.
@@ -36,7 +36,7 @@ def run_all(
     jobs: int,
     enough: Callable[[str], bool] = lambda _: False,
 ) -> int:
-    """Run the *pairs* of bug and layer that lack a current result; return how many gave none.
+    """Run the (bug, test layer) *pairs* that lack a current result. Return how many gave none.
 
     A bug's remaining layers are skipped once *enough* returns True for it. The layers that were
     quickest to kill it last time run first.
@@ -76,7 +76,7 @@ def run_all(
 
 
 def say(one: Result) -> None:
-    """Print a line about *one*."""
+    """Print one result as a line."""
     how = f" by {one.by}" if one.by else ""
     how += f" with seed {one.seed}" if one.seed is not None else ""
     sys.stdout.write(
@@ -93,7 +93,7 @@ def run_layers(
     steps: float = math.inf,
     first_seed: int | None = None,
 ) -> Iterator[Result]:
-    """Run the bug *row* in *layers*, each for at most *seconds* of CPU time or *steps* steps."""
+    """Run each kind of test in *layers* on the bug *row*, for at most *seconds* or *steps*."""
     answers, end = _PROCESSES.Pipe(duplex=False)
     arguments = (row, layers, seconds, steps, first_seed, end)
     process = _PROCESSES.Process(target=try_out, args=arguments, daemon=True)

@@ -125,12 +125,12 @@ def page(results: Results) -> str:
 
 
 def monitor_kills(results: Results) -> int:
-    """Return how many of `MONITOR_ROWS` the monitor has killed."""
+    """Return how many of the bugs in `MONITOR_ROWS` the protocol monitor caught."""
     return sum(results.killed(row, "monitor") for row in MONITOR_ROWS)
 
 
 def monitor_exceptions(results: Results) -> list[str]:
-    """Return the safety bugs that the monitor has missed, and the controls that it has flagged."""
+    """Return the safety bugs that the monitor missed, and the harmless changes that it flagged."""
     return [
         row
         for row in CORE_ROWS
@@ -148,7 +148,7 @@ def _bullets(items: Iterable[str]) -> str:
 
 
 def _describe(layers: tuple[str, ...], rows: list[str], results: Results) -> str:
-    """Return a table that explains each of *layers* and counts its kills among *rows*."""
+    """Return a table that describes each kind of test, and counts the bugs that it caught."""
     bugs = [row for row in rows if MATRIX[row].breaks is not Breaks.NOTHING]
     lines = ["| Layer | What it checks | Bugs run | Killed |", "|--|--|--:|--:|"]
     for layer in layers:
@@ -160,7 +160,7 @@ def _describe(layers: tuple[str, ...], rows: list[str], results: Results) -> str
 
 
 def holes(rows: Iterable[str], results: Results) -> list[str]:
-    """Return a sentence for each hole among *rows*."""
+    """Return a sentence for each missed bug or false alarm among the bugs *rows*."""
     measured = {row for row, _ in results.latest}
     found = [hole for row in rows if row in measured for hole in holes_of(row, results)]
     missing = [row for row in rows if row not in measured]
@@ -168,7 +168,7 @@ def holes(rows: Iterable[str], results: Results) -> list[str]:
 
 
 def holes_of(row: str, results: Results) -> Iterator[str]:
-    """Yield a sentence for each requirement on *row* that the results do not meet."""
+    """Yield a sentence for each way in which the results for the bug *row* fall short."""
     one = MATRIX[row]
     killers = [layer for layer in SEARCHING if results.killed(row, layer)]
     in_rules = results.killed(row, "rules")

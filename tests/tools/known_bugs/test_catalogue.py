@@ -1,4 +1,4 @@
-"""The catalogue fits today's source, and the kill matrix shows the saved results."""
+"""Every planted bug applies to the current source, and the page of results is up to date."""
 
 from collections import Counter
 from dataclasses import replace
@@ -42,22 +42,22 @@ def test_each_bug_has_a_check_and_is_listed_once():
     assert set(FORMER_NAMES.values()) <= set(BUGS)
 
 
-def test_each_required_id_is_either_in_the_matrix_or_left_out():
+def test_each_required_bug_is_either_planted_or_listed_as_left_out():
     planted = {row[:3] for row in MATRIX}
 
     assert set(REQUIRED) - planted - set(LEFT_OUT) == set()
     assert planted & set(LEFT_OUT) == set()
 
 
-def test_the_kill_matrix_shows_todays_bugs_and_the_saved_results():
+def test_the_results_page_is_up_to_date_with_the_bugs_and_the_saved_results():
     assert PAGE.read_text("utf-8") == page(Results(RESULTS)), "run make mutants ARGS=--table"
 
 
-def test_the_saved_results_have_no_hole():
+def test_the_saved_results_have_no_missed_bug_and_no_false_alarm():
     assert holes(MATRIX, Results(RESULTS)) == [], "run make mutants BUG=ID for a new bug"
 
 
-def test_the_page_names_the_commit_of_each_result_and_does_not_depend_on_todays_core(monkeypatch):
+def test_the_results_page_names_the_measured_commit_and_ignores_later_code_changes(monkeypatch):
     results = Results(RESULTS)
     first = next(iter(results.latest.values()))
     results.latest[first.row, first.layer] = replace(first, commit="0123abcd+")
@@ -69,14 +69,14 @@ def test_the_page_names_the_commit_of_each_result_and_does_not_depend_on_todays_
     assert not results.is_current(first.row, first.layer)
 
 
-def test_the_monitor_alone_kills_nine_in_ten_of_its_bugs_and_each_miss_is_explained():
+def test_the_protocol_monitor_catches_90_percent_of_its_bugs_and_each_miss_is_explained():
     results = Results(RESULTS)
 
     assert monitor_kills(results) >= 0.9 * len(MONITOR_ROWS), "run make mutants LAYER=monitor"
     assert [row for row in monitor_exceptions(results) if not MATRIX[row].monitor] == []
 
 
-def test_the_digest_of_the_core_ignores_wording_but_not_code():
+def test_the_source_hash_changes_with_the_code_but_not_with_comments_or_messages():
     def bare(source):
         return digests.bare_code(source, messages=False)
 

@@ -1,4 +1,4 @@
-"""Results are saved and reused for unchanged code, and gaps in them are reported."""
+"""Results for planted bugs are saved and reused for unchanged code, and misses are reported."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result
     return Result(row, layer, core, tests, limit, verdict.value, "", 1, 1.0)
 
 
-def test_a_kill_is_saved_and_does_not_need_another_run(tmp_path: Path) -> None:
+def test_the_result_for_a_caught_bug_is_saved_and_reused(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
 
     assert run_all([("E01", "check_step")], results, limit=5, jobs=1) == 0
@@ -47,7 +47,7 @@ def test_a_kill_is_saved_and_does_not_need_another_run(tmp_path: Path) -> None:
         ("X01", "history", "history: once"),
     ],
 )
-def test_each_layer_catches_a_typical_bug(row: str, layer: str, by: str) -> None:
+def test_each_kind_of_test_catches_a_typical_bug(row: str, layer: str, by: str) -> None:
     (one,) = run_layers(row, [layer], seconds=60)
 
     assert (one.verdict, one.by) == ("killed", by)
@@ -61,7 +61,7 @@ def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> N
     assert list(islice(Budget(first_seed=3).seeds(1), 4)) == [3, 1, 2, 4]
 
 
-def test_the_remaining_layers_are_skipped_once_enough_have_killed_a_bug() -> None:
+def test_the_remaining_kinds_of_test_are_skipped_once_enough_have_caught_a_bug() -> None:
     results, layers = Results(), ["simulation", "worlds", "history"]
 
     def enough(row: str) -> bool:
@@ -73,7 +73,7 @@ def test_the_remaining_layers_are_skipped_once_enough_have_killed_a_bug() -> Non
 
 
 @pytest.mark.parametrize("digest", ["core", "tests"])
-def test_a_result_with_an_outdated_digest_is_discarded(digest: str) -> None:
+def test_a_result_that_was_measured_on_other_source_code_is_discarded(digest: str) -> None:
     results = Results()
     results.add(replace(known("E01", "worlds", Verdict.KILLED), **{digest: "another"}))
 
@@ -111,7 +111,9 @@ def test_an_incomplete_line_of_results_is_skipped(tmp_path: Path) -> None:
 
 
 @pytest.mark.deep
-def test_holes_are_reported_and_shown_on_the_page(tmp_path: Path) -> None:
+def test_missed_bugs_and_false_alarms_are_reported_and_shown_on_the_results_page(
+    tmp_path: Path,
+) -> None:
     results = Results(tmp_path / "results.jsonl")
     for layer in LAYERS:
         results.add(known("E01", layer, Verdict.SURVIVED))
@@ -129,7 +131,7 @@ def test_holes_are_reported_and_shown_on_the_page(tmp_path: Path) -> None:
     assert told[0] in page(results)
 
 
-def test_an_exception_is_classified_as_a_kill_a_crash_or_a_broken_patch() -> None:
+def test_an_exception_is_classified_as_a_caught_bug_a_crash_or_a_broken_patch() -> None:
     violation = InvariantViolation("VoteOnce", "n1 voted twice")
 
     assert judge(violation) == (Verdict.KILLED, "VoteOnce")

@@ -1,4 +1,4 @@
-"""Follow golden scripts or small worlds with the monitor.
+"""Check scripted scenarios or exhaustive searches against the formally proved protocol.
 
 The exit code is 0 if every run is a run of the proved protocol, 1 if one is not, and 2 if the
 program was interrupted. To monitor simulations, run `tests.tools.core_simulator`.
@@ -17,7 +17,7 @@ WORLD_NAMES = [world.name for _, world in select(World)]
 
 
 def main() -> int:
-    """Plant the bug, if there is one, and follow the scripts and the worlds."""
+    """Plant the bug, if there is one, and run the monitor on the selected scripts and searches."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.monitor", description=__doc__)
     add = parser.add_argument
     add("scripts", nargs="*", type=Path, metavar="SCRIPT", help="the file of a golden script")

@@ -14,13 +14,13 @@ from tests.tools.monitor.violation import compare, compare_at_most
 
 
 def entry_at(log: TreeEntry, index: LogIndex, what: str) -> TreeEntry:
-    """Return the entry of *log* at *index*. *what* names the index if it is out of range."""
+    """Return the entry of *log* at *index*. *what* describes the index in an error message."""
     compare_at_most(what, index, log.index)
     return log.at(index)
 
 
 def compare_server(s: State, server: Server) -> None:
-    """Compare the memory of *server* with the last write that it has issued in the protocol."""
+    """Compare the in-memory state of *server* with its latest write in the abstract protocol."""
     node = server.id
     _compare_stored(s, node, s.issued[node], server, "")
     compare("commit index", max(server.commit_index, 1), s.committed[node].index)
@@ -64,7 +64,7 @@ def _compare_stored(s: State, node: NodeId, write: int, real: Server | Image, wh
 
 
 def _compare_knowledge(s: State, server: Server) -> None:
-    """Check what the server knows of its disk and its peers. It may know less than is true."""
+    """Check that the server overestimates neither its durable index nor its peers' logs."""
     node, disk, durable = server.id, server.disk, s.durable[server.id]
     compare_at_most("durable term", disk.vote.current_term, s.written_term[node, durable])
     logs = s.log(node), s.written_log[node, durable]

@@ -1,4 +1,4 @@
-"""The monitor, which follows a cluster of cores in the abstract protocol.
+"""The monitor, which mirrors each step of the real servers in the abstract protocol.
 
 A step of the core becomes several actions. Those that change the server's term, vote or log each
 issue an abstract write, and the step's one real write corresponds to the last of them.
@@ -89,7 +89,7 @@ class Monitor:
             raise
 
     def stepped(self, old: Server, event: Event, new: Server, effects: Sequence[Effect]) -> None:
-        """Take the actions of a step, or postpone them."""
+        """Perform the abstract actions that correspond to a real step, now or later."""
         step = Step(old, event, new, effects)
         self._reads.begin(self.state, step)
         if new.id in self._postponed or (step.campaigns and step.wins):
@@ -135,7 +135,7 @@ class Monitor:
                 self._hold_or_send(step.new, effect)
 
     def _hold_or_send(self, server: Server, send: Send) -> None:
-        """Send a message as early as the embedder may (O3)."""
+        """Send a message as soon as the disk write that it depends on is durable (rule O3)."""
         writes, issued = list(self._writes[server.id]), self.state.issued[server.id]
         # Count from the latest write, because the state explorer renumbers writes.
         position = len(writes) - 1 - (server.disk.issued - (send.after or 0))

@@ -27,7 +27,7 @@ from tests.tools.monitor.violation import ProtocolViolation, perform
 
 @dataclass(slots=True)
 class Reads:
-    """The abstract number of each pending read, and of each leader's latest round of heartbeats."""
+    """Maps pending reads, and each leader's latest heartbeat round, to their abstract numbers."""
 
     pending: dict[tuple[NodeId, Ref], int] = field(default_factory=dict)
     rounds: dict[NodeId, int] = field(default_factory=dict)
@@ -37,14 +37,14 @@ class Reads:
         return Reads(dict(self.pending), dict(self.rounds))
 
     def begin(self, s: State, step: Step) -> None:
-        """Begin the reads that clients request in *step*."""
+        """Start an abstract read for each read that a client requests in *step*."""
         if isinstance(step.event, ReadRequested):
             perform(protocol.begin_read, s)
             for ref in () if step.event.lease else step.event.refs:
                 self.pending[step.new.id, ref] = s.reads
 
     def follow_rounds(self, s: State, step: Step, servers: Sequence[NodeId]) -> None:
-        """Take the actions for the rounds that a leader ends and starts in *step*."""
+        """Perform the abstract actions for the heartbeat rounds that end or start in *step*."""
         node, role = step.new.id, step.new.role
         before = step.old.role.reads if step.was_leader else None
         was_open = before is not None and before.open is not None
@@ -67,7 +67,7 @@ class Reads:
                 self._confirm(s, node, servers)
 
     def follow_effect(self, s: State, node: NodeId, effect: Effect) -> None:
-        """Take the action for a response to a heartbeat, or for a read that is served."""
+        """Perform the abstract action for a heartbeat response, or for a read that is served."""
         match effect:
             case Send(message=AppendEntriesResponse() | InstallSnapshotResponse()):
                 perform(protocol.respond, s, node)
@@ -86,7 +86,7 @@ class Reads:
 
 
 def _best_round(s: State, read: int) -> int:
-    """Return the round that is most likely to justify *read*, or the latest if none can."""
+    """Return the heartbeat round most likely to confirm *read*, or the latest if none can."""
     first = s.rounds + 1
     while first > 1 and s.reads_before_round[first - 1] >= read:
         first -= 1

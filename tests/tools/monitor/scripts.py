@@ -5,7 +5,7 @@ from tests.tools.monitor.monitor import Monitor
 
 
 def writes_logs_directly(text: str) -> bool:
-    """Whether the script uses the command `log`, so that no run leads to its starting state."""
+    """Whether the script sets a log by hand with `log`, instead of reaching it through Raft."""
     return any(command.text.startswith("log ") for command in parse_script(text).commands)
 
 

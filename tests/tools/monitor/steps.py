@@ -62,7 +62,7 @@ class Step(NamedTuple):
 
 
 def follow_election(s: State, step: Step, servers: Sequence[NodeId]) -> None:
-    """Take the actions for a new term, a new vote and a won election."""
+    """Perform the abstract actions for a new term, a new vote and a won election."""
     node, vote = step.new.id, step.new.vote
     term = max(vote.current_term - step.campaigns, 1)
     if term != s.term(node):
@@ -80,7 +80,7 @@ def follow_election(s: State, step: Step, servers: Sequence[NodeId]) -> None:
 
 
 def follow_log(s: State, step: Step, servers: Sequence[NodeId]) -> None:
-    """Take the actions for a changed log and a higher commit index."""
+    """Perform the abstract actions for a changed log and a higher commit index."""
     node, log = step.new.id, step.new.log
     commits = step.new.commit_index > s.committed[node].index
     if isinstance(step.event, Received) and not (step.was_leader or step.wins):
@@ -98,7 +98,7 @@ def follow_log(s: State, step: Step, servers: Sequence[NodeId]) -> None:
 
 
 def follow_state_machine(s: State, node: NodeId, effect: Effect) -> None:
-    """Take the action for an effect that changes the state machine."""
+    """Perform the abstract action for an effect that changes the state machine."""
     match effect:
         case Apply(entries):
             first = max(entries[0].index, 2)
@@ -112,7 +112,7 @@ def follow_state_machine(s: State, node: NodeId, effect: Effect) -> None:
 
 
 def follow_message(s: State, send: Send, issued: int) -> None:
-    """Take the action for a message that leaves its sender now.
+    """Perform the abstract action for a message that is being sent.
 
     *issued* is the sender's last abstract write at the time when it created the message. The
     message may rely on an earlier write that is already durable, if that write has the same term.
@@ -137,7 +137,7 @@ def follow_message(s: State, send: Send, issued: int) -> None:
 
 
 def _accept(s: State, node: NodeId, term: int, log: Log) -> None:
-    """Accept the abstract entry that the real *log* ends with, unless the server has done so."""
+    """Make the abstract server accept the last entry of the real *log*, unless it already has."""
     ours = s.log(node)
     known = ours if _has(ours, log, log.base.index) else s.leader_log[term]
     index = min(log.last_index, known.index)
@@ -163,7 +163,7 @@ def _has(abstract: TreeEntry, log: Log, index: int) -> bool:
 
 
 def _entries_after(parent: TreeEntry, log: Log) -> list[TreeEntry]:
-    """Return the entries of *log* after the index of *parent*, as a path that starts there."""
+    """Return the entries of *log* after *parent*, as a chain of abstract entries."""
     path = []
     for entry in log.between(parent.index + 1, log.last_index):
         payload = entry.payload

@@ -1,4 +1,4 @@
-"""The monitor accepts the real core, and refuses a core with a bug.
+"""The protocol monitor accepts the real Raft core, and rejects a core with a planted bug.
 
 It also runs in every test of `tests/properties/test_any_schedule.py`, and in the simulator's tests.
 """
@@ -27,21 +27,21 @@ FOLLOWED = [script for script in SCRIPTS if not writes_logs_directly(script.read
 
 
 def follow(commands):
-    """Follow a script whose *commands* are separated by semicolons."""
+    """Run the monitor on a script whose *commands* are separated by semicolons."""
     return follow_script("# A test.\n\n" + commands.replace("; ", "\n"))
 
 
 @pytest.mark.parametrize("script", FOLLOWED, ids=lambda path: path.stem)
-def test_a_golden_script_is_a_run_of_the_protocol(script):
+def test_every_golden_script_conforms_to_the_abstract_protocol(script):
     follow_script(script.read_text())
 
 
-def test_a_script_that_writes_logs_directly_is_refused():
+def test_the_monitor_rejects_a_script_that_sets_logs_by_hand():
     with pytest.raises(ScriptError, match="uses the command 'log'"):
         follow("cluster n1; log n1 1:1 2:2")
 
 
-def test_the_monitor_takes_every_action_of_the_protocol(monkeypatch):
+def test_the_monitor_exercises_every_action_of_the_abstract_protocol(monkeypatch):
     taken = Counter()
     for action in protocol.ACTIONS:
 
@@ -71,7 +71,9 @@ def test_a_violation_names_the_step_the_action_and_the_rule(monkeypatch):
 
 
 @pytest.mark.parametrize("survive,term,length", [(0, 1, 1), (1, 2, 2), (2, 2, 3)])
-def test_the_only_voter_leads_in_the_protocol_once_its_vote_is_durable(survive, term, length):
+def test_a_single_voter_becomes_the_abstract_leader_only_once_its_vote_is_durable(
+    survive, term, length
+):
     commands = f"cluster n1; slow n1; campaign n1; propose n1; crash n1 {survive}; restart n1"
 
     s = follow(commands).state
@@ -80,14 +82,14 @@ def test_the_only_voter_leads_in_the_protocol_once_its_vote_is_durable(survive, 
     assert s.won["n1", 2] == bool(survive)
 
 
-def test_a_simulation_is_a_run_of_the_protocol():
+def test_a_simulated_run_conforms_to_the_abstract_protocol():
     found = run(1, 0, Judge.MONITOR)
 
     assert found is None, f"{found.seen}\nto reproduce: {found.command}"
 
 
 @pytest.mark.deep
-def test_the_run_into_figure_8_gives_a_world_of_the_same_size():
+def test_the_monitor_visits_as_many_figure_8_states_as_the_state_explorer():
     *_, counts = walk("figure-8")
 
     assert counts.states == DISTINCT["figure-8"]
@@ -95,7 +97,7 @@ def test_the_run_into_figure_8_gives_a_world_of_the_same_size():
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", [name for name in WORLDS if name != "figure-8"])
-def test_the_first_states_of_a_small_world_follow_the_protocol(name):
+def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protocol(name):
     *_, counts = islice(walk(name), 500)
 
     assert counts.transitions > counts.states == 500

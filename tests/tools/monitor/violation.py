@@ -1,4 +1,4 @@
-"""How the monitor takes an action of the protocol, and how it reports a violation."""
+"""Helpers that perform actions of the abstract protocol, and report violations."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Runs the monitor on the transitions of a small world.
+"""Runs the monitor on every transition of a *world*, a small cluster that is explored fully.
 
 The abstract state records the past, for example how many writes a server has issued. If it were
 part of a world's state, paths that now meet would stay apart. So each state carries the monitor of
@@ -17,10 +17,10 @@ from typing import NamedTuple
 from huffleraft.core import Received
 from tests.tools.monitor.monitor import Monitor
 from tests.tools.monitor.violation import ProtocolViolation
-from tests.tools.state_explorer.beginning import begin
 from tests.tools.state_explorer.catalogue import WORLDS
+from tests.tools.state_explorer.initial_state import begin
 from tests.tools.state_explorer.moves import Move, alone, campaign, stream
-from tests.tools.state_explorer.telling import Telling
+from tests.tools.state_explorer.replay import PathScript
 from tests.tools.state_explorer.world import State, World
 
 _FIGURE_8 = """
@@ -56,7 +56,7 @@ class Counts(NamedTuple):
 
 
 def walk(name: str) -> Iterator[Counts]:
-    """Follow the world *name* within its small bounds, breadth first. Yield after each state.
+    """Explore the small cluster *name* breadth first, with the monitor. Yield after each state.
 
     Raises `ProtocolViolation`, with a note that holds the script of the path.
     """
@@ -74,7 +74,7 @@ def walk(name: str) -> Iterator[Counts]:
                 for call in recorder.calls_of(state, move):
                     call(monitor)
             except ProtocolViolation as violation:
-                violation.add_note(Telling(world, (*path, move)).script(violation.name))
+                violation.add_note(PathScript(world, (*path, move)).script(violation.name))
                 raise
             transitions += 1
             if successor not in seen:
@@ -84,7 +84,7 @@ def walk(name: str) -> Iterator[Counts]:
 
 
 class _Recorder:
-    """An observer that records the calls which each move of *world* makes, to repeat them later."""
+    """Records the observer calls that each state transition causes, to replay them later."""
 
     def __init__(self, world: World) -> None:
         self._world = world

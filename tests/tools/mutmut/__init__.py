@@ -1,1 +1,1 @@
-"""Mutation testing: runs the tests of one part against a random sample of small changes."""
+"""Mutation testing: checks that the tests notice a random sample of small changes to the source."""

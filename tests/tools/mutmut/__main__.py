@@ -22,7 +22,7 @@ KILLED = {"killed", "timeout", "segfault"}
 
 
 def main() -> int:
-    """Draw a sample, test it, and print the results."""
+    """Choose a random sample of mutants, test them, and print the results."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.mutmut", description=__doc__)
     parser.add_argument("--part", choices=PARTS, default="core", help="the code to mutate")
     parser.add_argument("--seed", type=int, help="the seed of the sample; random by default")

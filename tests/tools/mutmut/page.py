@@ -45,7 +45,7 @@ def section(
 
 
 def section_in(page: str, part: Part) -> str:
-    """Return the section of *page* about *part*, or "" if it has none."""
+    """Return the section of *page* about the mutated code *part*, or "" if it has none."""
     found = re.search(rf"^## {part.title}\n.*?(?=\n## |\Z)", page, re.MULTILINE | re.DOTALL)
     return found[0] if found else ""
 
@@ -57,7 +57,7 @@ def with_section(page: str, part: Part, text: str) -> str:
 
 
 def row(removed: str, added: str, reason: str) -> str:
-    """Return a survivor's line in the table."""
+    """Return the table row for a surviving mutant."""
     return f"| {_code(removed)} | {_code(added)} | {reason} |"
 
 

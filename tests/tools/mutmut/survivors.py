@@ -163,7 +163,7 @@ REASONS = {"core": _CORE, "checkers": _CHECKERS, "evidence": _EVIDENCE}
 
 
 def changed_line(diff: str) -> tuple[str, str]:
-    """The first line that *diff* removes, and the first that it adds."""
+    """Return the first line that *diff* removes, and the first that it adds."""
     lines = [line for line in diff.splitlines() if not line.startswith(("---", "+++"))]
     removed = next((line[1:].strip() for line in lines if line.startswith("-")), "")
     added = next((line[1:].strip() for line in lines if line.startswith("+")), "")

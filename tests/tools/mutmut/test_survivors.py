@@ -1,4 +1,4 @@
-"""The page about mutation testing explains its survivors, and is current for the core."""
+"""The page about mutation testing explains each surviving mutant, and names existing modules."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ CORE = Path(huffleraft.core.__file__).parent
 ADVICE = "run make mutation PART={} ARGS=--write, and explain new survivors in survivors.py"
 
 
-def test_each_reason_for_the_core_is_for_a_line_that_exists() -> None:
+def test_each_explanation_of_a_surviving_core_mutant_quotes_an_existing_line() -> None:
     lines = {line.strip() for file in CORE.glob("*.py") for line in file.read_text().splitlines()}
 
     assert [removed for removed, _ in REASONS["core"] if removed not in lines] == []
 
 
-def test_the_page_has_the_current_modules_of_the_core() -> None:
+def test_the_mutation_report_names_only_core_modules_that_exist() -> None:
     text = section_in(PAGE.read_text("utf-8"), PARTS["core"])
     modules = set(re.findall(r"^\| (\w+) \| \d", text, re.MULTILINE))
 
@@ -30,7 +30,7 @@ def test_the_page_has_the_current_modules_of_the_core() -> None:
 
 
 @pytest.mark.parametrize("name", PARTS)
-def test_the_page_explains_every_survivor(name: str) -> None:
+def test_the_mutation_report_explains_every_surviving_mutant(name: str) -> None:
     text = section_in(PAGE.read_text("utf-8"), PARTS[name])
     survivors = {line for line in text.splitlines() if line.startswith("| `")}
     explained = {row(*change, reason) for change, reason in REASONS[name].items()}
@@ -38,7 +38,7 @@ def test_the_page_explains_every_survivor(name: str) -> None:
     assert survivors <= explained, ADVICE.format(name)
 
 
-def test_new_results_replace_only_the_section_of_their_part() -> None:
+def test_new_results_replace_only_their_own_section_of_the_mutation_report() -> None:
     core, checkers = PARTS["core"], PARTS["checkers"]
     old, new = (section(core, ["huffleraft.core.log.x_f"], [], seed, 9) for seed in (1, 2))
     other = section(checkers, ["jepsen_lite.checkers.transactions.graph.x_f"], [], None, 1)

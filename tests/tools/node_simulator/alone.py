@@ -77,7 +77,7 @@ class Alone:
         self.kept: list[object] = []
 
     def members(self, *learners: str) -> Configuration:
-        """Return the configuration of the node that is alone, and *learners*."""
+        """Return a configuration with this node as the only voter, and with *learners*."""
         addresses = {one: f"{one}:1" for one in learners}
         return Configuration.of({"alone": "a:1"}, addresses, level=self.level)
 
@@ -143,7 +143,7 @@ class Alone:
     # Actions.
 
     async def write(self, *writes: Persist) -> None:
-        """Write *writes* to the log as one group."""
+        """Write *writes* to the log in one batch."""
         self.under_way = writes
         await self.patiently(lambda: self.store.write(writes))
         self.image, self.under_way = replay_all(writes, self.image), ()
@@ -161,7 +161,7 @@ class Alone:
         return self.members(f"m{self.chance.randrange(1_000_000)}")
 
     async def append(self) -> None:
-        """Write a random group of snapshots, votes, entries and truncations."""
+        """Write a random batch of snapshots, votes, entries and truncations."""
         writes, image = [], self.image
         for _ in range(self.chance.randint(1, 4)):
             compacts = self.machine.flushed_index > _included(image) and self.chance.random() < 0.3
@@ -170,7 +170,7 @@ class Alone:
         await self.write(*writes)
 
     def continuation(self, image: Image) -> Persist:
-        """Return a write that extends *image*, possibly in a new term."""
+        """Return a write that appends to the log in *image*, possibly in a new term."""
         last, vote, cut = image.log.last_index, None, None
         if self.chance.random() < 0.4:
             vote = Vote(image.vote.current_term + 1, self.chance.choice([None, "alone"]))
@@ -200,7 +200,7 @@ class Alone:
         self.referee.check_results(entries, results)
 
     async def apply_to_second(self, entries: Sequence[Entry]) -> None:
-        """Apply *entries* to the model and the second machine."""
+        """Apply *entries* to the reference model and to the reference state machine."""
         self.referee.check_results(entries, await self.second.apply(entries))
 
     async def while_reading(self, work: Coroutine[object, object, T]) -> T:
@@ -222,12 +222,12 @@ class Alone:
         self.referee.check_answer(query, answer, index, settled=index == before)
 
     async def flush(self) -> None:
-        """Flush the rows while more entries are applied and read."""
+        """Flush the state machine to disk while more entries are applied and read."""
         await self.append()
         await self.flush_beside(self.apply())
 
     async def overtake_flush(self) -> None:
-        """Change a key while a flush holds its previous value, and read it as part of a range."""
+        """Change a key while its old value is being flushed, and read it in a range query."""
         key, term = "n", self.image.vote.current_term + 1
         read = Transact(Transaction(then=(Get(prefix=key),)))
         commands = map(encode_command, (Set(key, b"1"), Set(key, b"2"), read))
@@ -238,7 +238,7 @@ class Alone:
         await self.flush_beside(self.apply(2))
 
     async def flush_beside(self, applying: Coroutine[object, object, None]) -> None:
-        """Flush, perhaps to a full disk, while *applying* runs."""
+        """Flush the state machine, perhaps to a full disk, while *applying* runs."""
         stands, self.disk.is_full = self.applied, self.chance.random() < 0.3
         flushing = self.while_reading(self.do(self.machine.flush()))
         outcomes = await asyncio.gather(flushing, applying, return_exceptions=True)
@@ -280,7 +280,7 @@ class Alone:
         await self.do(self.store.stage_bytes(0, data[: self.chance.randrange(copy.size)]))
 
     async def received(self, snapshot: Snapshot, copy: SnapshotCopy, data: bytes) -> bool:
-        """Stage *copy*. Return False if the process was killed before it was complete."""
+        """Receive the snapshot *copy*. Return False if the process was killed meanwhile."""
         try:
             offset = await self.do(self.store.stage(snapshot, copy))
             while offset < copy.size:
@@ -297,7 +297,7 @@ class Alone:
         return True
 
     async def copy(self) -> None:
-        """Check that a snapshot has the same bytes as one of the second machine."""
+        """Check that a snapshot has the same bytes as one of the reference state machine."""
         copy = await self.do(self.machine.copy())
         self.flushed, data = copy.index, b""
         while len(data) < copy.size:
@@ -358,12 +358,12 @@ class Alone:
         await self.open()
 
     async def look(self) -> None:
-        """Check that both machines have the same rows. This causes a flush."""
+        """Check that this state machine has the same data as the reference. This flushes it."""
         digest, self.flushed = await self.patiently(self.machine.digest)
         self.second.require_digest(digest, self.flushed)
 
     def look_at_memory(self) -> None:
-        """Compare the machine's memory with the second machine, the model and the disk."""
+        """Compare the state machine's memory with the reference machine, the model and the disk."""
         check_machine(self.machine)
         self.second.require_memory(self.machine)
         self.referee.check_memory(self.machine)
@@ -374,7 +374,7 @@ class Alone:
     # A whole run.
 
     async def begin(self) -> None:
-        """Create both machines."""
+        """Create the state machine under test and the reference state machine."""
         self.second = await Second.new(self.founding)
         await self.open()
 

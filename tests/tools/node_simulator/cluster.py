@@ -51,7 +51,7 @@ class Gone(Exception):  # noqa: N818  # our style omits the Error suffix
 
 
 class SimulatedNode:
-    """One node, across all its incarnations."""
+    """One simulated node, which keeps its identity across restarts."""
 
     def __init__(self, name: str, folder: Path, disk: Disk) -> None:
         self.name = name
@@ -75,7 +75,7 @@ class SimulatedNode:
 
     @property
     def runs(self) -> bool:
-        """Whether it is neither down nor paused."""
+        """Whether the node is neither down nor paused."""
         return self.life is not None and self.life.is_running
 
     def leave(self) -> None:
@@ -211,7 +211,7 @@ class NodeCluster:
             self.nodes[new.id].disk.fuse = self._chance.randint(1, 4)
 
     def _die(self, name: str) -> None:
-        """Kill the node from within its own code, and restart it after a delay."""
+        """Kill the node while its own code is running, and restart it after a delay."""
         self.kill(name)
         self._outside.run(lambda: self._kept.append(self.loop.create_task(self._rise(name))))
 

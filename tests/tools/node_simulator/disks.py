@@ -32,7 +32,7 @@ class Killed(BaseException):
 
 @dataclass(slots=True)
 class Disk:
-    """The behaviour of one node's disk. *kill* is called when ``fuse`` runs out."""
+    """One node's simulated disk. *kill* is called after ``fuse`` more transactions."""
 
     chance: Random
     kill: Callable[[], None]
@@ -126,7 +126,7 @@ class SimulatedWriter:
         self._loop.call_at(self._moment(), act)
 
     async def stop(self) -> None:
-        """Stop the idle work. There is no thread to stop."""
+        """Cancel the idle-time maintenance. Unlike the real writer, this has no thread to stop."""
         self.on_idle = lambda: False
 
     def _moment(self) -> float:

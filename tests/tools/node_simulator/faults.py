@@ -40,7 +40,7 @@ class Faults:
                 tasks.create_task(self._chance.choice(self._kinds)(node))
 
     async def _victim(self) -> str:
-        """Choose a node, preferably the sender or the receiver of one of `MOMENTS`."""
+        """Choose a node, preferably the sender or the receiver of a message type in `MOMENTS`."""
         kind = self._chance.choice(MOMENTS)
         with suppress(TimeoutError):
             async with asyncio.timeout(0.2):

@@ -1,4 +1,4 @@
-"""Hooks that report a node's work outside the core to the checks and the faults."""
+"""Hooks that notify the checks and the fault injector of a node's disk and snapshot activity."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.tools.node_simulator.records import Records
 
 
 class Moments:
-    """Lets a fault wait for rare, short work on a snapshot: `copy`, `verify` or `restore`."""
+    """Lets a fault wait until a node starts to `copy`, `verify` or `restore` a snapshot."""
 
     def __init__(self) -> None:
         self._awaited: dict[str, asyncio.Future[str]] = {}
@@ -32,7 +32,7 @@ class Moments:
         return await asyncio.shield(self._awaited.setdefault(work, future))
 
     def begins(self, work: str) -> None:
-        """Report that the node whose code is running starts *work*."""
+        """Report that the current node is starting *work*."""
         if (awaited := self._awaited.pop(work, None)) is not None:
             awaited.set_result(_running())
 

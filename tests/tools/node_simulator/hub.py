@@ -99,7 +99,7 @@ class DelayingHub(MemoryHub):
         return True
 
     def _delay_answers(self, source: NodeId, to: NodeId, message: PeerMessage) -> None:
-        """Answer a restarted node's first requests with the responses to its last incarnation."""
+        """Answer a restarted node's first requests with responses from before its restart."""
         kind = type(message)
         if kind in ANSWERS.values() and len(self._answers[to][source, kind]) < FIRST_ANSWERS:
             self._answers[to][source, kind].append(message)
@@ -107,7 +107,7 @@ class DelayingHub(MemoryHub):
             self._arrive_at(self._loop.now + 1e-6, to, source, stale.pop(0))
 
     def _arrive_at(self, due: float, source: NodeId, to: NodeId, message: PeerMessage) -> None:
-        """Hand *message* to whichever incarnation of *to* runs at the true time *due*."""
+        """Deliver *message* to the node *to* at the time *due*, even if it has restarted."""
 
         def arrive() -> None:
             if (inbox := self._inboxes.get(to)) is not None:

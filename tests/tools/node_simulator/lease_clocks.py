@@ -33,7 +33,7 @@ class _Lease:
 
 
 class LeaseClocks:
-    """The promises made for each lease. A lease is its id and the index of its grant."""
+    """Tracks when each lease may expire. A lease is identified by its id and its grant's index."""
 
     def __init__(self, referee: Referee, now: Callable[[], float]) -> None:
         self._referee, self._now = referee, now

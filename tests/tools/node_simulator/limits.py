@@ -90,14 +90,14 @@ def small_settings(chance: Random) -> NodeSettings:
 
 
 def small_bounds(chance: Random) -> Bounds:
-    """Return the bounds of one state machine. They differ, so nodes flush at different moments."""
+    """Return random cache limits for a state machine, so that nodes flush at different moments."""
     return Bounds(**_choose(Bounds, chance))
 
 
 def count_step(
     settings: NodeSettings, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]
 ) -> None:
-    """Count the limits that a step of the core has reached, unless `counted` detects them."""
+    """Count the configured limits that one step of the Raft core has reached."""
     limits = settings.limits
     if isinstance(event, SnapshotTaken) and new.snapshot is not old.snapshot:
         included = old.snapshot.last_included_index if old.snapshot else 0

@@ -47,7 +47,7 @@ class Oracle:
         """The highest index that a write or a linearizable read has returned."""
 
     async def next_expiry(self) -> int:
-        """Return the next lease that the keeper ends, just before its command enters the log."""
+        """Return the next lease that the leader expires, just before that enters the log."""
         self._expiry = asyncio.get_running_loop().create_future()
         return await self._expiry
 

@@ -199,7 +199,7 @@ class Records:
     # Invariants.
 
     def look(self) -> None:
-        """Check the invariants between the nodes."""
+        """Check the cluster-wide invariants."""
         running = {node: one.server for node, one in self.nodes.items() if one.server is not None}
         servers = {node: self._awake(server) for node, server in running.items()}
         disks = {node: one.disk for node, one in self.nodes.items()}
@@ -231,7 +231,7 @@ class Records:
         require(not missing, "RolesHaveTimers", "{} {} lacks {}", node, one.server.role, missing)
 
     def _require_none_due(self, one: NodeRecord, server: Server) -> None:
-        """Check that no event overtakes a due timer (O4), such as a lease after a pause."""
+        """Check that a timer that is due fires before any other event does (rule O4)."""
         now = self._now(server.id)
         for timer, started in one.timers.items():
             _, most = self._bounds(timer, server)

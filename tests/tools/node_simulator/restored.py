@@ -23,7 +23,7 @@ async def fill_directory(data_dir: Path, node: str, first: Entry) -> None:
 
 
 class CommittedFrom(list):
-    """A `History.committed` that starts with the entry *first*, and skips the places before it."""
+    """A list of committed entries that starts at the index of *first* instead of at 1."""
 
     def __init__(self, first: Entry) -> None:
         super().__init__([(first, first.term)])

@@ -47,7 +47,7 @@ class Second:
         require(self._digests.get(index, digest) == digest, "MachinesAgree", "at {}", index)
 
     def require_memory(self, machine: KvStateMachine) -> None:
-        """Check that *machine* has the same sessions, leases, history and former members."""
+        """Check that *machine* has the expected sessions, leases, history and former members."""
         for (name, told), (_, true) in zip(_memory(machine), _memory(self._machine), strict=True):
             require(told == true, "MemoriesAgree", "{}: {}, not {}", name, told, true)
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def install() -> system.Clock:
-    """Turn this process into a simulation permanently, and return its clock."""
+    """Switch this process to simulated time permanently, and return the clock."""
     clock = system.install()
     system.reseed(0)  # some modules draw random numbers on import
     logging.getLogger("huffleraft").addHandler(logging.NullHandler())  # faults are expected

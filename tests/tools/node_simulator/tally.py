@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """The number of steps (or actions, without a core), and of completed writes and reads."""
+    """The number of simulation steps, and of completed writes and reads."""
 
     steps: int
     written: int

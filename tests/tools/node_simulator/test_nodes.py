@@ -44,21 +44,21 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
 
 @pytest.mark.deep
 @pytest.mark.parametrize("kind", [(), ("--alone",)], ids=["cluster", "alone"])
-def test_runs_reach_every_limit(kind: tuple[str, ...]) -> None:
+def test_the_simulations_reach_every_configured_limit(kind: tuple[str, ...]) -> None:
     told = run("--limits", "--count=40", *kind)
 
     assert told.returncode == 0, told.stdout
 
 
 @pytest.mark.deep
-def test_a_run_that_misses_a_limit_fails() -> None:
+def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
     told = run("--limits", "--count=0", "--alone")
 
     assert told.returncode == 1
     assert "never reached: kv." in told.stdout
 
 
-def test_every_setting_that_is_a_limit_is_in_the_list() -> None:
+def test_every_integer_setting_is_listed_as_simulated_or_as_not_simulated() -> None:
     limits = {one.name for kind in SETTINGS for one in fields(kind) if one.type == "int"}
 
     assert limits == set(NOT_SIMULATED).union(*SETTINGS.values())

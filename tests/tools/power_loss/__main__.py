@@ -46,18 +46,18 @@ def main() -> int:
                 Path(folder),
                 images=arguments.images,
                 tally=tally,
-                tell=lambda tally: progress.update(task, completed=tally.images),
+                on_progress=lambda tally: progress.update(task, completed=tally.images),
             )
     except KeyboardInterrupt:
         _say(f"interrupted after {tally}, --seed {arguments.seed}")
         return 2
     _say(f"{tally}, --seed {arguments.seed}")
     if broken is not None:
-        _say(_told(broken))
+        _say(_describe(broken))
     return 0 if broken is None else 1
 
 
-def _told(broken: Broken) -> str:
+def _describe(broken: Broken) -> str:
     shutil.rmtree(KEPT, ignore_errors=True)
     KEPT.mkdir(parents=True)
     broken.image.write(KEPT)

@@ -69,7 +69,7 @@ def lose_power(
     *,
     images: int,
     tally: Tally | None = None,
-    tell: Callable[[Tally], None] = lambda _: None,
+    on_progress: Callable[[Tally], None] = lambda _: None,
 ) -> Broken | None:
     """Check *images* disk images, starting with those of *seed*. Return the first failure.
 
@@ -78,18 +78,18 @@ def lose_power(
     tally = Tally() if tally is None else tally
     begun = process_time()
     for node in count(seed):
-        dice = Random(node)
+        rng = Random(node)
         image, held = None, MemoryDisk()
         for _ in range(LIVES):
-            calls = _live(folder / "disk", image, held, dice)
+            calls = _live(folder / "disk", image, held, rng)
             found: dict[int, MemoryDisk | str] = {}  # in each image, which is opened once
-            for number, (left, promise) in enumerate(_losses(calls, dice), 1):
+            for number, (left, promise) in enumerate(_losses(calls, rng), 1):
                 tally.losses += 1
                 if (key := hash(left)) not in found:
                     found[key] = open_image(left, folder / "image")
                     tally.images += 1
                 tally.seconds = process_time() - begun
-                tell(tally)
+                on_progress(tally)
                 kept = next((one for one in promise if is_kept(one, found[key])), None)
                 if kept is None:
                     return Broken(node, difference(promise[-1], found[key]), left)
@@ -98,26 +98,26 @@ def lose_power(
                 # Choose the image for the next start uniformly, but prefer the rare ones from
                 # which it must restore a snapshot.
                 restores = included_by(kept) > kept.last_applied
-                if dice.random() < (0.5 if restores else 1 / number):
+                if rng.random() < (0.5 if restores else 1 / number):
                     image, held = left, replace(kept, boot=found[key].boot - 1)
     raise AssertionError
 
 
-def _live(disk: Path, image: Image | None, held: MemoryDisk, dice: Random) -> list:
-    """Run a node from *image*, which contains *held*. Return its file operations and promises."""
+def _live(disk: Path, image: Image | None, held: MemoryDisk, rng: Random) -> list:
+    """Run a node on the disk *image*. Return its file operations, and the data it acknowledged."""
     shutil.rmtree(disk, ignore_errors=True)
     disk.mkdir()
     if image is not None:
         image.write(disk)
     recorder: Recorder[Promise] = Recorder(disk)
     with hooked(recorder), small_limits(SMALL_STORE | {"store.flushed_rows.DEFERRED_SINCE": 1}):
-        anyio.run(Node(recorder, held, dice).live, disk / NODE, _STEPS)
+        anyio.run(Node(recorder, held, rng).live, disk / NODE, _STEPS)
     recorder.look()
     return recorder.calls
 
 
-def _losses(calls: Sequence[Call | Promise], dice: Random) -> Iterator[tuple[Image, Promise]]:
-    """Yield images of power losses after some of the *calls*, each with the promise so far."""
+def _losses(calls: Sequence[Call | Promise], rng: Random) -> Iterator[tuple[Image, Promise]]:
+    """Yield disk images for power losses during *calls*, each with the data that must survive."""
     disk = Disk()
     promise = None
     for call in calls:
@@ -125,5 +125,5 @@ def _losses(calls: Sequence[Call | Promise], dice: Random) -> Iterator[tuple[Ima
             promise = call
         else:
             disk.ask(call)
-        if promise is not None and dice.random() < _SHARE:
-            yield disk.left(dice), promise
+        if promise is not None and rng.random() < _SHARE:
+            yield disk.left(rng), promise

@@ -40,7 +40,7 @@ class Written:
 
 @dataclass(frozen=True, slots=True)
 class Named:
-    """One call's changes to the names in a directory. None means that a name was removed."""
+    """The directory entries that one system call changed. None marks a removed entry."""
 
     directory: int
     names: Mapping[str, int | None]
@@ -69,23 +69,23 @@ class _File:
                 _put(content, offset, sector)
         self.synced, self.since = bytes(content), []
 
-    def left(self, dice: Random) -> bytes:
+    def left(self, rng: Random) -> bytes:
         if not self.since:
             return self.synced
         content, end = bytearray(self.synced), float("inf")
-        there, torn = _share(dice), dice.random() < 0.5
+        there, torn = _share(rng), rng.random() < 0.5
         for write in self.since:
             if write.cut is not None and write.cut < end:
-                if dice.random() < there:
+                if rng.random() < there:
                     _cut(content, write.cut)
                 else:
                     end = write.cut
-            whole = dice.random() < there
+            whole = rng.random() < there
             for offset, sector in write.sectors.items():
                 if offset + len(sector) <= end:
-                    if dice.random() < there if torn else whole:
+                    if rng.random() < there if torn else whole:
                         _put(content, offset, sector)
-                    elif dice.random() < there:
+                    elif rng.random() < there:
                         _put(content, offset + len(sector), b"")
         return bytes(content)
 
@@ -100,20 +100,20 @@ class _Directory:
             _rename(self.synced, change.names)
         self.since = []
 
-    def left(self, dice: Random) -> dict[str, int]:
+    def left(self, rng: Random) -> dict[str, int]:
         names, missing = dict(self.synced), set[str]()
-        there = _share(dice)
+        there = _share(rng)
         for change in self.since:
-            if dice.random() < there and missing.isdisjoint(change.names):
+            if rng.random() < there and missing.isdisjoint(change.names):
                 _rename(names, change.names)
             else:
                 missing |= change.names.keys()
         return names
 
 
-def _share(dice: Random) -> float:
+def _share(rng: Random) -> float:
     """Return the probability that unsynced data survives, which is often near 0 or 1."""
-    return dice.choice((0, 0.05, 0.5, 0.95, 1))
+    return rng.choice((0, 0.05, 0.5, 0.95, 1))
 
 
 def _cut(content: bytearray, length: int | None) -> None:
@@ -177,17 +177,17 @@ class Disk:
             case Synced():
                 (self._directories.get(call.number) or self._files[call.number]).sync()
 
-    def left(self, dice: Random) -> Image:
-        """Return a random one of the images that a power loss could leave now."""
+    def left(self, rng: Random) -> Image:
+        """Return a random disk image that a power loss could leave at this moment."""
         names: dict[str, int] = {}
         contents: dict[int, bytes | None] = {}
         directories = [("", ROOT)]
         for path, directory in directories:
-            for name, number in sorted(self._directories[directory].left(dice).items()):
+            for name, number in sorted(self._directories[directory].left(rng).items()):
                 names[path + name] = number
                 if number in self._directories:
                     directories.append((f"{path}{name}/", number))
                     contents[number] = None
                 elif number not in contents:
-                    contents[number] = self._files[number].left(dice)
+                    contents[number] = self._files[number].left(rng)
         return Image(names, contents)

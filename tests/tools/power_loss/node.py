@@ -1,4 +1,4 @@
-"""Runs a node's store on a recorded disk, and records what it has promised at each moment.
+"""Runs a node's store while recording its file operations and the data that it acknowledges.
 
 Every call is first made on a store in memory, which serves as the model. After a power loss, the
 disk must match the model. If power fails during a call, it may match the model's state before or
@@ -46,12 +46,12 @@ def copied(disk: MemoryDisk) -> MemoryDisk:
 
 
 class Node:
-    """A real store on a recorded disk, and its model, which uses the in-memory *disk*."""
+    """A real store whose file operations are recorded, and its model on the in-memory *disk*."""
 
-    def __init__(self, recorder: Recorder[Promise], disk: MemoryDisk, dice: Random) -> None:
+    def __init__(self, recorder: Recorder[Promise], disk: MemoryDisk, rng: Random) -> None:
         self._recorder = recorder
         self._disk = disk
-        self._dice = dice
+        self._dice = rng
         self._writes = 0
 
     async def live(self, path: Path, steps: int) -> None:
@@ -87,7 +87,7 @@ class Node:
         await self._store.close()
 
     async def _do(self, call: Callable[[SqliteStore | MemoryStore], Awaitable[object]]) -> None:
-        """Run *call* on both stores, and then the background jobs that it has submitted."""
+        """Run *call* on the real store and on the model, and then any background jobs."""
         before = copied(self._disk)
         await call(self._model)
         after = copied(self._disk)
@@ -151,7 +151,7 @@ class Node:
             await self._write(snapshot=snapshot, base=base)
 
     async def _copy(self) -> None:
-        """Copy the state, as for a peer or for a backup."""
+        """Export a snapshot of the state, as for a follower or a backup."""
         copy_rows = self._dice.choice((self._store.copy_rows, self._store.copy_for_backup))
         await copy_rows()
 

@@ -1,4 +1,4 @@
-"""Opens a disk image as a starting node would, and compares it with what was promised."""
+"""Opens a disk image as a starting node would, and compares it with the acknowledged data."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def open_image(image: Image, folder: Path) -> MemoryDisk | str:
 
 
 def is_kept(promised: MemoryDisk, found: MemoryDisk | str) -> bool:
-    """Whether *found* has exactly the *promised* data, and a higher boot number."""
+    """Whether *found* has exactly the acknowledged data *promised*, and a higher restart count."""
     return (
         not isinstance(found, str)
         and found.boot > promised.boot

@@ -32,7 +32,7 @@ class Recorder(Generic[P]):
         self.calls += [Synced(number) for number in self._numbers.values()]
 
     def __call__(self, name: str, descriptor: int) -> None:
-        """Record the changes of the previous call, and this call if it is a sync."""
+        """Record what the previous system call changed, and the current call if it is a sync."""
         self.look()
         if name == "fsync":
             number = self._numbers.get(os.fstat(descriptor).st_ino)
@@ -40,11 +40,11 @@ class Recorder(Generic[P]):
                 self.calls.append(Synced(number))
 
     def promise(self, promised: P) -> None:
-        """Record *promised* after the calls that have been made so far."""
+        """Record that the store has acknowledged the data *promised* at this point."""
         self._promised.append(promised)
 
     def look(self) -> None:
-        """Record the changes since the last comparison."""
+        """Record the changes to the files since they were last compared."""
         numbers = {self._root.stat().st_ino: ROOT}
         directories = [(self._root, ROOT)]
         named = []

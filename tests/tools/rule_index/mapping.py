@@ -24,7 +24,7 @@ _BROKEN_BY_PATCHES = ("RV", "AE", "ALL", "F", "C", "L", "IS.1", "IS.5", "IS.6", 
 
 @dataclass(frozen=True, slots=True)
 class Mapped:
-    """One rule, with its functions and tests by file, its scripts and its planted bugs."""
+    """One Raft rule, and the functions, tests, scripts and planted bugs that refer to it."""
 
     rule: Rule
     functions: Mapping[str, tuple[str, ...]]
@@ -34,7 +34,7 @@ class Mapped:
     patches: tuple[str, ...]
 
     def gaps(self) -> list[str]:
-        """Return a sentence for each thing that the rule lacks."""
+        """Return a message for each citation, test or planted bug that the rule lacks."""
         rule = self.rule
         if not rule.built:
             where = ", ".join([*self.functions, *self.tests])
@@ -61,15 +61,15 @@ def mapped(
     patches = {bug.name: None for bug, test in _RULE_TESTS if test.rule == rule.id}
     return Mapped(
         rule=rule,
-        functions={file: names for file, names in citing.items() if not _judges(file)},
-        invariants={file: names for file, names in citing.items() if _judges(file)},
+        functions={file: names for file, names in citing.items() if not _is_invariant_check(file)},
+        invariants={file: names for file, names in citing.items() if _is_invariant_check(file)},
         tests=_named_by(rule, tests),
-        scripts=tuple(name for name, text in scripts.items() if rule.id in _told(text)),
+        scripts=tuple(name for name, text in scripts.items() if rule.id in _rules_cited_by(text)),
         patches=tuple(patches),
     )
 
 
-def _judges(file: str) -> bool:
+def _is_invariant_check(file: str) -> bool:
     return file.startswith("core/invariants/")
 
 
@@ -80,7 +80,7 @@ def _named_by(rule: Rule, tests: Mapping[str, str]) -> dict[str, tuple[str, ...]
     return {file: names for file, names in found.items() if names}
 
 
-def _told(script: str) -> set[str]:
+def _rules_cited_by(script: str) -> set[str]:
     comment = (line for line in script.splitlines() if line.startswith("#"))
     return {rule for line in comment for rule in cited(line)}
 

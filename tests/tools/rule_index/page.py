@@ -34,7 +34,7 @@ def page(rule_map: Sequence[tuple[str, Sequence[Mapped]]]) -> str:
     for title, rules in rule_map:
         lines += ["", f"## {title}", ""]
         for one in rules:
-            lines += [*_told(one), ""]
+            lines += [*_rule_section(one), ""]
         lines.pop()
     return "\n".join(lines) + "\n"
 
@@ -49,7 +49,7 @@ def _summary(rule_map: Sequence[tuple[str, Sequence[Mapped]]]) -> str:
     )
 
 
-def _told(one: Mapped) -> Iterator[str]:
+def _rule_section(one: Mapped) -> Iterator[str]:
     yield f"### {one.rule.id}"
     yield ""
     if not one.rule.built:

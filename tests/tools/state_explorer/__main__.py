@@ -16,7 +16,7 @@ WORLD_BUGS = {world.name: (bug, world) for bug, world in select(World)}
 
 
 def main() -> int:
-    """Explore the selected worlds, and return the exit code."""
+    """Run the selected searches, and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.tools.state_explorer", description=__doc__
     )

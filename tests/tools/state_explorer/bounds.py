@@ -1,4 +1,4 @@
-"""The bounds of a world, which limit how often each kind of event may happen."""
+"""The bounds of a search, which limit how often each kind of event may happen."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ SPENT_ON = tuple(one.name for one in fields(Allowance))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bounds:
-    """The start of a world, and the limits on what may happen in it.
+    """The initial state of a search, and the limits on what may happen after it.
 
     - ``start``: the golden script that leads to the initial state.
     - ``terms``: a node does not campaign once it has reached this term.

@@ -1,4 +1,4 @@
-"""The worlds, each with two sets of bounds within which it is explored completely.
+"""The worlds (bounded cluster models) that are explored, each with small and large bounds.
 
 The tests use the small bounds, and `make worlds` the large ones. No world has more than four nodes,
 more than one entry in a request, lease reads, or time.
@@ -14,14 +14,14 @@ from tests.tools.state_explorer.bounds import PRE_VOTES, Allowance, Bounds
 
 @dataclass(frozen=True, slots=True)
 class SmallWorld:
-    """A world's description and its bounds."""
+    """A bounded cluster model: its description, and its small and large bounds."""
 
     about: str
     small: Bounds
     large: Bounds
 
     def bounds(self, bound: str) -> Bounds:
-        """Return the bounds called *bound*."""
+        """Return the small or the large bounds, as chosen by *bound*."""
         return self.large if bound == "large" else self.small
 
 

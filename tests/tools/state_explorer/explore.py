@@ -1,4 +1,4 @@
-"""Searches a world breadth first, so that a counterexample is as short as possible."""
+"""Searches the states breadth first, so that a counterexample is as short as possible."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Report:
 
 
 def explore(
-    world: World, *, most: int | None = None, tell: Callable[[Report], None] = lambda _: None
+    world: World, *, most: int | None = None, on_progress: Callable[[Report], None] = lambda _: None
 ) -> Report:
     """Explore every state of *world*, or *most* of them, and stop at the first violation.
 
@@ -64,7 +64,7 @@ def explore(
                 place += 1
                 if not place & 1023:
                     _note(report, len(states), place, time.process_time() - began)
-                    tell(report)
+                    on_progress(report)
             report.exhausted = place == len(states)
         except AssertionError as broken:
             report.broken = getattr(broken, "name", "Assertion")
@@ -90,7 +90,7 @@ def _way(states: list[State], parents: array[int], place: int) -> list[State]:
 
 
 def _moves(world: World, alike: Alike, way: list[State]) -> Iterator[Move]:
-    """Yield the moves along *way*, whose states may be renamed, and then the move that fails."""
+    """Yield the transitions along a path, undoing symmetry reduction, and then the failing one."""
     here = world.initial
     for there in way[1:]:
         move, here = next(

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from huffleraft.core import Entry, LogIndex, NodeId, Ref, Term
 from huffleraft.core.invariants import Cluster, History, check_cluster, require
-from tests.tools.state_explorer.node import Node, Told
+from tests.tools.state_explorer.node import ClientReply, Node
 
 
 class Asked(NamedTuple):
@@ -19,7 +19,7 @@ class Asked(NamedTuple):
 
 
 class Ghost(NamedTuple):
-    """The part of a world's past that the invariants depend on.
+    """The facts about earlier states that the invariants need, such as past leaders and commits.
 
     Past votes are not included, because they are checked at each write.
     """
@@ -30,7 +30,7 @@ class Ghost(NamedTuple):
     asked: tuple[Asked, ...] = ()
 
 
-def judged(ghost: Ghost, nodes: Sequence[Node]) -> Ghost:
+def check_nodes(ghost: Ghost, nodes: Sequence[Node]) -> Ghost:
     """Check *nodes* against *ghost*, and return the updated ghost state."""
     history = History(leaders=dict(ghost.leaders), committed=list(ghost.committed))
     servers = {node.server.id: node.server for node in nodes}
@@ -47,8 +47,8 @@ def asked(ghost: Ghost, node: NodeId, ref: Ref) -> Ghost:
     return ghost._replace(asked=tuple(sorted((*ghost.asked, one))))
 
 
-def told(ghost: Ghost, node: NodeId, said: tuple[Told, ...]) -> Ghost:
-    """Check that the reads in *said* are linearizable, and return the updated ghost state."""
+def check_replies(ghost: Ghost, node: NodeId, said: tuple[ClientReply, ...]) -> Ghost:
+    """Check that the read replies in *said* are linearizable, and return the new ghost state."""
     for ref, at, read in said:
         if not read:
             ghost = ghost._replace(acknowledged=max(ghost.acknowledged, at or 0))

@@ -1,4 +1,4 @@
-"""The moves that one node, or several together, can make in a world.
+"""The moves (state transitions) that one node, or several together, can make.
 
 Each function depends only on the states of the nodes, so `world` can cache its results.
 """
@@ -29,7 +29,7 @@ from huffleraft.core import (
 )
 from huffleraft.scripts.cluster import addressed
 from tests.tools.state_explorer.bounds import Bounds
-from tests.tools.state_explorer.node import After, Letter, Node, Physics
+from tests.tools.state_explorer.node import After, Envelope, Node, Physics
 
 COMMAND = b"x"
 """The payload of every command. Entries are distinguished by their ids alone."""
@@ -38,7 +38,7 @@ _FIRST_READ = 1000
 
 
 class Move(NamedTuple):
-    """A move of the node at position *node*. *what* numbers a message, a count or a choice."""
+    """A transition of the node at position *node*. *what* is its argument, such as a message id."""
 
     word: str
     node: int
@@ -46,7 +46,7 @@ class Move(NamedTuple):
 
 
 class Happens(NamedTuple):
-    """A move of one node, the function that makes it, and the allowance that it uses."""
+    """A possible transition, the function that performs it, and the event budget that it uses."""
 
     move: Move
     make: Callable[[], After]
@@ -54,10 +54,10 @@ class Happens(NamedTuple):
 
 
 def alone(place: int, node: Node, bounds: Bounds, physics: Physics) -> Iterator[Happens]:
-    """Yield the moves that *node* can make without receiving a message."""
+    """Yield the transitions that *node* can make without receiving a message."""
     server, has = node.server, bounds.allowance
     leads = isinstance(server.role, Leader)
-    if not bounds.at_once and not leads and may_stand(node, bounds):
+    if not bounds.at_once and not leads and may_campaign(node, bounds):
         event = TimerExpired(Timer.ELECTION)
         yield Happens(Move("expire", place), partial(physics.happen, node, event))
     for count in range(1, len(node.writes) + 1):
@@ -89,20 +89,20 @@ def _leading(place: int, node: Node, bounds: Bounds) -> Iterator[tuple[Move, Eve
         yield Move("check-quorum", place), TimerExpired(Timer.CHECK_QUORUM), "quorum_checks"
 
 
-def may_stand(node: Node, bounds: Bounds) -> bool:
+def may_campaign(node: Node, bounds: Bounds) -> bool:
     """Whether *bounds* let *node* campaign."""
     named = not bounds.candidates or node.server.id in bounds.candidates
     return named and node.server.current_term < bounds.terms
 
 
 def _may_ask(node: Node, bounds: Bounds) -> bool:
-    """Whether *node* is one of the readers in *bounds*, and follows a known leader."""
+    """Whether *node* is a follower with a known leader, and *bounds* allow reads on it."""
     role = node.server.role
     return node.server.id in bounds.readers and isinstance(role, Follower) and bool(role.leader)
 
 
 def next_read(node: Node) -> Ref:
-    """Return a ref that no pending read of *node* uses (O6)."""
+    """Return a request id that no pending read of *node* uses (rule O6)."""
     role = node.server.role
     waiting = role.reads.refs() if isinstance(role, Leader | Follower) else ()
     return next(
@@ -112,7 +112,7 @@ def next_read(node: Node) -> Ref:
 
 def campaign(
     nodes: Sequence[Node], at_once: tuple[type[Message], ...], physics: Physics
-) -> tuple[list[Node], list[Letter]] | None:
+) -> tuple[list[Node], list[Envelope]] | None:
     """Let the first of *nodes* campaign. Return their new states and the messages left in flight.
 
     Messages of the kinds *at_once* are delivered immediately among *nodes*, and to no other node.
@@ -121,7 +121,7 @@ def campaign(
     now = {node.server.id: node for node in nodes}
     candidate = nodes[0].server.id
     begun = physics.happen(nodes[0], TimerExpired(Timer.ELECTION))
-    now[candidate], under_way, left = begun.node, deque(begun.letters), list[Letter]()
+    now[candidate], under_way, left = begun.node, deque(begun.letters), list[Envelope]()
     while under_way:
         letter = under_way.popleft()
         if not isinstance(letter.message, at_once):
@@ -138,11 +138,11 @@ def campaign(
 
 def stream(
     word: str, source: Node, number: int, receiver: Node, physics: Physics
-) -> tuple[Node, Node, list[Letter]]:
-    """Return the states of *source* and *receiver*, and their messages, after a snapshot stream.
+) -> tuple[Node, Node, list[Envelope]]:
+    """Return the new states of *source* and *receiver*, and their messages, after a snapshot.
 
-    With the *word* ``arrive``, the snapshot arrives and the sender is notified. With ``repeat``, it
-    arrives but stays in flight. With ``cut``, it is lost and the sender is notified.
+    *word* is the fate of the snapshot. With ``arrive``, it arrives and the sender is notified. With
+    ``repeat``, it arrives but stays in flight. With ``cut``, it is lost and the sender is notified.
     """
     letter = source.streams[number]
     ended = replace(source, streams=source.streams[:number] + source.streams[number + 1 :])

@@ -1,4 +1,4 @@
-"""One node of a world as an immutable value: its server, its disk and its pending writes.
+"""One node as an immutable value: its Raft state, its disk and its pending writes.
 
 A node is always up. Nothing happens to a node that is down, so a crash and the restart are one
 move. The stickiness timer expires immediately. This loses no behaviour, because a sticky follower
@@ -52,14 +52,14 @@ from huffleraft.core.invariants.elections import vote_truth
 from huffleraft.scripts.observer import Observer
 
 
-class Letter(NamedTuple):
+class Envelope(NamedTuple):
     """A message in flight to one node."""
 
     to: NodeId
     message: Message
 
 
-class Told(NamedTuple):
+class ClientReply(NamedTuple):
     """A reply to a client: the index *at* which a command was committed or a read was served.
 
     For a rejected read, *at* is None.
@@ -83,7 +83,7 @@ class Node:
     rows: LogIndex = 0
     writes: tuple[Persist, ...] = ()
     held: tuple[Send | SendSnapshot, ...] = ()
-    streams: tuple[Letter, ...] = ()
+    streams: tuple[Envelope, ...] = ()
 
     def renumbered(self) -> Node:
         """Return this node with its first pending write renumbered to 1."""
@@ -99,16 +99,16 @@ class Node:
 
 
 class After(NamedTuple):
-    """A node after a move, with the messages that it sent and its replies to clients."""
+    """A node after a transition, with the messages that it sent and its replies to clients."""
 
     node: Node
-    letters: tuple[Letter, ...] = ()
-    told: tuple[Told, ...] = ()
+    letters: tuple[Envelope, ...] = ()
+    replies: tuple[ClientReply, ...] = ()
 
 
 @dataclass(slots=True)
 class Physics:
-    """Applies moves to nodes. ``slow`` names the nodes whose disks are slow.
+    """Computes a node's next state after an event. ``slow`` names the nodes whose disks are slow.
 
     ``check_steps`` enables the invariants of each step. ``count_boots`` increments the boot number
     at each restart, which only follower reads need. ``taken`` counts the steps of the core, and
@@ -123,7 +123,7 @@ class Physics:
 
     def happen(self, node: Node, event: Event) -> After:
         """Return *node* after *event*. If its disk is fast, its writes are also complete."""
-        after = _loyal_to_nobody(self._step(node, event), self._step)
+        after = _expire_stickiness(self._step(node, event), self._step)
         while after.node.writes and node.server.id not in self.slow:
             after = _joined(after, self.flush(after.node, len(after.node.writes)))
         return after
@@ -140,7 +140,7 @@ class Physics:
         return after._replace(node=after.node.renumbered())
 
     def crash(self, node: Node, survive: int) -> After:
-        """Return *node* after a power loss that its oldest *survive* writes outlast."""
+        """Return *node* after a crash and restart, which its oldest *survive* writes survive."""
         disk = _written(node, survive, self.observer)
         entries = disk.log.between(disk.log.first_index, disk.log.last_index)
         server, effects = recover(
@@ -158,7 +158,7 @@ class Physics:
         after = _carried_out(Node(server, disk, node.rows), effects)
         # A snapshot in flight can still arrive, but its sender is no longer notified.
         after = after._replace(letters=node.streams)
-        return _loyal_to_nobody(after, self._step)
+        return _expire_stickiness(after, self._step)
 
     def take_snapshot(self, node: Node) -> After:
         """Return *node* after it has flushed its state machine and taken a snapshot."""
@@ -175,7 +175,7 @@ class Physics:
         return _carried_out(replace(node, server=new), effects)
 
 
-def _loyal_to_nobody(after: After, take: Callable[[Node, Event], After]) -> After:
+def _expire_stickiness(after: After, take: Callable[[Node, Event], After]) -> After:
     role = after.node.server.role
     if not (isinstance(role, Follower) and role.sticky):
         return after
@@ -183,13 +183,13 @@ def _loyal_to_nobody(after: After, take: Callable[[Node, Event], After]) -> Afte
 
 
 def _joined(first: After, second: After) -> After:
-    return After(second.node, first.letters + second.letters, first.told + second.told)
+    return After(second.node, first.letters + second.letters, first.replies + second.replies)
 
 
 def _parted(
     held: Iterable[Send | SendSnapshot], durable: WriteNumber
 ) -> tuple[list[Send | SendSnapshot], list[Send | SendSnapshot]]:
-    """Split *held* into the messages that the write *durable* releases, and the rest."""
+    """Split *held* into the messages that may be sent after write *durable*, and the rest."""
     waiting: list[Send | SendSnapshot] = []
     free: list[Send | SendSnapshot] = []
     for one in held:
@@ -227,10 +227,10 @@ def _written(node: Node, count: int, observer: Observer | None) -> Image:
 
 
 def _post(node: Node, sends: Iterable[Send | SendSnapshot]) -> After:
-    letters: list[Letter] = []
-    streams: list[Letter] = []
+    letters: list[Envelope] = []
+    streams: list[Envelope] = []
     for send in sends:
-        letter = Letter(send.to, send.message)
+        letter = Envelope(send.to, send.message)
         (streams if isinstance(send.message, InstallSnapshotRequest) else letters).append(letter)
     vote_truth(Cluster({}, {node.server.id: node.disk}, tuple(one.message for one in letters)))
     if streams:
@@ -241,7 +241,7 @@ def _post(node: Node, sends: Iterable[Send | SendSnapshot]) -> After:
 def _carried_out(node: Node, effects: Iterable[Effect]) -> After:
     durable = durable_writes(node.server)
     sends: list[Send | SendSnapshot] = []
-    writes, told, rows = list(node.writes), list[Told](), node.rows
+    writes, replies, rows = list(node.writes), list[ClientReply](), node.rows
     for effect in effects:
         match effect:
             case Persist():
@@ -251,11 +251,11 @@ def _carried_out(node: Node, effects: Iterable[Effect]) -> After:
             case Restore(snapshot):
                 rows = snapshot.last_included_index
             case Reply(ref, Committed(index)):
-                told.append(Told(ref, index, read=False))
+                replies.append(ClientReply(ref, index, read=False))
             case Reply(ref, Rejected()):
-                told.append(Told(ref, None, read=True))
+                replies.append(ClientReply(ref, None, read=True))
             case ReadReady(ref):
-                told.append(Told(ref, node.server.last_applied, read=True))
+                replies.append(ClientReply(ref, node.server.last_applied, read=True))
             case Halt(reason):
                 require(False, "NobodyHalts", "{} halts: {}", node.server.id, reason)
             case _:
@@ -263,4 +263,4 @@ def _carried_out(node: Node, effects: Iterable[Effect]) -> After:
     disk_will_agree(node.server, node.disk, writes)
     free, held = _parted(sends, durable)
     node = replace(node, writes=tuple(writes), rows=rows, held=(*node.held, *held))
-    return _post(node, free)._replace(told=tuple(told))
+    return _post(node, free)._replace(replies=tuple(replies))

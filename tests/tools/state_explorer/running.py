@@ -11,27 +11,29 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 
 from tests.tools.diagram import as_text, diagram_of
 from tests.tools.diagram.counterexample import save
-from tests.tools.state_explorer.beginning import begin
 from tests.tools.state_explorer.catalogue import WORLDS
 from tests.tools.state_explorer.explore import Report, explore
-from tests.tools.state_explorer.telling import Telling
+from tests.tools.state_explorer.initial_state import begin
+from tests.tools.state_explorer.replay import PathScript
 
 _HEAD = "world          bound  distinct  generated   depth  CPU s   states/CPU s  steps of the core"
 EXHAUSTED, BROKEN, INTERRUPTED = 0, 1, 2
 
 
 def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
-    """Explore the worlds of *names* within *bound*, and print a row for each."""
+    """Run the searches *names* with small or large bounds, and print a line for each."""
     _say(_HEAD)
     for name in names:
         bounds = WORLDS[name].bounds(bound)
         world = begin(bounds)
-        with _progress(name) as tell:
-            report = explore(world, most=most, tell=tell)
+        with _progress(name) as on_progress:
+            report = explore(world, most=most, on_progress=on_progress)
         _say(row(name, bound, report))
         if report.broken:
             _say(f"{report.broken}: {report.seen}")
-            _print_counterexample(Telling(world, report.moves), f"{report.broken} does not hold.")
+            _print_counterexample(
+                PathScript(world, report.moves), f"{report.broken} does not hold."
+            )
             return BROKEN
         if not report.exhausted:
             _say(f"stopped early with {report.waiting:,} states unexplored. {report.seen}")
@@ -40,20 +42,20 @@ def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
 
 
 def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | None) -> int:
-    """Explore the world *name* with *bug* planted. The search and its script must both fail."""
+    """Run the search *name* with *bug* planted. It must fail, and so must its replay."""
     world = begin(WORLDS[name].bounds(bound), check_steps=by_steps)
-    with _progress(name) as tell:
-        report = explore(world, most=most, tell=tell)
+    with _progress(name) as on_progress:
+        report = explore(world, most=most, on_progress=on_progress)
     if not report.broken:
         _say(row(name, bound, report))
         _say(f"{bug}: not caught")
         return BROKEN
-    telling = Telling(world, report.moves)
-    _print_counterexample(telling, f"{bug}: {report.broken} does not hold.", bug)
+    path_script = PathScript(world, report.moves)
+    _print_counterexample(path_script, f"{bug}: {report.broken} does not hold.", bug)
     _say(report.seen)
-    if telling.broken != report.broken:
+    if path_script.broken != report.broken:
         _say(
-            f"{bug}: the search violated {report.broken}, but its script violates {telling.broken}"
+            f"{bug}: the search violated {report.broken}, but its script violates {path_script.broken}"
         )
         return BROKEN
     _say(
@@ -63,9 +65,9 @@ def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | 
     return EXHAUSTED
 
 
-def _print_counterexample(telling: Telling, title: str, bug: str | None = None) -> None:
+def _print_counterexample(path_script: PathScript, title: str, bug: str | None = None) -> None:
     """Print a counterexample as a script and as a diagram, and save the script."""
-    script = telling.script(title)
+    script = path_script.script(title)
     _say(f"{script}\n{as_text(diagram_of(telling.cluster))}\n{save(script, bug)}")
 
 
@@ -89,14 +91,14 @@ def _progress(name: str) -> Iterator[Callable[[Report], None]]:
     with Progress(*columns, console=console, transient=True) as progress:
         task = progress.add_task(name)
 
-        def tell(report: Report) -> None:
+        def on_progress(report: Report) -> None:
             progress.update(
                 task,
                 description=f"{name}: {report.distinct:,} states, {report.waiting:,} queued,"
                 f" depth {report.depth}, {report.distinct / report.seconds:,.0f} per CPU second",
             )
 
-        yield tell
+        yield on_progress
 
 
 def _say(line: str) -> None:

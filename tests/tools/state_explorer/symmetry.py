@@ -17,14 +17,14 @@ from huffleraft.core.queue import Queue
 from huffleraft.core.types import replace
 from huffleraft.scripts.cluster import addressed
 from tests.tools.state_explorer.ghost import Ghost
-from tests.tools.state_explorer.node import Letter
+from tests.tools.state_explorer.node import Envelope
 from tests.tools.state_explorer.world import State, World, tidy
 
 Names = Mapping[str, str]
 
 
 class Alike:
-    """Maps a state to the representative of its class, or to itself without symmetry."""
+    """Maps a state to the representative of its symmetry class, if symmetry reduction is on."""
 
     def __init__(self, world: World) -> None:
         """Prepare the renamings of *world*'s nodes."""
@@ -57,14 +57,14 @@ class Alike:
 
 
 class _Renaming:
-    """One permutation of the names, with its cached effect on node states and letters."""
+    """One permutation of the node names, with its cached effect on node states and messages."""
 
     def __init__(self, world: World, places: tuple[int, ...]) -> None:
         self._world = world
         self._places = places
         moved = {name: world.ids[place] for name, place in zip(world.ids, places, strict=True)}
-        told = dict(addressed(world.ids))
-        self._names = {**moved, **{told[name]: told[to] for name, to in moved.items()}}
+        addresses = dict(addressed(world.ids))
+        self._names = {**moved, **{addresses[name]: addresses[to] for name, to in moved.items()}}
         self._nodes: dict[int, int] = {}
         self._letters: dict[int, int] = {}
         self._pasts: dict[int, int] = {}
@@ -81,21 +81,21 @@ class _Renaming:
         return tuple(moved)
 
     def letters(self, letters: int) -> int:
-        """Return the mask of the renamed *letters*."""
+        """Return the bit mask of the messages *letters* after the nodes are renamed."""
         moved = 0
         while letters:
             bit = letters & -letters
             letters ^= bit
             other = self._letters.get(bit)
             if other is None:
-                letter: Letter = self._world.post.letters[bit.bit_length() - 1]
+                letter: Envelope = self._world.post.letters[bit.bit_length() - 1]
                 other = self._world.post.posted([renamed(letter, self._names)])
                 self._letters[bit] = other
             moved |= other
         return moved
 
     def past(self, past: int) -> int:
-        """Return the number of the renamed ghost state."""
+        """Return the id of the ghost state after the nodes are renamed."""
         other = self._pasts.get(past)
         if other is None:
             ghost: Ghost = renamed(self._world.past[past], self._names)

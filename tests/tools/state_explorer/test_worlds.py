@@ -1,4 +1,4 @@
-"""Each world is explored completely within its small bounds, and catches its planted bug.
+"""Each world (bounded cluster model) is explored completely, and catches its planted bug.
 
 The number of states is pinned, because a different number means that the behaviour has changed.
 `make worlds` uses larger bounds.
@@ -13,10 +13,10 @@ from dataclasses import replace
 import pytest
 
 from tests.tools.state_explorer.__main__ import WORLD_BUGS
-from tests.tools.state_explorer.beginning import begin
 from tests.tools.state_explorer.bounds import PRE_VOTES, Bounds
 from tests.tools.state_explorer.catalogue import WORLDS
 from tests.tools.state_explorer.explore import explore
+from tests.tools.state_explorer.initial_state import begin
 from tests.tools.state_explorer.symmetry import Alike
 
 pytestmark = pytest.mark.timeout(600)  # seconds of computing, beside other tests
@@ -40,7 +40,7 @@ DISTINCT = {
         for name, count in DISTINCT.items()
     ],
 )
-def test_a_small_world_is_fully_explored_without_a_violation(name: str) -> None:
+def test_an_exhaustive_search_with_small_bounds_finds_no_violation(name: str) -> None:
     report = explore(begin(WORLDS[name].small))
 
     assert (report.broken, report.seen) == (None, ""), (
@@ -58,7 +58,7 @@ SOON = {"figure-8"}
     "name",
     [pytest.param(name, marks=[] if name in SOON else [pytest.mark.deep]) for name in WORLDS],
 )
-def test_each_small_world_catches_its_planted_bug(name: str) -> None:
+def test_each_exhaustive_search_catches_its_planted_bug(name: str) -> None:
     command = [
         sys.executable,
         "-m",
@@ -78,7 +78,7 @@ def test_each_small_world_catches_its_planted_bug(name: str) -> None:
     assert run.stderr.count("\r") == 0, "progress is shown to people alone"
 
 
-def test_every_world_describes_its_small_and_large_bounds() -> None:
+def test_every_cluster_model_documents_its_small_and_large_bounds() -> None:
     assert set(WORLDS) == set(WORLD_BUGS) == set(DISTINCT)
     for world in WORLDS.values():
         assert "Small:" in world.about
@@ -103,7 +103,7 @@ def test_symmetry_reduction_keeps_one_state_of_each_equivalence_class() -> None:
     assert len({alike(state) for state in seen}) == reduced.distinct
 
 
-def test_discarding_obsolete_messages_does_not_change_the_reachable_nodes() -> None:
+def test_discarding_obsolete_messages_does_not_change_the_reachable_node_states() -> None:
     bounds = Bounds(start="cluster n1 n2 n3", terms=2, at_once=PRE_VOTES)
 
     def nodes_seen(bounds: Bounds) -> set[object]:

@@ -1,8 +1,8 @@
-"""The states of a world, and the moves between them.
+"""The states of a bounded cluster model, and the transitions between them.
 
-A state is a tuple of integers: the number of each node's state, a mask of the letters in flight,
-the remaining allowance, and the ghost state. A world of a million states has only a few thousand
-distinct node states, so caching saves almost all calls to the real `step`.
+A state is a tuple of integers: the id of each node's state, a bit mask of the messages in flight,
+the remaining event budget, and the ghost state. A million cluster states contain only a few
+thousand distinct node states, so caching saves almost all calls to the real `step`.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from typing import NamedTuple, TypeAlias
 
 from huffleraft.core import Leader, Received
 from tests.tools.state_explorer.bounds import SPENT_ON, Bounds
-from tests.tools.state_explorer.ghost import Ghost, asked, forgotten, judged, told
+from tests.tools.state_explorer.ghost import Ghost, asked, check_nodes, check_replies, forgotten
 from tests.tools.state_explorer.moves import (
     Happens,
     Move,
     alone,
     campaign,
-    may_stand,
+    may_campaign,
     next_read,
     stream,
 )
-from tests.tools.state_explorer.node import Letter, Node, Physics, Told
+from tests.tools.state_explorer.network import Network
+from tests.tools.state_explorer.node import ClientReply, Envelope, Node, Physics
 from tests.tools.state_explorer.numbering import Numbering
-from tests.tools.state_explorer.post import Post
 
 State: TypeAlias = tuple[int, ...]
 """The numbers of the nodes' states, the letters, the remaining allowance and the ghost state."""
@@ -35,17 +35,17 @@ _FREE = -1
 
 
 class Option(NamedTuple):
-    """A move of one node: its new state, the letters that it sends, and the allowance used."""
+    """A transition of one node: its new state, the messages it sends, and the event budget used."""
 
     move: Move
     after: int
     letters: int
-    told: tuple[Told, ...]
+    replies: tuple[ClientReply, ...]
     cost: int
 
 
 class Joint(NamedTuple):
-    """A move of several nodes: their positions, their new states and the letters sent."""
+    """A transition of several nodes: their positions, their new states and the messages sent."""
 
     move: Move
     places: tuple[int, ...]
@@ -60,7 +60,7 @@ class World:
         self,
         bounds: Bounds,
         nodes: Sequence[Node],
-        letters: Sequence[Letter],
+        letters: Sequence[Envelope],
         ghost: Ghost,
         physics: Physics,
     ) -> None:
@@ -68,7 +68,7 @@ class World:
         self.bounds, self.physics = bounds, physics
         self.ids = [node.server.id for node in nodes]
         self.nodes: Numbering[Node] = Numbering()
-        self.post = Post(self.ids, self.nodes, forget=bounds.forget)
+        self.post = Network(self.ids, self.nodes, forget=bounds.forget)
         self.left: Numbering[tuple[int, ...]] = Numbering()
         self.past: Numbering[Ghost] = Numbering()
         self.trying: Move | None = None
@@ -84,7 +84,7 @@ class World:
             *(self._number(node) for node in nodes),
             self._posted(letters),
             self.left.number(allowance),
-            self.past.number(judged(ghost, nodes)),
+            self.past.number(check_nodes(ghost, nodes)),
         )
 
     def successors(self, state: State) -> Iterator[tuple[Move, State]]:
@@ -131,16 +131,16 @@ class World:
             ghost = asked(ghost, self.ids[place], next_read(self.nodes[k]))
         if option.move.word == "crash":
             ghost = forgotten(ghost, self.ids[place])
-        return self.past.number(told(ghost, self.ids[place], option.told))
+        return self.past.number(check_replies(ghost, self.ids[place], option.replies))
 
     def _settle(self, ks: tuple[int, ...], letters: int, left: int, past: int) -> State:
         for k in ks:
             letters &= ~self.post.dead(k)
         now = self._settled.get((ks, past))
         if now is None:
-            ghost = judged(self.past[past], [self.nodes[k] for k in ks])
+            ghost = check_nodes(self.past[past], [self.nodes[k] for k in ks])
             now = self._settled[ks, past] = self.past.number(ghost)
-        self.post.require_no_lies(ks, letters)
+        self.post.check_acknowledgements(ks, letters)
         return (*ks, letters, left, now)
 
     # Cached moves.
@@ -165,10 +165,10 @@ class World:
         return self._received[key]
 
     def _joint_moves(self, place: int, ks: tuple[int, ...]) -> list[Joint]:
-        """Return the campaigns of the node at *place*, and the moves of its snapshot streams."""
+        """Return the elections and snapshot transfers that the node at *place* can take part in."""
         node = self.nodes[ks[place]]
         leads = isinstance(node.server.role, Leader)
-        campaigns = not leads and bool(self.bounds.at_once) and may_stand(node, self.bounds)
+        campaigns = not leads and bool(self.bounds.at_once) and may_campaign(node, self.bounds)
         if not campaigns and not node.streams:
             return []
         key = (place, *ks)
@@ -221,7 +221,11 @@ class World:
         return Option(happens.move, self._number(node), self._posted(letters), said, cost)
 
     def _together(
-        self, move: Move, places: tuple[int, ...], nodes: Sequence[Node], letters: Sequence[Letter]
+        self,
+        move: Move,
+        places: tuple[int, ...],
+        nodes: Sequence[Node],
+        letters: Sequence[Envelope],
     ) -> Joint:
         numbers = tuple(self._number(node) for node in nodes)
         return Joint(move, places, numbers, self._posted(letters))
@@ -234,12 +238,12 @@ class World:
             for node in nodes
         )
 
-    def _posted(self, letters: Sequence[Letter]) -> int:
+    def _posted(self, letters: Sequence[Envelope]) -> int:
         at_once = self.bounds.at_once
         return self.post.posted(one for one in letters if not isinstance(one.message, at_once))
 
     def _number(self, node: Node) -> int:
-        """Return the number of *node*, ignoring fields that cannot matter in this world."""
+        """Return the id of *node*'s state, ignoring fields that cannot matter in this search."""
         role = node.server.role
         if isinstance(role, Leader) and not self.bounds.allowance.quorum_checks:
             # Only CheckQuorum depends on which peers have responded recently.
@@ -257,7 +261,7 @@ def _rounds(node: Node) -> int:
 
 
 def tidy(node: Node) -> Node:
-    """Return *node* with its held messages and its streams in a canonical order.
+    """Return *node* with its unsent messages and its outgoing snapshots in a canonical order.
 
     Duplicates among the held messages are dropped, because the network can duplicate them anyway.
     """

@@ -1,1 +1,1 @@
-"""`make targets`: test the shipped targets, and compare each outcome with the expected one."""
+"""`make targets`: run jepsen-lite against other systems, and check for the expected outcomes."""

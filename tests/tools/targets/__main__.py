@@ -82,7 +82,7 @@ def as_they_finish(futures):
 
 
 def run_all(cases, first_seed, jobs, runs):
-    """Run every case, and print a line after each run. Return the cases that do not hold."""
+    """Run every case, and print a line after each run. Return those with an unexpected outcome."""
     began = time.monotonic()
     expected = {case: [] for case in cases}
     pool = ThreadPoolExecutor(jobs)

@@ -10,7 +10,7 @@ LIBRARIES = {OLD_PYSYNCOBJ: "pysyncobj==0.3.15", NEW_PYSYNCOBJ: "pysyncobj"}
 
 
 class Case(NamedTuple):
-    """A target with its *arguments*, which is run with *seeds* different seeds.
+    """A system under test with its *arguments*, which is run with *seeds* different seeds.
 
     If *finds* is empty, every run must pass. Otherwise every run must have a finding of one of
     these kinds. With *once*, one such run is enough, and the others may have any verdict.
@@ -33,12 +33,12 @@ class Case(NamedTuple):
         return results["valid"] is False and any(one["kind"] in self.finds for one in findings)
 
     def holds(self, expected):
-        """Return whether the case holds, given whether each run had the expected outcome."""
+        """Return whether the case passes, given whether each run had the expected outcome."""
         return any(expected) if self.once else all(expected)
 
 
 def _postgres(workload, isolation, finds=(), against=None):
-    """Return a case without faults. Its server is never down, so more transactions overlap."""
+    """Return a PostgreSQL case without faults, so that more transactions overlap."""
     name = f"postgres-{workload}-{isolation}"
     arguments = (
         f"--workload {workload} --option isolation={isolation} --faults none --time-limit 15"

@@ -37,7 +37,7 @@ def main() -> int:
         _explain(seed, wanted.folder)
     wanting = list(total.wanting(wanted.each_action, wanted.each_rare))
     accepted = total.traces - len(rejected)
-    _say(f"{accepted} of {total.traces} traces accepted, {total.lines} lines; {_told(total)}")
+    _say(f"{accepted} of {total.traces} traces accepted, {total.lines} lines; {_describe(total)}")
     _say("\n".join(wanting))
     return 1 if rejected or wanting else 0
 
@@ -85,7 +85,7 @@ def _say(text: str) -> None:
     sys.stdout.flush()
 
 
-def _told(total: Tally) -> str:
+def _describe(total: Tally) -> str:
     return ", ".join(f"{number} with {what}" for what, number in total.rare.most_common())
 
 

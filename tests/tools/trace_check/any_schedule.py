@@ -28,7 +28,7 @@ MOST_LINES = 100
 
 
 class TracedCluster(RecordedCluster):
-    """A cluster of cores that records each step, before its effects are carried out."""
+    """A Raft cluster that records each step, before its effects are carried out."""
 
     def __init__(self, size: int, *, spares: int, limits: Limits, check_steps: bool) -> None:
         self.lines = io.StringIO()
@@ -43,7 +43,7 @@ class TracedCluster(RecordedCluster):
 
 
 class TracedSchedule(AnySize):
-    """Schedules with every feature except leases, which traces do not cover."""
+    """A Hypothesis state machine with every feature except leases, which traces do not cover."""
 
     traces: ClassVar[list[str]]
     """The trace of each completed schedule."""
@@ -62,7 +62,7 @@ class TracedSchedule(AnySize):
 
 
 def any_schedules(examples: int) -> list[Rewritten]:
-    """Return the pieces of the traces of *examples* schedules."""
+    """Generate *examples* runs with Hypothesis, and return their traces, split into pieces."""
 
     class Kept(TracedSchedule):
         traces: ClassVar[list[str]] = []
@@ -83,5 +83,5 @@ def any_schedules(examples: int) -> list[Rewritten]:
 
 
 def pieces_of(text: str, name: str) -> Iterator[Rewritten]:
-    """Translate the trace *text* for the specification, in pieces of limited length."""
+    """Convert the trace *text* to the input format of TLC, in pieces of limited length."""
     return rewrite(list(steps_of(text.splitlines(), name)), name, MOST_LINES)

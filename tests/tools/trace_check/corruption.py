@@ -65,9 +65,9 @@ _NAMES = ("n1", "n2", "n3")
 
 def cases(field: str, count: int, lines: int) -> list[Rewritten]:
     """Return *count* traces of at most *lines* lines, each with one value of *field* changed."""
-    dice, found = Random(f"corrupted {field}"), list[Rewritten]()
+    rng, found = Random(f"corrupted {field}"), list[Rewritten]()
     for seed in cycle(range(5 * len(SCENARIOS))):
-        changed = corrupted(_recorded(seed, lines), field, dice)
+        changed = corrupted(_recorded(seed, lines), field, rng)
         if changed is not None:
             found.append(next(rewrite(changed, f"{field}, seed {seed}", len(changed))))
         if len(found) == count:
@@ -80,8 +80,8 @@ def _recorded(seed: int, lines: int) -> list[Any]:
     return [json.loads(line) for line in record(seed, lines).splitlines()]
 
 
-def corrupted(steps: Sequence[Any], field: str, dice: Random) -> list[Any] | None:
-    """Change *field* in one of *steps*, and cut them soon after. Return None if none has it."""
+def corrupted(steps: Sequence[Any], field: str, rng: Random) -> list[Any] | None:
+    """Change *field* in one of *steps*, and truncate the trace soon after. None if none has it."""
     sites = [
         (place, way)
         for place, step in enumerate(steps)
@@ -90,40 +90,44 @@ def corrupted(steps: Sequence[Any], field: str, dice: Random) -> list[Any] | Non
     ]
     if not sites:
         return None
-    place, way = dice.choice(sites)
+    place, way = rng.choice(sites)
     step = json.loads(json.dumps(steps[place]))
     *before, last = way
     holder = step
     for key in before:
         holder = holder[key]
     # No node sends to itself, whereas another peer could have sent the same message.
-    holder[last] = step["node"] if last == "source" else _other(holder[last], dice)
+    holder[last] = step["node"] if last == "source" else _other(holder[last], rng)
     return [*steps[:place], step, *steps[place + 1 : place + LATER]]
 
 
-def _sites(told: Any, path: Sequence[str]) -> Iterator[tuple[tuple[Any, ...], Any]]:
-    """Yield the keys and the value of each match of *path* in *told*."""
+def _sites(document: Any, path: Sequence[str]) -> Iterator[tuple[tuple[Any, ...], Any]]:
+    """Yield the keys and the value of each match of *path* in the JSON value *document*."""
     if not path:
-        yield (), told
+        yield (), document
         return
     head, *rest = path
     if head.startswith("="):
-        if told.get("type") == head[1:]:
-            yield from _sites(told, rest)
+        if document.get("type") == head[1:]:
+            yield from _sites(document, rest)
         return
-    keys: Sequence[Any] = [head] if isinstance(told, dict) and head in told else []
-    if isinstance(told, list):
-        keys = range(len(told)) if head == "*" else [one for one in [int(head)] if one < len(told)]
+    keys: Sequence[Any] = [head] if isinstance(document, dict) and head in document else []
+    if isinstance(document, list):
+        keys = (
+            range(len(document))
+            if head == "*"
+            else [one for one in [int(head)] if one < len(document)]
+        )
     for key in keys:
-        for way, value in _sites(told[key], rest):
+        for way, value in _sites(document[key], rest):
             yield (key, *way), value
 
 
-def _other(value: Any, dice: Random) -> Any:
+def _other(value: Any, rng: Random) -> Any:
     match value:
         case bool():
             return not value
         case int():
             return value + 1
         case _:
-            return dice.choice([name for name in _NAMES if name != value])
+            return rng.choice([name for name in _NAMES if name != value])

@@ -27,7 +27,7 @@ def notices(row: str, seconds: float = SECONDS) -> str | None:
 
 
 def look(row: str) -> str | None:
-    """Like `notices`, but in this process, which must not have imported the core yet."""
+    """Do the work of `notices` in this process, which must not have imported the core."""
     install(row, BUGS[row].patches)
     from huffleraft.spec import Checker, find_specification  # noqa: PLC0415
     from huffleraft.spec.traces import explain, follow  # noqa: PLC0415

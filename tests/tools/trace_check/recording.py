@@ -90,14 +90,14 @@ def record(seed: int, steps: int = STEPS, *, planted: bool = False) -> str:
 
 
 def rewritten(seed: int, *, planted: bool = False) -> Rewritten:
-    """Return the first piece of the trace of *seed*, translated for the specification."""
+    """Return the first piece of the trace of *seed*, in the input format of TLC."""
     name = f"seed {seed}"
     lines = record(seed, planted=planted).splitlines()
     return next(rewrite(list(steps_of(lines, name)), name, MOST_LINES))
 
 
 def draw(dice: Random, scenario: bool) -> Conditions:
-    """Return random conditions: mild ones for a *scenario*, and otherwise harsh ones."""
+    """Return random fault rates and delays: mild ones for a *scenario*, otherwise harsh ones."""
     founders = 3 if scenario else dice.choice([1, 2, 3, 3, 3, 4, 5])
     churns = not scenario and dice.random() < 0.7
     return Conditions(

@@ -52,7 +52,7 @@ def unplug_others_leader(cluster: SimulatedCluster, former: NodeId) -> None:
 
 
 def outrun(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A follower misses more than the log keeps, and is sent a snapshot."""
+    """A follower falls behind the leader's compacted log, and is sent a snapshot."""
     follower = max(node for node in cluster.nodes if node != leader)
     cut_off(cluster, follower, 90)
     for wait in (5, 25, 45):
@@ -89,7 +89,7 @@ def handed_over(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def unplugged(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """The leader loses power during a write."""
+    """The leader loses power during a disk write."""
     write(cluster, leader, 1)
     cluster.fail_power(leader)
     cluster.timeline.after(100, partial(cluster.power_on, leader))

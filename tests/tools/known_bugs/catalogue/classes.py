@@ -1,4 +1,4 @@
-"""Bugs in replicated classes."""
+"""Bugs in the replication of user-defined Python classes."""
 
 from tests.tools.known_bugs.bug import bug, patch
 from tests.tools.known_bugs.checks import promise

@@ -42,7 +42,7 @@ BUGS = (
              "index")),
     bug("O2", "a transfer without a target picks the first eligible voter",
         control("any target still has to win an election"),
-        RuleTest("§3.10", "transfer", "3_10_the_default_target"),
+        RuleTest("§3.10", "transfer", "3_10_by_default_leadership"),
         core("transfer",
              "return max(eligible, key=lambda voter: table[voter].match_index, default=None)",
              "return min(eligible, default=None)")),

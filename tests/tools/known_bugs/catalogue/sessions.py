@@ -1,7 +1,7 @@
 """Bugs in client sessions (§6.3).
 
-Sessions belong to the state machine, so only clients can observe these bugs. X06 needs sessions to
-expire early. That alone is harmless, as the control O4 shows.
+Sessions belong to the state machine, so only clients can observe these bugs. Bug X06 also makes
+sessions expire early. The harmless change O4 does only that, to show that early expiry is safe.
 """
 
 from huffleraft.playground.patching import Patch

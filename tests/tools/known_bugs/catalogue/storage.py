@@ -1,4 +1,4 @@
-"""Bugs in the durability contract between the core and its disk."""
+"""Bugs in what the Raft core writes to disk, and in what waits for those writes."""
 
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, core, playground
@@ -24,7 +24,7 @@ BUGS = (
              " outstanding=outstanding)",
              "return replace(disk, outstanding=outstanding)")),
     bug("D06b", "installing a snapshot does not truncate the writes in flight", safety("ra #637"),
-        RuleTest("W6", "figure_5_3", "w6_an_install"),
+        RuleTest("W6", "figure_5_3", "w6_installing"),
         Schedules("snapshots", "WritesTrackTheDisk"),
         core("durability", "        return old.commit_index",
              "        return new.log.common_last_index(old.log)")),
@@ -61,7 +61,7 @@ BUGS = (
              "    if not isinstance(effect, (Send, SendSnapshot)) or hasattr(effect.message,"
              " 'last_log_id'):")),
     bug("acknowledgement-never-waits-for-entries",
-        RuleTest("W3", "durability", "w3_an_acknowledgement_waits"),
+        RuleTest("W3", "durability", "w3_a_follower_acknowledges"),
         core("durability", "        and message.match > disk.last_index\n", "        and False\n")),
     bug("every-message-waits-for-the-last-write", RuleTest("W4", "durability", "w4"),
         RuleTest("§10.2.1", "beginnings", "10_2_1"),
@@ -70,7 +70,7 @@ BUGS = (
     bug("restart-forgets-that-applied-entries-are-committed", RuleTest("W9", "durability", "w9"),
         core("recovery", "known_committed = max(included, last_applied)",
              "known_committed = included")),
-    bug("failed-write-emits-no-halt", RuleTest("W13", "durability", "w13_a_failed"),
+    bug("failed-write-emits-no-halt", RuleTest("W13", "durability", "w13_after_a_failed"),
         core("roles", "Halt(reason))", ")")),
     bug("leader-with-a-stalled-disk-stays", RuleTest("W13", "durability", "w13_a_leader"),
         core("election", "    if disk_is_stalled or not", "    if not")),

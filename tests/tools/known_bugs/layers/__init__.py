@@ -1,4 +1,4 @@
-"""The layers of tests that the kill matrix runs each bug against.
+"""The layers (kinds of test) that each planted bug is run against.
 
 Each layer is a module with a function `look(row, budget)`, which searches for a failure until the
 budget is spent. A layer must be imported after the bug is planted, so this module imports none.
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """A layer's description, and the files that it depends on besides its own module."""
+    """One kind of test: its description, and the files that it depends on besides its module."""
 
     about: str
     files: tuple[str, ...]

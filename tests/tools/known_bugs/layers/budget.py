@@ -1,4 +1,4 @@
-"""The limit on what a layer may spend on one bug."""
+"""Limits how long one kind of test may search for one planted bug."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from itertools import count
 
 
 class Budget:
-    """A limit on CPU seconds, or on steps of the core, which do not depend on the machine."""
+    """A limit in CPU seconds, or in Raft steps, whose count is the same on every machine."""
 
     def __init__(
         self, seconds: float = math.inf, steps: float = math.inf, first_seed: int | None = None
@@ -33,5 +33,5 @@ class Budget:
         return steps >= self.steps or self.spent() >= self.seconds
 
     def share(self, of: int) -> Budget:
-        """Return one of *of* equal parts of the remaining budget."""
+        """Split the remaining budget into *of* equal parts, and return one."""
         return Budget(max(0.0, self.seconds - self.spent()) / of, self.steps / of)

@@ -1,4 +1,4 @@
-"""Generated schedules, with only the invariants of single steps."""
+"""Searches for a bug with Hypothesis, checking only the invariants of single steps."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tests.tools.known_bugs.outcome import Outcome
 
 @invariant()
 def _nobody_halts(self: AnySchedule) -> None:
-    """Fail if a core has halted, because that means it has detected an error."""
+    """Fail if a server has halted, because that means it has detected an error."""
     require(not self.cluster.halted, "NobodyHalts", "{}", self.cluster.halted)
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run schedules until a step violates an invariant."""
+    """Run generated event sequences until a step violates an invariant."""
     looks_at = {
         "check_steps": True,
         "cluster_is_safe": _nobody_halts,

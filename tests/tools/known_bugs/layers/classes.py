@@ -1,4 +1,4 @@
-"""The property tests of replicated classes, without their example tests."""
+"""Searches for a bug with the property-based tests of replicated classes."""
 
 from __future__ import annotations
 
@@ -13,6 +13,6 @@ TESTS = Path(__file__).parents[3] / "machine"
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run them with a fixed seed, until one fails."""
+    """Run the property-based tests with a fixed seed, until one fails."""
     os.environ["HUFFLERAFT_SEED"] = "1"
     return run_tests(sorted(map(str, TESTS.glob("test_generated_*.py"))), budget)

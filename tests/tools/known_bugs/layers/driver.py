@@ -1,4 +1,4 @@
-"""The tests of `huffleraft.driver`, with simulated hosts before the tests of single rules."""
+"""Searches for a bug with the tests of `huffleraft.driver`, starting with its simulations."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ TESTS = Path(__file__).parents[3] / "driver"
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run them with a fixed seed, until one fails."""
+    """Run the driver's tests with a fixed seed, until one fails."""
     os.environ["HUFFLERAFT_SEED"] = "1"
     files = sorted(map(str, TESTS.glob("test_*.py")), reverse=True)
     return run_tests(sorted(files, key=lambda name: "simulated" not in name), budget)

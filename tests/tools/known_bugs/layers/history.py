@@ -1,4 +1,4 @@
-"""The check of the clients' history, with all other checks switched off.
+"""Searches for a bug by checking only the clients' history for linearizability.
 
 Half of the steps are simulations, and half are generated schedules. For a bug in reads, most are
 schedules with many reads.
@@ -54,7 +54,7 @@ def look(row: str, budget: Budget) -> Outcome:
 
 
 def _noticed(row: str) -> Iterator[tuple[str | None, int]]:
-    """Alternate simulations and schedules. Yield each one's violation, if any, and its steps."""
+    """Alternate simulator and Hypothesis runs. Yield each one's violation and step count."""
     family = MACHINES[FIRST.get(row[0], ("plain",))[0]]
     machines = cycle((family, family, MACHINES["any size"]))
     share = 5 if row.startswith("Q") else 1

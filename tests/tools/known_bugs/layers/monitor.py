@@ -1,7 +1,7 @@
-"""The monitor alone, in simulations and generated schedules, which take turns.
+"""Searches for a bug with only the monitor, which compares each run with the proved protocol.
 
-All other checks are switched off. Only a `ProtocolViolation` kills a bug: an assertion of the core
-or of a harness merely ends its run.
+Simulator runs and Hypothesis runs alternate. Only a `ProtocolViolation` counts as catching the bug:
+any other failed assertion merely ends its run.
 """
 
 from collections.abc import Iterator

@@ -8,7 +8,7 @@ from tests.tools.node_simulator.system import install
 
 
 def look(_row: str, budget: Budget, *, alone: bool = False) -> Outcome:
-    """Run until a check fails. This turns the process into a simulation permanently."""
+    """Run until a check fails. This switches the process to simulated time permanently."""
     clock = install()
     from tests.tools.node_simulator.apart import run_apart  # noqa: PLC0415 - once time is replaced
 

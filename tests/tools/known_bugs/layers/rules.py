@@ -1,4 +1,4 @@
-"""The core's rule tests and golden scripts."""
+"""Searches for a bug with the Raft core's unit tests and scripted scenarios."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _one_of(error: BaseException) -> BaseException:
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run the core's tests until one fails. The number of tests is reported as the steps."""
+    """Run the core's tests until one fails. Each test counts as one step in the outcome."""
     return run_tests(["--ignore", str(CORE_TESTS / "test_patches.py"), str(CORE_TESTS)], budget)
 
 

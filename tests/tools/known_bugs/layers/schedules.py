@@ -1,4 +1,4 @@
-"""Generated schedules, with the invariants between servers and the checks after healing."""
+"""Searches for a bug with Hypothesis, checking cluster-wide invariants and final progress."""
 
 from __future__ import annotations
 
@@ -67,12 +67,12 @@ def look_away(self: AnySchedule) -> None:
 
 @invariant()
 def nobody_looks(self: AnySchedule) -> None:
-    """Switch off the checks between servers, wherever the cluster would run them."""
+    """Switch off the checks of cluster-wide invariants."""
     self.cluster.check = lambda: None  # type: ignore[method-assign]
 
 
 def machines_for(row: str) -> list[str]:
-    """Return the order in which the machines run. Every other one suits the family of *row*."""
+    """Order the Hypothesis state machines, so that every second one targets the bug *row*."""
     first = FIRST.get(row[0], ("plain",))
     return [
         name
@@ -82,7 +82,7 @@ def machines_for(row: str) -> list[str]:
 
 
 def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
-    """Run the machines in turn, with their attributes overridden by *looks_at*."""
+    """Run the Hypothesis state machines in turn, with the attributes in *looks_at* overridden."""
     steps, names = 0, machines_for(row)
     for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
@@ -97,7 +97,7 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 def tell(
     base: type[AnySchedule], turn: int, looks_at: Mapping[str, object]
 ) -> tuple[Exception | None, int]:
-    """Run some schedules of *base*. Return the exception, if any, and the number of steps."""
+    """Run the Hypothesis state machine *base*. Return the exception, if any, and the step count."""
     made: list[AnySchedule] = []
 
     def counted(self: AnySchedule) -> None:

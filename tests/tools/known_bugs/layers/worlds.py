@@ -1,13 +1,13 @@
-"""All small worlds, the most relevant first, with only the invariants between servers."""
+"""Searches for a bug by exploring small clusters exhaustively, the most relevant one first."""
 
 from __future__ import annotations
 
 from huffleraft.scripts.scenario import ScriptError
 from tests.tools.known_bugs.layers.budget import Budget
 from tests.tools.known_bugs.outcome import Outcome, Verdict, judge
-from tests.tools.state_explorer.beginning import begin
 from tests.tools.state_explorer.catalogue import WORLDS
 from tests.tools.state_explorer.explore import Report, explore
+from tests.tools.state_explorer.initial_state import begin
 
 FIRST = {
     "E": "election", "R": "replication", "C": "figure-8", "D": "durability",
@@ -16,19 +16,19 @@ FIRST = {
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Explore until an invariant is violated, the worlds are exhausted or the budget is spent."""
+    """Explore until a cluster-wide invariant fails, no state is left or the budget is spent."""
     steps = 0
     nearest = FIRST.get(row[0], "election")
     names = sorted(WORLDS, key=lambda name: name != nearest)
     for place, name in enumerate(names):
         part = budget.share(len(names) - place if place else 2)
 
-        def tell(report: Report, part: Budget = part) -> None:
+        def on_progress(report: Report, part: Budget = part) -> None:
             if part.is_empty(report.generated):
                 raise KeyboardInterrupt
 
         try:
-            report = explore(begin(WORLDS[name].small, check_steps=False), tell=tell)
+            report = explore(begin(WORLDS[name].small, check_steps=False), on_progress=on_progress)
         except ScriptError:
             continue  # with this bug, the world's start script cannot run
         except Exception as error:  # noqa: BLE001 - whatever it is, it is judged

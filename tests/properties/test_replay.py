@@ -1,4 +1,4 @@
-"""Every generated schedule can be written as a golden script, whose replay gives the same state."""
+"""Every generated test run can be saved as a script, and replaying it gives the same state."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from tests.properties.test_any_schedule import schedules
 pytestmark = pytest.mark.timeout(300)  # CPU-bound, and shares the machine with other tests
 
 
-class Retold(AnySchedule):
-    """A schedule that is recorded as a script and replayed."""
+class Replayed(AnySchedule):
+    """A test run that is recorded as a script and then replayed."""
 
     def finish(self) -> None:
         """Heal, replay the script, and compare all servers, messages and replies."""
@@ -25,16 +25,16 @@ class Retold(AnySchedule):
         assert again.cluster.replies == self.cluster.replies
 
 
-class RetoldOfAnySize(Retold, AnySize):
-    """The same, with membership changes, snapshots, transfers and reads."""
+class ReplayedOfAnySize(Replayed, AnySize):
+    """A replayed run with membership changes, snapshots, leadership transfers and reads."""
 
 
-class RetoldOfBatches(Retold, AnyScheduleOfBatches):
-    """The same, with byte limits."""
+class ReplayedWithBatches(Replayed, AnyScheduleOfBatches):
+    """A replayed run with batching and small byte limits."""
 
 
-TestRetoldOfAnySize = RetoldOfAnySize.TestCase
-TestRetoldOfAnySize.settings = schedules(40)
+TestReplayedOfAnySize = ReplayedOfAnySize.TestCase
+TestReplayedOfAnySize.settings = schedules(40)
 
-TestRetoldOfBatches = RetoldOfBatches.TestCase
-TestRetoldOfBatches.settings = schedules(20)
+TestReplayedWithBatches = ReplayedWithBatches.TestCase
+TestReplayedWithBatches.settings = schedules(20)

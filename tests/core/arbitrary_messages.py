@@ -43,7 +43,7 @@ scattered = st.lists(st.builds(Entry, numbers, numbers, payloads), max_size=4).m
 
 @st.composite
 def in_order(draw: st.DrawFn) -> AppendEntriesRequest:
-    """Generate an append with consecutive entries. Its term and previous id may be invalid."""
+    """Generate an AppendEntries with consecutive entries, but any term and previous entry id."""
     term, prev = draw(numbers), draw(ids)
     lowest = max(prev.term, 1)
     terms = sorted(draw(st.lists(st.integers(lowest, max(term, lowest)), max_size=4)))

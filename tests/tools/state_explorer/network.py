@@ -1,8 +1,8 @@
-"""The network of a world. A *letter* is a message with its receiver.
+"""The messages in flight. An *envelope* is a message together with its receiver.
 
-Delivery does not remove a letter, so each may arrive at any time, repeatedly, or never. That models
-loss, duplication and reordering at once. A letter is removed only when it is *dead*, which means
-that it can never affect its receiver again.
+Delivery does not remove an envelope, so each may arrive at any time, repeatedly, or never. That
+models loss, duplication and reordering at once. An envelope is removed only when it is *dead*,
+which means that it can never affect its receiver again.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ from huffleraft.core import (
 )
 from huffleraft.core.invariants import Cluster, InvariantViolation
 from huffleraft.core.invariants.cluster import _ack_truth
-from tests.tools.state_explorer.node import Letter, Node
+from tests.tools.state_explorer.node import Envelope, Node
 from tests.tools.state_explorer.numbering import Numbering
 
 _ACKNOWLEDGEMENTS = (AppendEntriesResponse, InstallSnapshotResponse)
 _ANSWERS = (*_ACKNOWLEDGEMENTS, RequestVoteResponse, PreVoteResponse)
 
 
-class Post:
-    """Represents sets of letters as bit masks, and caches the results for each letter."""
+class Network:
+    """Represents sets of messages as bit masks, and caches the results for each message."""
 
     def __init__(self, ids: Sequence[NodeId], nodes: Numbering[Node], *, forget: bool) -> None:
-        """Create a network between *ids*. With *forget*, dead letters are removed."""
-        self.letters: Numbering[Letter] = Numbering()
+        """Create a network between *ids*. With *forget*, obsolete messages are removed."""
+        self.letters: Numbering[Envelope] = Numbering()
         self.inbox = dict.fromkeys(ids, 0)
         self._nodes = nodes
         self._forget = forget
@@ -42,7 +42,7 @@ class Post:
         self._dead: dict[int, tuple[int, int]] = {}
         self._lies: dict[tuple[int, int], tuple[int, int]] = {}
 
-    def posted(self, letters: Iterable[Letter]) -> int:
+    def posted(self, letters: Iterable[Envelope]) -> int:
         """Return *letters* as a bit mask."""
         bits = 0
         for letter in letters:
@@ -56,7 +56,7 @@ class Post:
         return bits
 
     def dead(self, k: int) -> int:
-        """Return the mask of the known letters that are dead for a node in state *k*."""
+        """Return a bit mask of the messages that can never again affect a node in state *k*."""
         dead, looked_at = self._dead.get(k, (0, 0))
         if looked_at < self._known and self._forget:
             node = self._nodes[k]
@@ -67,8 +67,8 @@ class Post:
             self._dead[k] = dead, self._known
         return dead
 
-    def require_no_lies(self, ks: Sequence[int], letters: int) -> None:
-        """Check the invariant AckTruth for every acknowledgement to a leader."""
+    def check_acknowledgements(self, ks: Sequence[int], letters: int) -> None:
+        """Check that no follower acknowledges entries that are not on its disk (AckTruth)."""
         if not letters & self._acknowledgements:
             return
         for leader in ks:
@@ -102,7 +102,7 @@ class Post:
         return Cluster({one.server.id: one.server}, disks, (self.letters[letter].message,))
 
 
-def is_dead(node: Node, letter: Letter) -> bool:
+def is_dead(node: Node, letter: Envelope) -> bool:
     """Whether *letter* can never affect *node* again, whatever happens to the node.
 
     A response is dead if its term is before the node's durable term. Within that term, a vote is

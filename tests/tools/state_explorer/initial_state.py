@@ -1,4 +1,4 @@
-"""Builds the initial state of a world, by running a golden script."""
+"""Builds the initial state of a search, by running a setup script."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.scenario import Scenario
 from tests.tools.state_explorer.bounds import Bounds
 from tests.tools.state_explorer.ghost import Ghost
-from tests.tools.state_explorer.node import Letter, Node, Physics
+from tests.tools.state_explorer.node import Envelope, Node, Physics
 from tests.tools.state_explorer.world import World
 
 
 def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None = None) -> World:
-    """Return the world for *bounds*. *observer* follows the script that leads to its start."""
+    """Return the state space for *bounds*. *observer* sees the steps of its setup script."""
     story = Scenario(check_steps=check_steps, observer=observer)
     for line in start_of(bounds):
         story.execute(line)
@@ -32,7 +32,7 @@ def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None
 
 
 def start_of(bounds: Bounds) -> list[str]:
-    """Return the commands of the script that leads to the world's start."""
+    """Return the commands of the setup script, which leads to the initial state."""
     return [line.strip() for line in bounds.start.strip().splitlines()]
 
 
@@ -46,7 +46,7 @@ def _nodes(cluster: CoreCluster) -> list[Node]:
     return nodes
 
 
-def _letters(cluster: CoreCluster) -> list[Letter]:
+def _letters(cluster: CoreCluster) -> list[Envelope]:
     for packet in cluster.network:
         assert not isinstance(packet.message, InstallSnapshotRequest), "no stream is under way yet"
-    return [Letter(packet.to, packet.message) for packet in cluster.network]
+    return [Envelope(packet.to, packet.message) for packet in cluster.network]

@@ -1,4 +1,4 @@
-"""A path through a world can be replayed as a script on a cluster of cores."""
+"""A path that the state explorer takes can be replayed as a script on an ordinary test cluster."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ import pytest
 from huffleraft.core import Server
 from huffleraft.core.invariants import canonical
 from huffleraft.scripts.scenario import run_script
-from tests.tools.state_explorer.beginning import begin
 from tests.tools.state_explorer.catalogue import WORLDS
+from tests.tools.state_explorer.initial_state import begin
 from tests.tools.state_explorer.moves import Move
-from tests.tools.state_explorer.telling import Telling
+from tests.tools.state_explorer.replay import PathScript
 from tests.tools.state_explorer.world import World
 
 Known: TypeAlias = tuple[object, ...]
 
 
-def walk(world: World, dice: Random, most: int) -> tuple[list[Move], list[list[Known]]]:
+def walk(world: World, rng: Random, most: int) -> tuple[list[Move], list[list[Known]]]:
     """Return a random walk through *world*, and the state of its servers after each move."""
     moves, state, servers = list[Move](), world.initial, list[list[Known]]()
     for _ in range(most):
@@ -31,8 +31,8 @@ def walk(world: World, dice: Random, most: int) -> tuple[list[Move], list[list[K
         kinds = sorted({kind(move) for move, _ in possible})
         if len(moves) < most // 3:
             kinds = [one for one in kinds if not one.startswith("crash")] or kinds
-        chosen = dice.choice(kinds)
-        move, state = dice.choice([one for one in possible if kind(one[0]) == chosen])
+        chosen = rng.choice(kinds)
+        move, state = rng.choice([one for one in possible if kind(one[0]) == chosen])
         moves.append(move)
         servers.append([known(world.nodes[k].server) for k in state[:-3]])
     return moves, servers
@@ -44,7 +44,7 @@ def kind(move: Move) -> str:
 
 
 def known(server: Server) -> Known:
-    """Return the state of *server*, without the commands' payloads and without stickiness."""
+    """Return the state of *server*, without command payloads and the leader stickiness flag."""
     server = canonical(server)
     log = server.log
     ids = [entry.id for entry in log.between(log.first_index, log.last_index)]
@@ -59,20 +59,20 @@ def known(server: Server) -> Known:
 def test_replaying_a_random_walk_on_a_cluster_gives_the_same_states(name: str, seed: int) -> None:
     world = begin(WORLDS[name].large)
     moves, servers = walk(world, Random(seed), 30)
-    told: list[list[Known]] = []
+    replayed: list[list[Known]] = []
 
-    telling = Telling(
-        world, moves, lambda cluster: told.append([known(cluster[node]) for node in world.ids])
+    path_script = PathScript(
+        world, moves, lambda cluster: replayed.append([known(cluster[node]) for node in world.ids])
     )
 
-    assert telling.broken is None
-    assert told == servers
+    assert path_script.broken is None
+    assert replayed == servers
 
 
 def test_a_random_walk_can_be_run_as_a_golden_script() -> None:
     world = begin(WORLDS["membership"].small)
     moves, _ = walk(world, Random(1), 10)
 
-    script = run_script(Telling(world, moves).script("A walk."))
+    script = run_script(PathScript(world, moves).script("A walk."))
 
     assert script.startswith("# A walk.\n\ncluster n1 n2 n3 spare n4\n")

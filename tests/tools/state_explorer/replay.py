@@ -1,7 +1,7 @@
-"""Translates a path through a world into a golden script that can be replayed.
+"""Translates a path through the state space into a script that can be replayed.
 
-Each move becomes one or more commands. They are run on a cluster of cores as they are written, to
-find the position of each message on its link.
+Each transition becomes one or more commands. They are run on a cluster as they are written, to find
+the position of each message on its link.
 """
 
 from __future__ import annotations
@@ -29,14 +29,14 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from huffleraft.scripts.recording import RecordingCluster
 from huffleraft.scripts.scenario import Scenario
-from tests.tools.state_explorer.beginning import start_of
+from tests.tools.state_explorer.initial_state import start_of
 from tests.tools.state_explorer.moves import Move
-from tests.tools.state_explorer.node import Letter
+from tests.tools.state_explorer.node import Envelope
 from tests.tools.state_explorer.world import World
 
 
-class Telling:
-    """The script for a path through a world, and the invariant that it violates, if any."""
+class PathScript:
+    """The script for a path through the state space, and the invariant that it violates, if any."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class Telling:
         moves: Sequence[Move],
         look: Callable[[CoreCluster], None] = lambda _: None,
     ) -> None:
-        """Translate *moves*, from the start of *world*. *look* sees the cluster after each move."""
+        """Translate the transitions *moves*. *look* is called with the cluster after each one."""
         self.start = start_of(world.bounds)
         self.lines: list[str] = []
         self.broken: str | None = None
@@ -55,7 +55,7 @@ class Telling:
             for line in self.start:
                 self._story.execute(line)
             for place, move in enumerate(moves):
-                self._tell_move(move, moves[place + 1 :])
+                self._translate_move(move, moves[place + 1 :])
                 look(self.cluster)
         except AssertionError as broken:
             self.broken = getattr(broken, "name", "Assertion")
@@ -77,7 +77,7 @@ class Telling:
         self.cluster.check()
         self._check_reads()
 
-    def _tell_move(self, move: Move, later: Sequence[Move]) -> None:
+    def _translate_move(self, move: Move, later: Sequence[Move]) -> None:
         name = self._world.ids[move.node]
         match move.word:
             case "expire":
@@ -145,7 +145,7 @@ class Telling:
         same = [one for one in self.cluster.network if (one.source, one.to) == link]
         return same.index(packet) + 1
 
-    def _find(self, letter: Letter) -> Packet:
+    def _find(self, letter: Envelope) -> Packet:
         meant = (letter.to, _nameless(letter.message))
         return next(
             one for one in self.cluster.network if (one.to, _nameless(one.message)) == meant
@@ -174,7 +174,7 @@ class Telling:
 
 
 def _nameless(message: Message) -> Any:
-    """Return *message* with empty commands, because a script's commands differ from a world's."""
+    """Return *message* without command payloads, which differ between a script and a search."""
     if not isinstance(message, AppendEntriesRequest):
         return message
     entries = tuple(
