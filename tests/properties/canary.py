@@ -21,7 +21,7 @@ EXAMPLES_PER_SEED = 100
 
 
 def main() -> int:
-    """Plant the bug, run the machine, and print the result."""
+    """Plant the bug, run the Hypothesis state machine, and print the result."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bug", choices=[*BUGS, "none"], metavar="BUG", help="a name, or none")
     parser.add_argument(
