@@ -36,7 +36,7 @@ IN_MEMORY := $(addprefix tests/,client codec core driver http kv runtime) \
 
 # `make properties` runs the deep tests in these paths. They must not depend on real time.
 COMPUTING := $(addprefix tests/,codec core detection driver kv proof properties scripts site spec tools) \
-	$(addprefix tests/jepsen_lite/,catalogue checkers history replay simulation test_canaries.py) \
+	$(addprefix tests/jepsen_lite/,catalogue checkers history replay targets/huffleraft/simulation test_canaries.py) \
 	$(wildcard tests/machine/test_generated_*.py) tests/store/test_damage.py \
 	$(addprefix tests/playground/test_,api.py lessons.py moves.py safety.py stories.py)
 
@@ -131,7 +131,7 @@ checker: with-test ## check that the linearizability checker agrees with brute f
 properties: with-proof with-spec ## run the CPU-bound deep tests, and check that breaking each rule of the core fails that rule's test
 	$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m deep $(COMPUTING) $(addprefix --ignore=,$(OWN_TARGET)) $(ARGS)
 
-realtime: with-etcd3gw with-targets ## run the deep tests that depend on real time: clusters, commands, browsers and trio
+realtime: with-embeddings with-etcd3gw with-targets ## run the deep tests that depend on real time: clusters, commands, browsers and trio
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m deep tests $(addprefix --ignore=,$(COMPUTING) $(OWN_TARGET)) $(ARGS)
 
 coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone
