@@ -10,6 +10,7 @@ import argparse
 import math
 import sys
 import time
+from pkgutil import resolve_name
 
 from hypothesis import HealthCheck, Phase, seed, settings
 from hypothesis.stateful import run_state_machine_as_test
@@ -17,6 +18,17 @@ from hypothesis.stateful import run_state_machine_as_test
 from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.tools.known_bugs.catalogue import BUGS
 
+MACHINES = {
+    "plain": "any_schedule:AnySchedule",
+    "batches": "any_schedule:AnyScheduleOfBatches",
+    "old-messages": "any_age:AnyAge",
+    "snapshots": "any_snapshots:AnySnapshots",
+    "members": "any_membership:AnyMembership",
+    "transfers": "any_transfers:AnyTransfers",
+    "reads": "any_reads:AnyReads",
+    "bad-luck": "any_bad_luck:AnyBadLuck",
+}
+"""The state machines in this package. One is imported only after the bug has been planted."""
 EXAMPLES_PER_SEED = 100
 
 
@@ -29,7 +41,7 @@ def main() -> int:
     )
     parser.add_argument(
         "--machine",
-        choices=["plain", "batches", "snapshots", "members", "transfers", "reads", "bad-luck"],
+        choices=MACHINES,
         default="plain",
     )
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
@@ -49,26 +61,11 @@ def _run(arguments: argparse.Namespace) -> str | None:
     """Return the name of the invariant that the patched core violated, or None."""
     # Imported only now: the bug has to be planted before the core is.
     from huffleraft.core.invariants import InvariantViolation
-    from tests.properties.any_bad_luck import AnyBadLuck
-    from tests.properties.any_membership import AnyMembership
-    from tests.properties.any_reads import AnyReads
-    from tests.properties.any_schedule import AnySchedule, AnyScheduleOfBatches
-    from tests.properties.any_snapshots import AnySnapshots
-    from tests.properties.any_transfers import AnyTransfers
     from tests.tools.diagram.counterexample import save, script_in
 
-    machines: dict[str, type[AnySchedule]] = {
-        "plain": AnySchedule,
-        "batches": AnyScheduleOfBatches,
-        "snapshots": AnySnapshots,
-        "members": AnyMembership,
-        "transfers": AnyTransfers,
-        "reads": AnyReads,
-        "bad-luck": AnyBadLuck,
-    }
-
+    base = resolve_name(f"tests.properties.{MACHINES[arguments.machine]}")
     looks_at = {"check_steps": not arguments.cluster_checks_only, "monitored": False}
-    machine = type("Machine", (machines[arguments.machine],), looks_at)
+    machine = type("Machine", (base,), looks_at)
     profile = settings(
         max_examples=min(arguments.examples, EXAMPLES_PER_SEED),
         stateful_step_count=40,

@@ -16,7 +16,7 @@ from huffleraft.core import (
     Timer,
 )
 from huffleraft.core.in_force import may_campaign
-from huffleraft.core.invariants import require
+from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.scripts.cluster import CoreCluster
 from tests.core.quorums import who_may_be_missed
 
@@ -65,8 +65,7 @@ def _make_progress(cluster: CoreCluster) -> NodeId:
         if (leader := _commit_a_command(cluster)) is not None:
             _require_all_done(cluster, cluster[leader])
             return leader
-    message = "a healed cluster makes no progress"
-    raise AssertionError(message)
+    raise InvariantViolation("HealedClusterCommits", "a healed cluster makes no progress")
 
 
 def catch_up_idly(cluster: CoreCluster) -> None:

@@ -31,7 +31,7 @@ BUGS = (
              "            return (server, ()) if stale else"
              " handle_append_entries_response(server, message)")),
     bug("Q04b", "a follower accepts the response to an earlier read index request",
-        safety("ra #483"), Schedules("reads", "ReadByLeadersWord"), History(seed=58),
+        safety("ra #483"), Schedules("reads", "ReadByLeadersWord", seed=3), History(seed=58),
         *PLANTED_BUGS["forwarded-read-old-number"].patches),
     bug("Q06", "a lease starts at the response instead of the request",
         safety("aioraft-ng", monitor=_LEASES),
