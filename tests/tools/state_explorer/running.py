@@ -50,13 +50,11 @@ def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | 
         _say(row(name, bound, report))
         _say(f"{bug}: not caught")
         return BROKEN
-    path_script = PathScript(world, report.moves)
-    _print_counterexample(path_script, f"{bug}: {report.broken} does not hold.", bug)
+    replay = PathScript(world, report.moves)
+    _print_counterexample(replay, f"{bug}: {report.broken} does not hold.", bug)
     _say(report.seen)
-    if path_script.broken != report.broken:
-        _say(
-            f"{bug}: the search violated {report.broken}, but its script violates {path_script.broken}"
-        )
+    if replay.broken != report.broken:
+        _say(f"{bug}: the search violated {report.broken}, but its script violates {replay.broken}")
         return BROKEN
     _say(
         f"{bug}: {report.broken} after {len(report.moves)} moves"
@@ -65,10 +63,10 @@ def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | 
     return EXHAUSTED
 
 
-def _print_counterexample(path_script: PathScript, title: str, bug: str | None = None) -> None:
+def _print_counterexample(replay: PathScript, title: str, bug: str | None = None) -> None:
     """Print a counterexample as a script and as a diagram, and save the script."""
-    script = path_script.script(title)
-    _say(f"{script}\n{as_text(diagram_of(telling.cluster))}\n{save(script, bug)}")
+    script = replay.script(title)
+    _say(f"{script}\n{as_text(diagram_of(replay.cluster))}\n{save(script, bug)}")
 
 
 def row(name: str, bound: str, report: Report) -> str:

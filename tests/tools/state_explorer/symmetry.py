@@ -63,8 +63,8 @@ class _Renaming:
         self._world = world
         self._places = places
         moved = {name: world.ids[place] for name, place in zip(world.ids, places, strict=True)}
-        addresses = dict(addressed(world.ids))
-        self._names = {**moved, **{addresses[name]: addresses[to] for name, to in moved.items()}}
+        address = dict(addressed(world.ids))
+        self._names = {**moved, **{address[name]: address[to] for name, to in moved.items()}}
         self._nodes: dict[int, int] = {}
         self._letters: dict[int, int] = {}
         self._pasts: dict[int, int] = {}
