@@ -1,8 +1,8 @@
 """Hypothesis strategies for messages that have the right types but arbitrary contents.
 
-Most values are close to real ones, because others are rejected early. Any payload may appear under
-any id. Appends contain no configurations: a follower trusts its leader to order them correctly
-(§4.1). `test_every_message` covers those.
+Most values are plausible, because a server rejects implausible ones at once. An entry may have any
+payload at any index and term, but never a configuration: a follower trusts its leader to send
+configurations in a valid order (§4.1). `test_every_message` covers configuration entries.
 """
 
 from __future__ import annotations
@@ -43,7 +43,10 @@ scattered = st.lists(st.builds(Entry, numbers, numbers, payloads), max_size=4).m
 
 @st.composite
 def in_order(draw: st.DrawFn) -> AppendEntriesRequest:
-    """Generate an AppendEntries with consecutive entries, but any term and previous entry id."""
+    """Generate an AppendEntries request whose entries have consecutive indexes.
+
+    The request's term, prevLogIndex and prevLogTerm are arbitrary.
+    """
     term, prev = draw(numbers), draw(ids)
     lowest = max(prev.term, 1)
     terms = sorted(draw(st.lists(st.integers(lowest, max(term, lowest)), max_size=4)))

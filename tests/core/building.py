@@ -68,7 +68,8 @@ def follower(
 ) -> Server:
     """Return the follower n1 of a three-node cluster, with *log* on its disk.
 
-    With *sticky*, it ignores vote requests, as it would just after hearing from a leader.
+    If *sticky* is true, the follower ignores vote requests, as it would just after hearing from a
+    leader.
     """
     made, _ = recover(
         "n1",
@@ -88,14 +89,14 @@ def follower(
 
 
 def candidate(*log: str, term: Term = 1, commit: LogIndex = 0) -> Server:
-    """Return n1 as a candidate in the term after *term*, with its vote durable."""
+    """Return n1 as a candidate in term `term + 1`, with its vote written to disk."""
     server, _ = take(follower(*log, term=term, commit=commit), TimerExpired(Timer.ELECTION))
     server, _ = take(server, Received(PreVoteResponse("n2", term, vote_granted=True)))
     return durable(server)
 
 
 def leader(*log: str, term: Term = 1, commit: LogIndex = 0, limits: Limits | None = None) -> Server:
-    """Return n1 as leader of the term after *term*. Its log ends in a no-op, and is durable."""
+    """Return n1 as leader of term `term + 1`. Its log is on disk, and ends in a no-op."""
     server = follower(*log, term=term, commit=commit, limits=limits)
     server, _ = take(server, TimerExpired(Timer.ELECTION))
     server, _ = take(server, Received(PreVoteResponse("n2", term, vote_granted=True)))
@@ -111,7 +112,7 @@ def take(server: Server, event: Event) -> tuple[Server, tuple[Effect, ...]]:
 
 
 def receive(server: Server, message: Message) -> tuple[Server, tuple[Effect, ...]]:
-    """Deliver *message*, and check the step's invariants."""
+    """Deliver *message* to *server*, check the invariants, and return the server and effects."""
     return take(server, Received(message))
 
 

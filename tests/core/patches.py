@@ -38,7 +38,10 @@ def main() -> int:
 
 
 def verdict(test_file: str, tests: str, patches: tuple[Patch, ...]) -> str:
-    """Return "killed by" if the tests pass without *patches* and fail with them."""
+    """Check that the tests pass on the correct core, and fail once *patches* are applied.
+
+    Return "killed by" if so. Otherwise return a phrase that says what went wrong.
+    """
     if _outcome(test_file, tests, ()) != PASSED:
         return "NOT TESTED, because the correct core also fails"
     return "killed by" if _outcome(test_file, tests, patches) == FAILED else "SURVIVED"
@@ -74,7 +77,7 @@ def _try(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
 
 
 def _run_script(name: str) -> int:
-    """Return PASSED if the golden script *name* produces the output in its file."""
+    """Return PASSED if the scripted scenario called *name* produces its recorded output."""
     scenario = importlib.import_module("huffleraft.scripts.scenario")
     text = (Path(__file__).parent / "scripts" / f"{name}.txt").read_text()
     return PASSED if scenario.run_script(text) == text else FAILED

@@ -11,7 +11,7 @@ from huffleraft.scripts.cluster import CoreCluster
 def who_may_be_missed(cluster: CoreCluster, first: int) -> set[NodeId]:
     """Return a maximal set of nodes that can fail while every configuration keeps a quorum.
 
-    The nodes are tried in order, starting at position *first*.
+    The set is built greedily, in order of node name, starting at position *first*.
     """
     known = [one for node in cluster.nodes for one in _configurations(cluster, node)]
     known.extend(_on_their_way(cluster))
@@ -38,7 +38,10 @@ def _configurations(cluster: CoreCluster, node: NodeId) -> Iterator[Configuratio
 
 
 def _on_their_way(cluster: CoreCluster) -> Iterator[Configuration]:
-    """Yield the configurations in undelivered messages, which their senders may no longer have."""
+    """Yield the configurations in undelivered AppendEntries requests.
+
+    These may no longer be in any node's log.
+    """
     for packet in cluster.network:
         if isinstance(packet.message, AppendEntriesRequest):
             for entry in packet.message.entries:

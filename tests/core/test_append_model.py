@@ -96,7 +96,7 @@ def as_entries(terms: list[int], after: int) -> tuple[Entry, ...]:
 
 
 def make_follower(log: list[int], commit: int, base: int) -> Server:
-    """Return a follower whose entries up to *base* are in a snapshot."""
+    """Return a follower whose log is compacted into a snapshot up to the index *base*."""
     last = EntryId([0, *log][base], base)
     snapshot = Snapshot(base, last.term, THREE) if base else None
     rest = as_entries(log[base:], base)
@@ -104,7 +104,10 @@ def make_follower(log: list[int], commit: int, base: int) -> Server:
 
 
 def run_core(server: Server, log: list[int], request: Request) -> Outcome:
-    """Deliver the request to a real follower, and check that its disk write matches its new log."""
+    """Deliver *request* to a real follower, and return the result in the model's format.
+
+    Also check that the follower's disk write matches its new log.
+    """
     prev = EntryId(request.prev_term, request.prev_index)
     batch = as_entries(request.entries, prev.index)
     message = AppendEntriesRequest("n2", request.term, prev, batch, request.leader_commit, 0)

@@ -207,7 +207,7 @@ def test_10_2_2_appends_pause_at_the_limit_of_bytes_in_flight() -> None:
 
 
 def committed_without_n2(limits: Limits) -> Server:
-    """Return a leader whose peer n2 has entry 2, and lacks the committed entries 3 to 8."""
+    """Return a leader that has committed up to index 8, while n2 has acknowledged only index 2."""
     server, _ = receive(leader("1:1", term=1, limits=limits), appended("1:1", 2, term=2))
     for ref in range(6):
         server, _ = take(server, ClientRequested(((ref, b"x" * 9),)))

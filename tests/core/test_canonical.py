@@ -1,4 +1,4 @@
-"""Tests of `canonical`, which resets a server's counters so that equivalent states are equal.
+"""Tests of `canonical`, which resets counters so that equivalent servers compare equal.
 
 A prefix in a test's name cites the rule that it checks: `test_w15_` is rule W15 of this project's
 contract for durability and reads. docs/generated/rules.md states each rule.
@@ -43,7 +43,7 @@ def long_run() -> CoreCluster:
 
 
 def shifted(effects: tuple[object, ...], by: int) -> list[object]:
-    """Return *effects* with the sequence numbers of their disk writes lowered by *by*."""
+    """Return *effects*, with the amount *by* subtracted from each disk write's sequence number."""
     result: list[object] = []
     for effect in effects:
         match effect:

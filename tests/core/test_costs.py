@@ -1,7 +1,7 @@
-"""The cost of a step depends on what it changes, not on the size of the backlog.
+"""The cost of handling an event does not grow with the backlog of pending work.
 
-The tests measure peak memory, which grows if a step copies the backlog. Unlike time, that is the
-same on every machine.
+The tests measure peak memory, which would grow if the core copied the backlog. Unlike running time,
+memory use is the same on every machine.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ MANY = 5000
 
 
 def offered(server: Server, *refs: int) -> Server:
-    """Return *server* after it has received these commands, one at a time."""
+    """Return *server* after it has received one client command for each request id in *refs*."""
     for ref in refs:
         server, _ = step(server, ClientRequested(((ref, b"x"),)))
     return server
@@ -43,26 +43,29 @@ def unwritten(count: int) -> Server:
 
 
 def lagging(count: int) -> Server:
-    """Return a leader whose peer n2 has not responded, and lacks *count* committed entries."""
+    """Return a leader with *count* committed commands that its peer n2 has not acknowledged."""
     server = unanswered(count)
     return receive(server, appended("2:2", server.log.last_index, term=2, source="n3"))[0]
 
 
 def leader_reading(count: int) -> Server:
-    """Return a leader with *count* reads that wait for the next round of heartbeats."""
+    """Return a leader with *count* reads queued for the next round of heartbeats."""
     server, _ = step(in_office(), ReadRequested((-1,)))
     return step(server, ReadRequested(tuple(range(count))))[0]
 
 
 def follower_reading(count: int) -> Server:
-    """Return a follower with *count* reads that wait for its next read index request."""
+    """Return a follower with *count* reads queued for its next ReadIndex request."""
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2, commit=1))
     server, _ = step(server, ReadRequested((-1,)))
     return step(server, ReadRequested(tuple(range(count))))[0]
 
 
 def least_memory(server: Server, event: Callable[[int], Event]) -> int:
-    """Return a step's peak memory in bytes. Take the best of several, as lists grow in jumps."""
+    """Return the peak memory, in bytes, that *server* needs to handle one event.
+
+    The result is the minimum over several events, because a list sometimes has to be reallocated.
+    """
     peaks = []
     tracemalloc.start()
     for ref in range(MANY, MANY + 8):

@@ -1,6 +1,8 @@
-"""Delivers every message to every role, from an earlier, the same and a later term.
+"""Delivers every type of message to a server in every role.
 
-No step may raise, and a message that a correct peer could send may not violate an invariant.
+Each message is sent with an earlier term, the server's own term and a later term. The server must
+never raise an exception. If a correct peer could have sent the message, the server must also keep
+its invariants.
 """
 
 from __future__ import annotations
@@ -99,7 +101,11 @@ def followers() -> list[Server]:
 
 
 def asking(server: Server) -> Server:
-    """Give *server* three reads: one waits to be applied, one is in flight, and one is queued."""
+    """Return the follower *server* with three pending reads, each at a different stage.
+
+    The first waits for entries to be applied, the second waits for the leader's read index, and the
+    third is queued behind the second.
+    """
     server, _ = take(server, ReadRequested((52,)))
     server, _ = take(server, Received(ReadIndexResponse("n2", TERM, 1, 1, 9)))
     server, _ = take(server, ReadRequested((53,)))
@@ -120,7 +126,10 @@ def campaigning() -> list[Server]:
 def under(
     name: str, configuration: Configuration, term: Term, *, commit: LogIndex = 0
 ) -> AppendEntriesRequest:
-    """Return an AppendEntries from n2 that has *configuration* at *name* ("index:term")."""
+    """Return an AppendEntries request from n2 whose only entry contains *configuration*.
+
+    *name* gives the entry's position, as "index:term".
+    """
     id_ = at(name)
     prev = at("3:2") if id_.index == 4 else at(f"{id_.index - 1}:{id_.term}")
     entry = Entry(id_.term, id_.index, configuration)
@@ -190,7 +199,10 @@ SERVERS = {Follower: followers, PreCandidate: campaigning, Candidate: campaignin
 
 
 def messages(term: Term) -> list[Message]:
-    """Return messages from n2 in *term*, for every way in which its log can relate to ours."""
+    """Return messages of every type from n2 in *term*.
+
+    They cover each way in which n2's log can differ from the receiver's.
+    """
     ids = [at(name) for name in ("0:0", "2:1", "3:1", "3:2", "4:2", "9:2")]
     ids = [one for one in ids if one.term <= term]
     made: list[Message] = []
@@ -248,7 +260,10 @@ def sane(server: Server, message: Message) -> bool:
 
 
 def _violates_log_matching(server: Server, message: Message) -> bool:
-    """Whether *message* and *server*'s log have different contents for the same index and term."""
+    """Whether *message* disagrees with *server*'s log about an entry's contents.
+
+    Only entries with the same index and term are compared.
+    """
     log = server.log
     if isinstance(message, InstallSnapshotRequest):
         last, included = message.snapshot.id, server.snapshot

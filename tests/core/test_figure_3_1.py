@@ -2,8 +2,8 @@
 
 A test's name starts with the id of the rule that it checks: `test_ae_3_` is the third rule of
 AppendEntries. RV is RequestVote, ALL is all servers, F is followers, C is candidates and L is
-leaders. docs/generated/rules.md states each rule. `patches.py` breaks each one on its own, and
-checks that its test fails.
+leaders. docs/generated/rules.md states each rule. `patches.py` breaks one rule at a time, and
+checks that the rule's test fails.
 """
 
 from __future__ import annotations

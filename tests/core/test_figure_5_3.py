@@ -1,7 +1,7 @@
 """Tests of how snapshots are taken, sent, installed and restored.
 
-Steps 2 to 4 of InstallSnapshot are about chunks. The runtime and the store handle those, and have
-their own tests.
+Steps 2 to 4 of InstallSnapshot, which assemble the chunks, are implemented and tested outside the
+core.
 
 A prefix in a test's name cites the rule that it checks: `test_5_1_` is section 5.1 of the Raft
 dissertation, `test_is_1_` is step 1 of InstallSnapshot in Figure 5.3 of the Raft dissertation,
@@ -76,7 +76,10 @@ def snapshot(name: str, configuration: Configuration = THREE) -> Snapshot:
 
 
 def install(name: str, *, term: Term, source: NodeId = "n2") -> InstallSnapshotRequest:
-    """Return the request that a follower sees once it has stored a whole snapshot durably."""
+    """Return an InstallSnapshot request for a whole snapshot, which the runtime has saved.
+
+    *name* is the snapshot's last entry, as "index:term".
+    """
     return InstallSnapshotRequest(source, term, snapshot(name))
 
 

@@ -59,7 +59,10 @@ def following(*log: str) -> Server:
 def request(
     number: int, *, source: NodeId = "n1", boot: int = 1, term: Term = 2
 ) -> ReadIndexRequest:
-    """Return read index request *number*, from the follower's start-up number *boot*."""
+    """Return a ReadIndex request. *number* is its sequence number.
+
+    *boot* counts how many times the sender has started.
+    """
     return ReadIndexRequest(source, term, boot, number)
 
 

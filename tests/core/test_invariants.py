@@ -1,7 +1,8 @@
-"""Shows that the invariant checks on a single step of a server can fail.
+"""Shows that the invariant checks for a single step can fail.
 
-Each case takes a correct step, corrupts one field or effect, and expects a particular invariant to
-be reported as violated.
+A *step* is a server's handling of one event: the old state, the event, the new state and the
+effects. Each case corrupts one field or effect of a correct step, and expects a particular
+invariant to be reported as violated.
 """
 
 from __future__ import annotations
@@ -178,7 +179,10 @@ def _ready() -> Server:
 
 
 def _removing(node: str) -> Server:
-    """Return a leader that has appended, but not replicated, a joint entry that removes *node*."""
+    """Return a leader that has begun to remove *node*.
+
+    The joint configuration is in the leader's log, but no peer has acknowledged it.
+    """
     server, _ = take(_ready(), _asking(" ".join({"n1", "n2", "n3"} - {node})))
     return durable(server)
 
@@ -194,7 +198,7 @@ def changing() -> Step:
 
 
 def confirming() -> Step:
-    """Return a step in which a leader is asked to change to the configuration that it has."""
+    """Return a step in which a leader is asked to switch to its current configuration."""
     return of(_ready(), _asking("n1 n2 n3"))
 
 
@@ -227,7 +231,10 @@ def _install(last: str) -> InstallSnapshotRequest:
 
 
 def _snapshot(**changes: object) -> Callable[[Step], Step]:
-    """Corrupt the snapshot, both in the server's memory and in its disk write."""
+    """Return a function that corrupts a step by applying *changes* to the server's snapshot.
+
+    The snapshot is changed both in memory and in the disk write.
+    """
 
     def change(taken: Step) -> Step:
         assert taken[2].snapshot is not None
@@ -336,7 +343,10 @@ def _by_another_install(taken: Step) -> Step:
 
 
 def _appends(configuration: Configuration) -> Callable[[Step], Step]:
-    """Make the step append *configuration* instead of its last entry."""
+    """Return a function that corrupts a step in which a leader appends an entry.
+
+    The function replaces that entry's payload with *configuration*.
+    """
 
     def change(taken: Step) -> Step:
         old, event, new, effects = taken

@@ -55,7 +55,7 @@ def correct_cluster() -> tuple[Servers, Disks, History]:
 
 
 def with_last(log: Log, last: Entry) -> Log:
-    """Return *log* with its last entry replaced by *last*."""
+    """Return a copy of *log* in which the final entry is replaced by the given one."""
     return Log(log.base, (*log.between(1, LAST - 1), last))
 
 

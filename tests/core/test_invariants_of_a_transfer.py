@@ -152,7 +152,10 @@ def _without_requests(taken: Step) -> Step:
 
 
 def _during_a_transfer(taken: Step) -> Step:
-    """Pretend that a transfer was already pending, and that TimeoutNow has not been sent."""
+    """Return a copy of the step *taken* in which a leadership transfer to n2 is pending.
+
+    The leader has not yet sent TimeoutNow.
+    """
     return _role(transfer=Transfer(1, "n2"))(_role_before(transfer=Transfer(1, "n2"))(taken))
 
 

@@ -200,7 +200,7 @@ def test_w16_and_o5_a_restarted_server_starts_with_leader_stickiness() -> None:
 
 
 def test_o5_a_single_voter_acquires_its_lease_immediately() -> None:
-    """No other server can be elected, so timing does not matter."""
+    """No other server can be elected, so the lease is safe without a round of heartbeats."""
     only, _ = take(holding(), ConfigurationRequested(1, addressed(["n1"]), force=True))
     server = durable(only)
     for prev, match in (("2:2", 3), ("3:2", 4)):

@@ -77,7 +77,10 @@ def ask_for(ref: int, voters: str, learners: str = "") -> ConfigurationRequested
 
 
 def acked(server: Server, match: int, *peers: NodeId) -> tuple[Server, tuple[Effect, ...]]:
-    """Let each of *peers* acknowledge the log up to *match*. Return the server and all effects."""
+    """Have each of *peers* acknowledge entries up to the index *match*.
+
+    Return the leader's new state and all of its effects.
+    """
     effects: tuple[Effect, ...] = ()
     for peer in peers:
         answer = appended("1:1", match, term=server.current_term, source=peer)
@@ -98,7 +101,7 @@ def with_learner(limits: Limits | None = None) -> Server:
 
 
 def joint(voters: str) -> Server:
-    """Return n1 after it has appended a joint configuration at index 4, to change to *voters*."""
+    """Return n1 with a joint configuration at index 4, in which *voters* are the new voters."""
     server, _ = acked(with_learner(), 3, "n4")
     server, _ = take(server, ask_for(2, voters))
     return durable(server)
@@ -114,13 +117,13 @@ def refusals(effects: tuple[Effect, ...]) -> list[Reason]:
 
 
 def restarted(*log: Entry, term: int = 2, applied: int = 0, node: NodeId = "n1") -> Server:
-    """Return *node* after a restart from *log*, once it no longer ignores vote requests."""
+    """Return a server that has restarted with *log*, and is ready to answer vote requests."""
     server, _ = recover(node, 2, Limits(), Vote(term), None, at("0:0"), log, applied)
     return take(server, TimerExpired(Timer.STICKINESS))[0]
 
 
 def elected(server: Server, *voters: NodeId) -> Server:
-    """Return *server* after a campaign in which *voters* voted for it. Its writes are durable."""
+    """Return *server* after it has campaigned, got the votes of *voters* and flushed its writes."""
     server, _ = take(server, TimerExpired(Timer.ELECTION))
     for voter in voters:
         server, _ = receive(server, PreVoteResponse(voter, server.current_term, vote_granted=True))
@@ -151,7 +154,7 @@ def test_4_1_a_second_membership_change_is_rejected_while_one_is_pending() -> No
 
 
 def silent_since_the_last_check(server: Server, *speaking: NodeId) -> Server:
-    """Return n1 after two quorum checks, between which only the peers in *speaking* responded."""
+    """Return *server* after two quorum checks. Only the peers in *speaking* have responded."""
     for _ in range(2):
         server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
         server, _ = acked(server, 2, *speaking)
@@ -427,7 +430,7 @@ def test_4_3_a_majority_of_the_old_and_new_voters_combined_is_not_enough_for_a_j
 
 
 def campaigning() -> Server:
-    """Return n1 as a pre-candidate in a joint configuration from n1 n2 n3 to n1 n4 n5."""
+    """Return n1 as a pre-candidate, while the voters change from {n1, n2, n3} to {n1, n4, n5}."""
     change = THREE.entering(group("n1 n4 n5"))
     server = restarted(*entries("1:1", "2:2"), Entry(2, 3, change))
     server, effects = take(server, TimerExpired(Timer.ELECTION))
@@ -595,7 +598,7 @@ def test_4_2_2_a_candidate_that_is_being_removed_does_not_count_its_own_vote() -
 
 
 def leaving() -> tuple[Server, tuple[Effect, ...]]:
-    """Return the leader n1 just after the removal of n3 commits, before n3 has that entry."""
+    """Return the leader n1 just after it commits n3's removal, which n3 has not yet received."""
     server, _ = acked(joint("n1 n2 n4"), 4, "n2", "n4")
     return acked(durable(server), 5, "n2")
 

@@ -1,4 +1,4 @@
-"""Every Raft rule has a test that fails when a patch breaks only that rule."""
+"""Each Raft rule has a test that fails when a bug is planted in that rule alone."""
 
 from __future__ import annotations
 

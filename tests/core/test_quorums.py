@@ -1,4 +1,4 @@
-"""Tests of the helper that finds the nodes which a cluster can lose without losing its quorum."""
+"""Tests of `who_may_be_missed`, which finds nodes that can fail without costing a quorum."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Schedules in which old messages are delivered again.
+"""Schedules (generated event sequences) in which old messages are delivered again.
 
 A network may keep a duplicate for any length of time. A message from an earlier term is most
 dangerous if it is the first to reach a server that campaigns or leads again. These schedules also
@@ -43,9 +43,9 @@ class AnyAge(AnySchedule):
     """A cluster whose network can redeliver any message."""
 
     def past(self, kind: type[Message], *, earlier: bool) -> list[Packet]:
-        """Return the past messages of *kind* that can be redelivered to a running node.
+        """Return the earlier messages of type *kind* that can be redelivered to a running node.
 
-        With *earlier*, return only those from before the receiver's term.
+        If *earlier* is true, return only messages whose term is lower than the receiver's.
         """
         running = {node: self.cluster[node].current_term for node in self.cluster.running}
         return [
@@ -67,7 +67,7 @@ class AnyAge(AnySchedule):
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), count=st.integers(1, 3))
     def work(self, pick: int, start: int, length: int, count: int) -> None:
-        """A leader accepts some commands, and replicates each within one side of a partition."""
+        """A leader accepts some commands, and replicates them only to its side of a partition."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -77,7 +77,10 @@ class AnyAge(AnySchedule):
 
     @rule(pick=NODE, count=st.integers(2, 4), lost=SOME)
     def skip(self, pick: int, count: int, lost: int) -> None:
-        """One AppendEntries is lost. The others arrive, but are not yet written to disk."""
+        """A leader accepts commands, and one of its messages is lost.
+
+        The other messages arrive, but the followers do not yet write them to disk.
+        """
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -93,9 +96,10 @@ class AnyAge(AnySchedule):
 
     @rule(turns=st.lists(TURN, min_size=1, max_size=4))
     def rotate_leaders(self, turns: list[tuple[int, int, int, int]]) -> None:
-        """Nodes are elected in turn, each by its side of a partition, and accept some commands.
+        """Several nodes in turn win an election on one side of a partition, and accept commands.
 
-        At each stage the candidate first receives old responses, and possibly a read.
+        During its campaign, each candidate also receives responses from earlier terms, and possibly
+        a client's read.
         """
         for pick, start, length, work in turns:
             node = self.node(pick)
@@ -122,7 +126,7 @@ class AnyAge(AnySchedule):
             self.pass_on(side, *_ELECTION)
 
     def pass_on(self, side: set[NodeId], *kinds: type[Message]) -> None:
-        """Deliver the messages of these *kinds* that are in flight within *side*."""
+        """Deliver the in-flight messages among the nodes in *side* whose type is in *kinds*."""
         for one in sorted(side):
             self.cluster.flush(one)
         for packet in list(self.cluster.network):
@@ -131,7 +135,7 @@ class AnyAge(AnySchedule):
         self.cluster_is_safe()  # while responses are in flight and writes are pending
 
     def recall(self, node: NodeId) -> None:
-        """Redeliver the latest responses to *node* from earlier terms."""
+        """Redeliver the most recent responses that were sent to *node* in earlier terms."""
         for kind in _ANSWERS:
             for packet in self.past(kind, earlier=True)[-_RECALLED:]:
                 if packet.to == node:
@@ -139,7 +143,7 @@ class AnyAge(AnySchedule):
 
 
 class AnyOldRequests(AnyAge):
-    """A cluster whose leaders receive new responses to the requests of their earlier terms."""
+    """A cluster in which a leader gets fresh responses to requests that it sent in past terms."""
 
     @rule(pick=NODE, reads=st.integers(0, 2))
     def lead_again(self, pick: int, reads: int) -> None:
@@ -157,7 +161,7 @@ class AnyOldRequests(AnyAge):
 
     @rule(pick=NODE, read=st.booleans())
     def repeat_old_requests(self, pick: int, read: bool) -> None:
-        """Redeliver a leader's appends from its earlier terms, and possibly send it a read."""
+        """A leader's appends from past terms are delivered again. A client may also send a read."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -180,9 +184,10 @@ class AnyReturn(AnySnapshots):
 
     @rule(pick=NODE, more=st.integers(1, 6), fewer=st.integers(1, 3))
     def reconnect_old_leader(self, pick: int, more: int, fewer: int) -> None:
-        """An isolated leader accepts *more* commands; its successor accepts *fewer* and compacts.
+        """An isolated leader is replaced, and reconnects after its successor has taken a snapshot.
 
-        The old leader then reconnects, and is sent a snapshot that may end before its log does.
+        *more* is the number of commands that the old leader accepts, and *fewer* the number that
+        its successor accepts. The snapshot may therefore be shorter than the old leader's log.
         """
         leader = self.some_leader(pick)
         if leader is None:
@@ -207,7 +212,7 @@ class AnyReturn(AnySnapshots):
             self.pass_all()
 
     def pass_all(self) -> None:
-        """Deliver the messages that are in flight, but not those that they cause."""
+        """Deliver the messages now in flight. Any that are sent in response stay in flight."""
         for node in self.cluster.running:
             self.cluster.flush(node)
         for packet in list(self.cluster.network):
@@ -216,6 +221,6 @@ class AnyReturn(AnySnapshots):
 
 
 def propose_to(cluster: CoreCluster, node: NodeId) -> None:
-    """Send *node* a client's command."""
+    """Send a client command to *node*."""
     ref = cluster.new_ref()
     cluster.event(node, ClientRequested(((ref, b"%d" % ref),)))

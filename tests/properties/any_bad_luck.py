@@ -1,8 +1,8 @@
-"""Schedules with slow or failing disks, in which the most important messages are lost.
+"""Schedules (generated event sequences) with failing disks and badly timed message loss.
 
-In the other Hypothesis state machines, one side of a partition works well. Here one disk stalls, a
-candidate enters a term that no other server learns of, two leaders diverge, and responses are lost.
-At the end, a leader that receives nothing must step down.
+The other Hypothesis state machines let one side of a partition work normally. In this one, a disk
+stalls, a candidate enters a term that no other server learns of, two leaders' logs diverge, and
+responses are lost. At the end, a leader that receives no messages must step down.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class AnyBadLuck(AnySnapshots):
     """A cluster with stalled or broken disks, failed elections and lost responses."""
 
     def settle_but(self, idle: NodeId, side: set[NodeId]) -> None:
-        """Let the nodes of *side* exchange messages, while the disk of *idle* is stalled."""
+        """Let the nodes in *side* exchange messages, while the node *idle* has a stalled disk."""
         for _ in range(_ROUNDS):
             for node in sorted(side.intersection(self.cluster.running) - {idle}):
                 self.cluster.flush(node)
@@ -41,7 +41,7 @@ class AnyBadLuck(AnySnapshots):
                     self.cluster.deliver(packet)
 
     def ask(self, node: NodeId) -> None:
-        """Send *node* a write and a read."""
+        """Send a write and a read to *node*."""
         ref, other = self.cluster.new_ref(), self.cluster.new_ref()
         self.cluster.event(node, ClientRequested(((ref, b"%d" % ref),)))
         self.asked[other] = (node, self.acknowledged())
@@ -49,7 +49,7 @@ class AnyBadLuck(AnySnapshots):
 
     @rule(pick=NODE, late=st.none() | NODE, start=NODE, length=st.integers(2, 5))
     def wait_for_a_disk(self, pick: int, late: int | None, start: int, length: int) -> None:
-        """A leader serves requests while a disk, often its own, is stalled."""
+        """A leader serves requests while one node's disk is stalled, often the leader's own."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -119,8 +119,8 @@ class AnyBadLuck(AnySnapshots):
     def diverge_logs(self, pick: int, more: int, fewer: int, commits: bool) -> None:
         """Make the logs of two leaders diverge, and then let the old leader campaign.
 
-        The old leader accepts *more* commands while it is isolated, and the new one accepts
-        *fewer*.
+        *more* is the number of commands that the old leader accepts while isolated, and *fewer* the
+        number that the new leader accepts.
         """
         leader = self.some_leader(pick)
         if leader is None:
@@ -144,7 +144,7 @@ class AnyBadLuck(AnySnapshots):
         self.cluster.campaign(leader)
 
     def work(self, node: NodeId, count: int) -> None:
-        """Send *node* *count* commands at once."""
+        """Send a batch of *count* commands to *node*."""
         refs = [self.cluster.new_ref() for _ in range(count)]
         if refs:
             self.cluster.event(node, ClientRequested(tuple((ref, b"%d" % ref) for ref in refs)))
@@ -152,7 +152,7 @@ class AnyBadLuck(AnySnapshots):
     def finish(self) -> None:
         """Heal the cluster, drop all messages to the leader, and check that it steps down.
 
-        The followers still get its heartbeats, so they will not elect another leader until it does.
+        Otherwise its heartbeats would keep the followers from ever electing another leader.
         """
         super().finish()
         deaf = next(node for node in self.cluster.running if self.leads(node))

@@ -1,4 +1,4 @@
-"""Schedules with membership changes.
+"""Schedules (generated event sequences) with membership changes.
 
 The cluster has initial members and empty spare nodes. A leader is asked to add a learner, to
 promote its learners, to remove or demote a voter, or to replace all voters at once, possibly on one
@@ -33,7 +33,7 @@ CHANGE = st.sampled_from(["learn", "learn", "promote", "promote", "remove", "dem
 
 
 def forced(change: str) -> bool:
-    """Whether to request *change* with `force`, which skips the check for a live quorum."""
+    """Whether to force this kind of membership change, skipping the check for a live quorum."""
     return change != "demote"
 
 
@@ -48,7 +48,7 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, change=CHANGE, which=NODE, crash=CRASH)
     def configure(self, pick: int, change: str, which: int, crash: int | None) -> None:
-        """A leader, or any node if there is none, is asked for a membership change."""
+        """A membership change is sent to a leader, or to any node if there is no leader."""
         node = self.some_leader(pick) or self.node(pick)
         voters, learners = self.changed(node, change, self.node(which))
         self.cluster.configure(node, voters, learners, force=forced(change), crash_after=crash)
@@ -90,7 +90,10 @@ class AnyMembership(AnySnapshots):
 
     @rule(pick=NODE, change=CHANGE, which=NODE, survive=st.integers(0, 2))
     def change_alone(self, pick: int, change: str, which: int, survive: int) -> None:
-        """A leader crashes before a membership change reaches any peer, but may have stored it."""
+        """A leader starts a membership change, and crashes before any peer receives it.
+
+        The new configuration may or may not have reached the leader's disk.
+        """
         leader = self.some_leader(pick)
         if leader is None or (change == "promote" and not self.add_learners(leader)):
             return
@@ -105,7 +108,8 @@ class AnyMembership(AnySnapshots):
     def replace_most(self, pick: int, kept: int | None, start: int, length: int) -> None:
         """The learners replace all voters, except possibly one.
 
-        Only then can a majority of the new voters be disjoint from a majority of the old ones.
+        It takes a change this large for a majority of the new voters to be disjoint from a majority
+        of the old voters.
         """
         leader = self.some_leader(pick)
         if leader is None or not (others := self.add_learners(leader)):
@@ -115,7 +119,7 @@ class AnyMembership(AnySnapshots):
         self.cluster.stabilize({leader, *self.side(start, length)})
 
     def add_learners(self, leader: NodeId) -> set[NodeId]:
-        """Add all non-voters as learners, and return them if *leader* still leads."""
+        """Add all non-voters as learners. Return them, or an empty set if *leader* was deposed."""
         voters = set(self.cluster[leader].configuration.voters)
         others = set(self.cluster.nodes) - voters
         if others:
@@ -139,7 +143,10 @@ class AnyMembership(AnySnapshots):
                 self.cluster.expire(node, Timer.STICKINESS)
 
     def changed(self, node: NodeId, change: str, other: NodeId) -> tuple[set[NodeId], set[NodeId]]:
-        """Return the voters and learners that result from *change* to *node*'s configuration."""
+        """Return the voters and learners after applying *change* to *node*'s configuration.
+
+        *other* is the node to add, demote or remove, for the changes that affect a single node.
+        """
         configuration = self.cluster[node].configuration
         voters, learners = set(configuration.voters), set(configuration.learners)
         match change:
@@ -155,7 +162,7 @@ class AnyMembership(AnySnapshots):
                 return voters - {other}, learners - {other}
 
     def finish(self) -> None:
-        """Heal the cluster, then check that the leader can remove itself and steps down."""
+        """Heal the cluster, and check that the leader can remove itself and then steps down."""
         super().finish()
         leader = next(node for node in self.cluster.running if self.leads(node))
         configuration = self.cluster[leader].configuration

@@ -1,8 +1,9 @@
-"""Schedules in which clients read from every node, using ReadIndex or leader leases.
+"""Schedules (generated event sequences) with ReadIndex reads and lease reads on every node.
 
-A read goes to a leader, a follower, or a deposed leader that does not know it yet, while leadership
-and membership change. `CoreCluster` never lets a lease outlast the followers' refusal to vote (rule
-O5). At the end, every read must have a reply, unless its node has crashed since.
+While leadership and membership change, reads go to leaders, to followers, and to leaders that have
+been deposed without knowing it. `CoreCluster` ensures that a leader's lease expires before its
+followers vote for anyone else (rule O5). At the end, every read must have a reply, unless the node
+that received it has crashed.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ class AnyReads(AnySchedule):
         super().found(size)
 
     def ask_to_read(self, node: NodeId, *, lease: bool, crash: int | None = None) -> None:
-        """Send *node* a read."""
+        """Send a client's read to *node*."""
         if node not in self.cluster.running:
             return
         ref = self.cluster.new_ref()
@@ -69,7 +70,7 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE, start=NODE, length=st.integers(2, 5), lease=LEASE)
     def read_from_old_leader(self, pick: int, start: int, length: int, lease: bool) -> None:
-        """A new leader commits a write behind a partition. Then a client reads from the old one."""
+        """A new leader commits a write during a partition. Then the old leader gets a read."""
         leader = self.some_leader(pick)
         if leader is None:
             return
@@ -110,7 +111,7 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE)
     def lease_expires(self, pick: int) -> None:
-        """A lease expires."""
+        """A leader's lease timer expires."""
         self.cluster.expire(self.node(pick), Timer.LEASE)
 
     @rule(pick=NODE, to=NODE, start=NODE, length=st.integers(2, 5))
@@ -135,9 +136,11 @@ class AnyReads(AnySchedule):
             self.cluster.stabilize({leader, *self.side(start, length)})
 
     def finish(self) -> None:
-        """Check that every pending read gets a reply, under a stable leader and after healing.
+        """Check that every pending read gets a reply.
 
-        That includes a new read on each node, whose first request is lost.
+        Each node is first sent one more read, and all messages in flight are dropped. If the leader
+        is stable, its heartbeats must be enough to complete the reads. The check is repeated after
+        the cluster is healed.
         """
         self.cluster.stabilize()
         for node in self.cluster.running:
@@ -155,14 +158,17 @@ class AnyReads(AnySchedule):
         self.require_answers()
 
     def forget_leaders_of_the_past(self) -> None:
-        """Expire the election timers of nodes in earlier terms, such as removed members."""
+        """Expire the election timer of each node with an outdated term, such as a removed member."""
         newest = max(self.cluster[node].current_term for node in self.cluster.running)
         for node in self.cluster.running:
             if self.cluster[node].current_term < newest:
                 self.cluster.expire(node, Timer.ELECTION)
 
     def leader_of_all(self) -> NodeId | None:
-        """Return the leader if every running node follows it and is in its configuration."""
+        """Return the leader that all running nodes follow, or None.
+
+        Every running node must also be in that leader's configuration.
+        """
         led = {self.cluster[node].leader for node in self.cluster.running}
         leader = led.pop() if len(led) == 1 else None
         if leader is None or leader not in self.cluster.running:
@@ -172,7 +178,7 @@ class AnyReads(AnySchedule):
         return leader if others and others.issubset(members) else None
 
     def require_answers(self) -> None:
-        """Check that every read has a reply, unless its node has restarted since."""
+        """Check that every read has a reply, unless the node that received it has restarted."""
         waiting = {
             ref: node
             for ref, (node, boot) in self.readers.items()

@@ -1,10 +1,10 @@
 """A Hypothesis state machine that generates schedules (sequences of events) for a Raft cluster.
 
-Uniformly random steps rarely reach the states that break Raft. So each rule is a step of a
-scenario: a node campaigns or proposes, one side of a partition exchanges all its messages, a
+Uniformly random steps rarely reach the states that break Raft. So each Hypothesis rule is one stage
+of a scenario: a node campaigns or proposes, one side of a partition exchanges all its messages, a
 message is duplicated, or power fails partway through a step. An AppendEntries request carries one
 entry, as in raft.tla, because large batches hide bugs in committing entries of earlier terms
-(§3.6.2). A second machine uses batches of three, to test batches that are not full.
+(§3.6.2). `AnyScheduleOfBatches` uses batches of three, to test batches that are not full.
 
 The machine checks every step (`check_step` and the monitor), every state (`check_cluster`), and
 every read against the writes acknowledged before it. At the end, the healed cluster must make
@@ -80,7 +80,7 @@ class AnySchedule(RuleBasedStateMachine):
         self.start_cluster(size, self.limits)
 
     def start_cluster(self, size: int, limits: Limits, spares: int = 0) -> None:
-        """Create the cluster, with the checks that are enabled in the class attributes."""
+        """Create the cluster. The attributes `check_steps` and `monitored` select its checks."""
         self.cluster = RecordedCluster(
             size, spares=spares, limits=limits, check_steps=self.check_steps
         )
@@ -95,7 +95,10 @@ class AnySchedule(RuleBasedStateMachine):
         return ids[pick % len(ids)]
 
     def side(self, start: int, length: int) -> list[NodeId]:
-        """Return one side of a partition: at least two consecutive nodes, wrapping around."""
+        """Return one side of a partition: two or more consecutive nodes, wrapping around.
+
+        *start* and *length* are generated integers that choose the first node and the size.
+        """
         size = len(self.cluster.nodes)
         return [self.node(start + step) for step in range(max(2, length % (size + 1)))]
 
@@ -134,14 +137,14 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(pick=NODE, crash=CRASH)
     def propose(self, pick: int, crash: int | None) -> None:
-        """A client sends a command to a leader, or to any node if there is none."""
+        """A client sends a command to a leader, or to any node if there is no leader."""
         ref = self.cluster.new_ref()
         node = self.some_leader(pick) or self.node(pick)
         self.cluster.event(node, ClientRequested(((ref, b"%d" % ref),)), crash_after=crash)
 
     @rule(pick=NODE)
     def read(self, pick: int) -> None:
-        """A client reads from a leader, or from any node if there is none."""
+        """A client reads from a leader, or from any node if there is no leader."""
         ref = self.cluster.new_ref()
         node = self.some_leader(pick) or self.node(pick)
         self.asked[ref] = (node, self.acknowledged())
@@ -149,7 +152,7 @@ class AnySchedule(RuleBasedStateMachine):
 
     @rule(start=NODE, length=st.integers(2, 5))
     def stabilize(self, start: int, length: int) -> None:
-        """The nodes on one side of a partition exchange messages until none is left."""
+        """The nodes on one side of a partition exchange messages until no more are in flight."""
         self.cluster.stabilize(self.side(start, length))
 
     @precondition(lambda self: self.cluster.network)
@@ -221,9 +224,10 @@ class AnySchedule(RuleBasedStateMachine):
         return max(committed, default=0)
 
     def teardown(self) -> None:
-        """Heal the cluster, unless a check has failed, since healing would hide the failure.
+        """Run the final checks, unless an earlier check has failed.
 
-        The failure that Hypothesis finally reports is printed and saved as a script.
+        The final checks heal the cluster, which would hide that failure. When Hypothesis reports a
+        failing example, this method also prints it and saves it as a script that can be replayed.
         """
         try:
             if sys.exception() is None:
@@ -233,7 +237,10 @@ class AnySchedule(RuleBasedStateMachine):
                 note(describe(self.cluster, broken))
 
     def finish(self) -> None:
-        """Heal the cluster, and check its progress, its acknowledged writes and its history."""
+        """Remove all faults, and check that the cluster makes progress.
+
+        Also check that no acknowledged write was lost, and that the history is linearizable.
+        """
         acknowledged = self.acknowledged()
         leader = heal(self.cluster)
         require(
@@ -247,9 +254,10 @@ class AnySchedule(RuleBasedStateMachine):
 
 
 class AnyScheduleOfBatches(AnySchedule):
-    """`AnySchedule` with batching: a partial batch waits for the request in flight.
+    """`AnySchedule` with several entries in each AppendEntries request.
 
-    A command has one or two bytes, so the byte limits are reached before the limit on appends. A
+    A batch that is not full is held back while another request is in flight. Commands are one or
+    two bytes long, so that the byte limits are reached before the limit on requests in flight. A
     peer that lacks committed entries gets larger batches.
     """
 

@@ -1,8 +1,8 @@
-"""Schedules that combine all features, in clusters of one to seven nodes.
+"""Schedules (generated event sequences) that combine all features, on one to seven nodes.
 
-They include empty nodes, snapshots, membership changes, transfers, and reads with and without
-leases. The other machines find their own bugs sooner. This one finds bugs that need two features,
-or more nodes.
+They include empty nodes, snapshots, membership changes, leadership transfers, and reads with and
+without leases. The specialized Hypothesis state machines find bugs in a single feature sooner. This
+one finds bugs that take two features, or a larger cluster.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ class AnySize(AnyTransfers, AnyReads):
 
     @rule(first=st.integers(0, 6))
     def turn(self, first: int) -> None:
-        """Rotate the nodes, since the other rules choose among only the first five of seven."""
+        """Rotate the order of the nodes, because the other rules pick only among the first five."""
         self.first = first
 
     def node(self, pick: int) -> NodeId:
-        """Map the generated integer *pick* to a node, after the rotation."""
+        """Map the generated integer *pick* to a node, in the order that `turn` has set."""
         return super().node(self.first + pick)

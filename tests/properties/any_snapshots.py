@@ -1,7 +1,7 @@
-"""Schedules in which snapshots are taken, sent and installed.
+"""Schedules (generated event sequences) in which snapshots are taken, sent and installed.
 
-This is a separate Hypothesis state machine, because adding these rules to `AnySchedule` would make
-its own scenarios rarer.
+This is a separate Hypothesis state machine, because adding snapshots to `AnySchedule` would make
+its other scenarios rarer.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class AnySnapshots(AnySchedule):
 
     @rule(pick=NODE, back=st.integers(0, 2))
     def snapshot(self, pick: int, back: int) -> None:
-        """A node takes a snapshot of what it has applied, or of a little less."""
+        """A node takes a snapshot at its last applied index, or slightly before it."""
         node = self.node(pick)
         index = len(self.cluster.applied[node]) - back
         if node in self.cluster.running and index > 0 and self.restored(node):
@@ -102,7 +102,10 @@ class AnySnapshots(AnySchedule):
             self.cluster.lose(packet)
 
     def finish(self) -> None:
-        """Heal the cluster. Then a quorum commits and compacts, and the rest must catch up."""
+        """Heal the cluster, and check that lagging nodes catch up.
+
+        To make them lag, a quorum commits a command without them and compacts its logs.
+        """
         super().finish()
         leader = next(node for node in self.cluster.running if self.leads(node))
         away = who_may_be_missed(self.cluster, len(self.cluster.effects)) - {leader}
@@ -118,5 +121,5 @@ class AnySnapshots(AnySchedule):
         catch_up_idly(self.cluster)
 
     def restored(self, node: NodeId) -> bool:
-        """Whether the state machine of *node* is at its server's last applied index."""
+        """Whether *node*'s state machine has caught up with the Raft server's lastApplied."""
         return len(self.cluster.applied[node]) == self.cluster[node].last_applied

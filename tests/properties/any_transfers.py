@@ -1,9 +1,11 @@
-"""Schedules with leadership transfers, membership changes and compaction.
+"""Schedules (generated event sequences) with leadership transfers.
 
-A leader is asked to transfer leadership to a given node or to any. The transfer happens during a
-partition, overlaps a command, or times out while TimeoutNow is in flight. At the end, every
-transfer must have one reply, unless its node has crashed since, and one more transfer must succeed
-in the healed cluster.
+They also include membership changes and compaction. A leader is asked to transfer leadership, with
+or without a named target. The transfer happens during a partition, overlaps a command, or times out
+while TimeoutNow is in flight.
+
+At the end, every transfer request must have one reply, unless the node that received it has
+crashed. Then one more transfer must succeed, with all faults removed.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ class AnyTransfers(AnyMembership):
 
     @rule(pick=NODE, to=TO, crash=CRASH)
     def transfer(self, pick: int, to: int | None, crash: int | None) -> None:
-        """A leader, or any node if there is none, is asked to transfer leadership."""
+        """A client asks for a leadership transfer, at a leader if there is one."""
         self.ask(self.some_leader(pick) or self.node(pick), to, crash)
 
     @rule(pick=NODE, to=TO, start=NODE, length=st.integers(2, 5))
@@ -85,7 +87,10 @@ class AnyTransfers(AnyMembership):
         self.cluster.expire(self.node(pick), Timer.TRANSFER)
 
     def finish(self) -> None:
-        """Time out pending transfers and check their replies. Then heal, and transfer again."""
+        """Time out all pending leadership transfers, and check that each got a reply.
+
+        Then heal the cluster, and check that one more transfer succeeds.
+        """
         for node in self.cluster.running:
             self.cluster.expire(node, Timer.TRANSFER)
         waiting = {
@@ -103,7 +108,7 @@ class AnyTransfers(AnyMembership):
     def hand_over_at_last(self, leader: NodeId, successor: NodeId) -> None:
         """Check that a transfer to *successor* succeeds in a healthy cluster.
 
-        It must succeed although *successor* gets the last command late, and its messages in reverse
+        To make this harder, the messages to *successor* are delayed and then delivered in reverse
         order.
         """
         other, ref = self.cluster.new_ref(), self.cluster.new_ref()

@@ -1,7 +1,8 @@
 """Ends a generated test run: all faults stop, and the cluster must then make progress.
 
-About half of the schedules heal in two stages. At first only a quorum runs, possibly after all
-nodes have lost power. That quorum must make progress on its own.
+This is called *healing* the cluster. About half of the runs heal in two stages. In the first, only
+a quorum of the nodes is running, possibly after all nodes have lost power. That quorum must make
+progress on its own.
 """
 
 from __future__ import annotations
@@ -42,10 +43,10 @@ def _restart(cluster: CoreCluster, nodes: set[NodeId]) -> None:
 def _make_progress(cluster: CoreCluster) -> NodeId:
     """Deliver all messages, elect a leader, commit a command, and return the leader.
 
-    Servers that may campaign try in turn, the most up-to-date log first. After the commit, every
-    member must have all committed entries, and no membership change may be pending. An existing
-    leader is checked first, because an election would reset its record of its peers and hide that
-    it was stuck.
+    Eligible servers campaign in turn, starting with the one whose log is most up to date. After the
+    commit, every member must have all committed entries, and no membership change may be pending.
+    If there already is a leader, it is checked before any election. An election would reset
+    nextIndex and matchIndex, which could hide that replication was stuck.
     """
     cluster.stabilize()
     catch_up_idly(cluster)

@@ -1,8 +1,9 @@
 """A cluster that records its clients' history for the linearizability checker.
 
 Each command writes a unique value to one shared register, and a read returns the last command that
-its node has applied. A later command hides an earlier one, so each also writes a key of its own,
-which is read only at the end. Every acknowledged command must be there, and no rejected one.
+its node has applied. Overwriting the register could hide a lost command, so each command also
+writes its own key. At the end, the key of every acknowledged command must exist, and the key of
+every rejected command must not.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class RecordedCluster(RecordingCluster):
         super().__init__(size, spares=spares, limits=limits, check_steps=check_steps)
 
     def event(self, node: NodeId, event: Event, *, crash_after: int | None = None) -> None:
-        """Record the client requests in *event* as invocations, and then deliver it."""
+        """Add the client requests in *event* to the history, and deliver *event* to *node*."""
         match event:
             case ClientRequested(requests):
                 for ref, command in requests:
@@ -91,9 +92,9 @@ class RecordedCluster(RecordingCluster):
         )
 
     def judge(self, node: NodeId | None) -> None:
-        """Read the key that each command wrote from *node*, and check for linearizability.
+        """Check that the history is linearizable.
 
-        If *node* is None, the history is checked without these final reads.
+        Unless *node* is None, first add a read of every command's key on that node to the history.
         """
         there = {entry.payload for entry in self.applied[node]} if node else set[object]()
         for ref, command in self.commands.items() if node else ():

@@ -1,8 +1,8 @@
 """The Raft core passes all checks in the event sequences that Hypothesis generates.
 
 The profiles `quick` and `ci` generate the same schedules on every machine. `make schedules` uses a
-new seed, which it prints, and runs many more with PROFILE=long. The variants marked `deep` run only
-there and in `make properties`.
+new seed, which it prints, and runs many more with PROFILE=long. The tests marked `deep` run only in
+`make schedules` and `make properties`.
 """
 
 from __future__ import annotations

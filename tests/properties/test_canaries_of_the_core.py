@@ -56,7 +56,7 @@ CAUGHT_BETWEEN_SERVERS = [
 
 
 def name(value: object) -> str | None:
-    """Return a test id made of the bug and its options."""
+    """Return a pytest id that consists of the bug's name and its command-line options."""
     return " ".join(value).replace("--", "") if isinstance(value, tuple) else None
 
 

@@ -25,7 +25,7 @@ def elect(cluster: RecordedCluster, node: str) -> None:
 
 
 def command(cluster: RecordedCluster) -> int:
-    """Send n1 a client's command, and return the request's id."""
+    """Send a client command to n1, and return the request's id."""
     ref = cluster.new_ref()
     cluster.event("n1", ClientRequested(((ref, b"%d" % ref),)))
     return ref

@@ -16,7 +16,10 @@ class Replayed(AnySchedule):
     """A test run that is recorded as a script and then replayed."""
 
     def finish(self) -> None:
-        """Heal, replay the script, and compare all servers, messages and replies."""
+        """Heal the cluster, replay the recorded script, and check that both runs end alike.
+
+        All servers, messages and replies are compared.
+        """
         super().finish()
         again = Scenario()
         play(self.cluster.script("What happened."), again)
