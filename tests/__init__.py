@@ -1,4 +1,4 @@
-"""The tests, and the programs that search for faults."""
+"""The test suite, and the programs that search for bugs."""
 
 import gc
 

@@ -1,4 +1,4 @@
-"""Runs a headless browser that can reach only loopback."""
+"""Runs a headless browser that can connect only to localhost."""
 
 import os
 import shutil

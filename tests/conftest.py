@@ -34,9 +34,9 @@ os.environ["HUFFLERAFT_FIRST_PORT"] = str(7201 + _WORKER % 8 * 1300 + os.getpid(
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Restore signal handling, and load the Hypothesis profile.
+    """Restore the signals that the shell may have ignored, and load the Hypothesis profile.
 
-    A profile with random examples gets an explicit seed, which the report's header prints.
+    If the profile generates random examples, choose a seed, which pytest's header then prints.
     """
     # A shell's background jobs ignore SIGINT, and their child processes would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -59,7 +59,7 @@ def pytest_report_header(config: pytest.Config) -> str:
 
 
 def pytest_collection_finish() -> None:
-    """Make the garbage collector skip the thousands of test objects, which live until the end."""
+    """Exempt the thousands of collected test objects from garbage collection, to save time."""
     gc.collect()
     gc.freeze()
 
@@ -68,12 +68,12 @@ def pytest_collection_finish() -> None:
 def anyio_backend(request: pytest.FixtureRequest) -> object:
     """Run each asynchronous test on asyncio and on trio.
 
-    The trio run is marked `deep`, so `make test` leaves it out. Folders in which both event
-    loops matter most override this fixture.
+    The trio run is marked `deep`, so `make test` leaves it out. A folder can override this fixture
+    to include trio in `make test`.
     """
     return request.param
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add `--rewrite`, without which golden scripts are never changed."""
+    """Add the option `--rewrite`, which updates the expected output in scripted scenarios."""
     parser.addoption("--rewrite", action="store_true", help="rewrite the golden scripts")

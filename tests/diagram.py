@@ -1,4 +1,4 @@
-"""`python -m tests.diagram`, as earlier releases documented it, runs `tests.tools.diagram`."""
+"""An alias of `tests.tools.diagram`, so that `python -m tests.diagram` still works."""
 
 import runpy
 

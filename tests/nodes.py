@@ -1,4 +1,4 @@
-"""`python -m tests.nodes`, as earlier releases documented it, runs `tests.tools.node_simulator`."""
+"""An alias of `tests.tools.node_simulator`, so that `python -m tests.nodes` still works."""
 
 import runpy
 

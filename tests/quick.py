@@ -19,19 +19,19 @@ def _record(event: str, _arguments: tuple[object, ...]) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Start to listen."""
+    """Install the audit hook that detects the use of processes and ports."""
     sys.addaudithook(_record)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup() -> None:
-    """Forget what happened before this test and its fixtures."""
+    """Clear the audit events that were recorded before this test's setup."""
     _seen.clear()
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown():
-    """Report the forbidden events, after the fixtures have cleaned up."""
+    """After the fixtures have cleaned up, fail the test if it used a process or a port."""
     yield
     if _seen:
         events = ", ".join(sorted(_seen))

@@ -1,4 +1,4 @@
-"""`python -m tests.rules`, as earlier releases documented it, runs `tests.tools.rule_index`."""
+"""An alias of `tests.tools.rule_index`, so that `python -m tests.rules` still works."""
 
 import runpy
 

@@ -19,7 +19,7 @@ class LoopClock:
 
 
 class InstantLoop(asyncio.SelectorEventLoop):
-    """Raises RuntimeError, instead of hanging, if every task waits and no timer is set."""
+    """An event loop in virtual time. It raises RuntimeError if it would otherwise wait forever."""
 
     def __init__(self):
         self.seconds = 0.0

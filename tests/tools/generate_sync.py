@@ -2,9 +2,9 @@
 
     python -m tests.tools.generate_sync
 
-`SyncClient` needs no event loop, so it is the source of `Client` with `async` and `await` removed.
-An embedded node does run in an event loop, so `SyncRaftStore` and `SyncRaftMachine` copy only the
-signatures and docstrings, and pass each call to that loop's thread.
+`SyncClient` needs no event loop, so its code is a copy of `Client`'s with `async` and `await`
+removed. An embedded node does run in an event loop, so `SyncRaftStore` and `SyncRaftMachine` copy
+only the signatures and docstrings, and pass each call to that loop's thread.
 """
 
 import ast
@@ -113,7 +113,7 @@ def _generate_wrappers(sources):
 
 
 def _read(sources):
-    """Return the imports of the modules *sources*, and the code that follows them."""
+    """Read the files in *sources*, and return two strings: their imports and their other code."""
     imports, bodies = [], []
     for source in sources:
         text = (PACKAGE / source).read_text("utf-8")
@@ -126,7 +126,7 @@ def _read(sources):
 
 
 def _remove_async(text):
-    """Remove `async` and `await` from the code, except where a backtick precedes them."""
+    """Remove `async` and `await` from the source code *text*, except after a backtick."""
     text = re.sub(r"(?<!`)\b(async (?=def|for|with)|await )", "", text)
     text = re.sub(r"for (\w+) in (\S+):\s+yield \1\n", r"yield from \2\n", text)
     text = text.replace("-> AsyncChanges", "-> Generator[Change, None, None]")
@@ -152,7 +152,7 @@ def _wrap_class(cls):
 
 
 def _wrap_method(method):
-    """Replace the body of *method* with a call to the wrapped node."""
+    """Rewrite *method* so that it delegates to the same method of the wrapped async object."""
     decorators = [ast.unparse(one) for one in method.decorator_list]
     if "overload" in decorators or any(isinstance(one, ast.Yield) for one in ast.walk(method)):
         return method  # a generator calls other public methods, so its body works as it is

@@ -1,6 +1,7 @@
-"""Virtual time, and a network that runs in it, for simulated cores and hosts.
+"""Virtual time and a virtual network, for simulations.
 
-No real clock is read. The core simulator counts whole milliseconds, and the hosts count seconds.
+No real clock is read. The unit of time is up to the caller: the core simulator uses milliseconds,
+and `Network` uses seconds.
 """
 
 from __future__ import annotations
@@ -14,9 +15,10 @@ Action: TypeAlias = Callable[[], object]
 
 
 class Timeline:
-    """A queue of future actions. Timers expire before other actions at the same time (O4).
+    """A queue of actions that are scheduled in virtual time.
 
-    An action may advance ``now`` itself, as a stalled process does. Later actions then run late.
+    If a timer and another action are due at the same time, the timer runs first (rule O4). An
+    action may advance ``now`` to simulate a stalled process, in which case later actions run late.
     """
 
     def __init__(self, now: float = 0) -> None:
@@ -26,7 +28,7 @@ class Timeline:
         self._coming: list[tuple[float, bool, int, Action]] = []
 
     def after(self, delay: float, action: Action, *, expiry: bool = False) -> None:
-        """Schedule *action* for *delay* from now."""
+        """Schedule *action* to run after the given delay."""
         heapq.heappush(self._coming, (self.now + delay, not expiry, next(self.order), action))
 
     def run(self, duration: float) -> None:
@@ -40,9 +42,10 @@ class Timeline:
 
 
 class Network(Timeline):
-    """A timeline on which hosts exchange packets. Nothing reaches or leaves the host ``isolated``.
+    """A timeline on which hosts exchange packets.
 
-    A subclass chooses what happens to each packet, and passes it to its host.
+    If the attribute ``isolated`` names a host, all packets to or from that host are dropped. A
+    subclass decides how packets are delayed, duplicated or lost, and delivers them.
     """
 
     def __init__(self) -> None:
@@ -50,7 +53,7 @@ class Network(Timeline):
         self.isolated: str | None = None
 
     def send(self, source: str, target: str, data: bytes) -> None:
-        """Send *data*, which may be lost, duplicated or overtaken."""
+        """Send a packet, which may be lost, duplicated or reordered."""
 
         def arrive() -> None:
             if self.isolated not in (source, target):

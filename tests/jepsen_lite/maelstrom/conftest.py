@@ -21,9 +21,10 @@ def replace_in(path, old, new):
 
 @pytest.fixture
 def run(tmp_path, monkeypatch):
-    """Return a function that runs an example, after replacing the text in *bug*.
+    """Return a function that runs an example node under a Maelstrom workload.
 
-    By default nothing times out, so a slow machine only makes the run longer.
+    The function's *bug* argument is an (old, new) pair of strings to replace in the example's
+    source. By default nothing times out, so a slow machine only makes the run longer.
     """
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     folder = shutil.copytree(EXAMPLES / "maelstrom", tmp_path / "maelstrom")

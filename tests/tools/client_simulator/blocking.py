@@ -1,6 +1,6 @@
 """A workload of `SyncClient` requests and watches, run on the simulation's only thread.
 
-Its locks are not run here, since a second thread renews them.
+It does not use locks, because `SyncClient` needs a second thread to renew them.
 """
 
 import time
@@ -12,7 +12,7 @@ from tests.tools.client_simulator.watches import Cursor, draw_keys, draw_start
 
 
 class _Awaitable:
-    """Gives a `SyncClient` the methods of a `Client`, so that one workload checks both."""
+    """Wraps a `SyncClient` in async methods, so that it can run the workload for `Client`."""
 
     def __init__(self, client):
         self._client = client

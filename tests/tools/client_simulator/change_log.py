@@ -61,13 +61,16 @@ class ChangeLog:
         return self.states(key, self.last)[-1]
 
     def states(self, key, index):
-        """Return the state that *key* had at *index*, and all later ones."""
+        """Return every version of *key*, starting with the one that was current at *index*."""
         versions = self.versions[key]
         count = bisect_right(versions, index, key=_index)
         return versions[count - 1 :] if count else [KeyValue(key, None), *versions]
 
     def next_change(self, after, matches):
-        """Return the first change to a matching key after the index *after*, or None."""
+        """Return the first change to a key that *matches* accepts, or None.
+
+        Only changes with a log index greater than *after* are considered.
+        """
         for place in range(bisect_right(self.changes, after, key=_index), len(self.changes)):
             change = self.changes[place]
             if keys := tuple(one for one in change.keys if matches(one.key)):

@@ -1,4 +1,4 @@
-"""Checks that passing a lock on costs no more with many waiters than with few."""
+"""Checks that the cost of handing a lock to the next waiter does not grow with the queue."""
 
 import asyncio
 

@@ -33,14 +33,14 @@ class Faults:
         self.journal = []
 
     def at_most(self, severity, since):
-        """Whether no fault worse than *severity* has been active since the time *since*."""
+        """Whether no fault worse than *severity* was active between the time *since* and now."""
         return all(end + SETTLE <= since for one, end in self._ended.items() if one > severity)
 
     def none(self, since):
         return self.at_most(Severity.NONE, since)
 
     async def inject(self, seconds, *, then_wait):
-        """Inject faults for about *seconds*, and then none."""
+        """Inject faults for about the given number of seconds, and then stop."""
         world, rng, worst = self._world, self._rng, self._world.worst
         self._stop = world.now + seconds
         while world.now < self._stop:
@@ -55,7 +55,7 @@ class Faults:
         await asyncio.sleep(then_wait)
 
     def maybe_kill(self, host):
-        """Possibly kill *host* now, if this run injects faults of that severity."""
+        """Kill *host* with probability one half, if this run allows the most severe faults."""
 
         async def kill():
             async with self._active(Severity.ANY):

@@ -23,7 +23,7 @@ GUARDED = "guarded/"
 
 @dataclass(eq=False)
 class Attempt:
-    """One call of `lock`. Its times come from the simulation's clock, which does not drift."""
+    """One call of `Client.lock`, timed by the simulation's clock, which does not drift."""
 
     key: str
     value: bytes
@@ -41,7 +41,10 @@ class Attempt:
 
     @property
     def is_held(self):
-        """Evaluate the lock's `is_held` on its client's clock, even if that client is paused."""
+        """Return the lock's `is_held` as the client would see it, by the client's own clock.
+
+        This works even while the client is paused.
+        """
         if self.lock is None or self.life.is_dead:
             return False
         return self.life.context().run(lambda: self.lock.is_held)
@@ -67,7 +70,7 @@ class LockChecks:
         self._by_value[attempt.value] = attempt
 
     def owner(self, key):
-        """Return the attempt that created *key*; None if the key is missing."""
+        """Return the `lock` call that created *key*, or None if the key does not exist."""
         return self._by_number.get(self._world.log.current(key).created)
 
     def grant(self, attempt, lock):
@@ -121,7 +124,7 @@ class LockChecks:
             self._check_progress(key)
 
     def _check_holders(self):
-        """Check that only the client that created the lock's key reports `is_held`."""
+        """Check that a client reports `is_held` only if it created the lock's current key."""
         world = self._world
         for one in self._active:
             if not one.is_held:
@@ -143,7 +146,10 @@ class LockChecks:
             world.fail("lock-freed", f"{owner} ended at {owner.finished:.3f} s; its key remains")
 
     def _is_overdue(self, due, undisturbed_since):
-        """Whether the deadline *due* was missed. After a fault, allow for a lease to expire."""
+        """Whether the deadline *due* has passed by more than a grace period.
+
+        After a fault, the grace period is long enough for a lease to expire.
+        """
         now, faults = self._world.now, self._world.faults
         allowed = self._world.poll_pause + (PROMPT if faults.none(undisturbed_since) else EXPIRY)
         return now - due > allowed and faults.none(now - allowed)

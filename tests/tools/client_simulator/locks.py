@@ -1,4 +1,7 @@
-"""Clients that take locks, time out and are cancelled, and one that tampers with their keys."""
+"""A workload in which clients take locks, time out and are cancelled.
+
+One more client tampers with the keys that represent the locks.
+"""
 
 import asyncio
 import math

@@ -1,6 +1,7 @@
-"""A workload of reads and writes. They come in bursts, so they are pipelined; some are cancelled.
+"""A workload of reads and writes, sent in bursts so that the client pipelines them.
 
-Every value is unique, so a response that is matched to the wrong request is detected.
+Some requests are cancelled. Every value is unique, so a response that is matched to the wrong
+request is detected.
 """
 
 import asyncio
@@ -44,7 +45,7 @@ class Requests:
         await asyncio.sleep(rng.choice([0, 0.1, 0.5, 4]) * rng.random())
 
     async def floods(self, client, rng):
-        """Write a few hundred changes at full speed, then nothing for a while."""
+        """Alternate between a few hundred writes at full speed and a pause."""
 
         async def write():
             for _ in range(rng.randint(5, 15)):
@@ -135,7 +136,7 @@ class Requests:
         self._world.log.acknowledge(answer.index)
 
     def _require_state(self, key, since, answer, **fields):
-        """Require that *key* had these *fields* at the index *since*, or later."""
+        """Check that some version of *key*, at log index *since* or later, has the given fields."""
         states = self._world.log.states(key, since)
         if not any(all(getattr(one, name) == fields[name] for name in fields) for one in states):
             self._world.fail("own-answer", f"{key} never had {fields} from {since} on: {answer}")

@@ -48,10 +48,11 @@ class Result:
 
 
 def run(seed, clock, folder, *, workload=None, faults=None, duration=20, stop_at=None):
-    """Run the simulation of *seed*, with node logs in *folder*. Call this only once per process.
+    """Run one simulation from *seed*, and write the nodes' logs to *folder*.
 
-    *workload* and *faults* override the random choices. Faults are injected for *duration* seconds.
-    The run ends early if the check *stop_at* fails.
+    Call this only once per process. *workload* and *faults* override the random choices. Faults are
+    injected for *duration* seconds. If *stop_at* names a check, the run ends as soon as that check
+    fails.
     """
     system.reseed(seed)
     loop = simulated_runner(clock, seed).get_loop()
@@ -87,7 +88,7 @@ def run(seed, clock, folder, *, workload=None, faults=None, duration=20, stop_at
 
 
 def _draw_limits(world, rng, workload):
-    """In some runs, lower the limits on buffers and long polls, so that they are reached."""
+    """In some runs, lower the limits on buffers and long polls, so that the workload hits them."""
     sockets.BUFFER_BYTES = rng.choice([2_000, sockets.BUFFER_BYTES])
     change_streams.MARK_SECONDS = rng.choice([0.2, change_streams.MARK_SECONDS])
     streams = polls = 1_000

@@ -31,7 +31,11 @@ _GIVE_UP_SECONDS = 6.0
 
 
 class Cursor:
-    """Checks the changes that one watch delivers. It starts between *earliest* and *latest*."""
+    """Checks the changes that one watch delivers.
+
+    The exact log index at which the watch starts may be unknown. It lies between the attributes
+    `earliest` and `latest`.
+    """
 
     def __init__(self, world, name, *, key=None, prefix="", after=None, can_move=True):
         self._world = world
@@ -45,7 +49,7 @@ class Cursor:
         self.latest = after
 
     def has_started(self, at=None):
-        """Record that the watch has started. *at* is the start index that it reports, if any."""
+        """Record that the watch has started. *at* is the start index, if one was reported."""
         if at is not None:
             is_in_time = at >= self.earliest
             self._world.require(is_in_time, "watch-exact", f"{self.name} claims to start at {at}")
@@ -78,7 +82,7 @@ class Cursor:
 
     @contextmanager
     def waiting(self):
-        """Require that changes arrive promptly while the reader waits inside this block."""
+        """Check that changes arrive promptly for as long as the `with` block waits for them."""
         world, began, life = self._world, self._world.now, NODE.get()
 
         def check():
@@ -98,7 +102,7 @@ class Cursor:
 
     @contextmanager
     def checking_errors(self):
-        """Catch the errors that end a watch, and check that each was justified."""
+        """Catch any error that ends a watch, and check that the error was justified."""
         world = self._world
         try:
             yield
@@ -126,7 +130,10 @@ class Watches:
         self._requests = requests
 
     def start(self, rng):
-        """Start more watches than the client has connections, while it also makes requests."""
+        """Start the watching clients.
+
+        One of them may open more watches than it has connections, while it also makes requests.
+        """
         many = [self._watch_again_and_again] * rng.choice([2, 10])
         Host(self._world, [*many, self._requests.bursts])
         for _ in range(3):

@@ -88,9 +88,10 @@ class World:
 
 
 class Host:
-    """A machine with its own clock and links.  Its programs share one client.
+    """A simulated client machine, with its own clock and network links.
 
-    A program is called with the client and a random generator, and again after each restart.
+    It runs *programs*, which are async functions that share one client. Each is called with that
+    client and a random generator, and is called again whenever the host restarts.
     """
 
     def __init__(self, world, programs, patience=None):
@@ -114,10 +115,10 @@ class Host:
 
 
 def with_new_clients(world, program):
-    """Return a program that runs *program* repeatedly, each time with a new client.
+    """Wrap the async function *program* so that it runs in a loop, with a new client each time.
 
-    A new client may connect to any node, while one that has written stays with the leader. The
-    result must be the only program on its host.
+    A new client may connect to any node, whereas a client that has written stays with the leader.
+    Nothing else may run on the same `Host`.
     """
 
     async def repeat(_client, rng):
@@ -137,9 +138,10 @@ def any_duration(rng, shortest, longest):
 
 
 async def cancel_after(rng, seconds, coroutine, start=None):
-    """Run *coroutine*, and cancel it *seconds* from now, or from when the future *start* is done.
+    """Run *coroutine*, and cancel it after the given number of seconds.
 
-    It is cancelled by an anyio scope, or once or twice as an asyncio task.
+    If *start* is a future, the countdown begins when that future is done. The method of
+    cancellation is random: an anyio cancel scope or `Task.cancel`, called once or twice.
     """
     scope = anyio.CancelScope()
 

@@ -1,4 +1,4 @@
-"""Describes a failed run: as a script that repeats it, and as a diagram."""
+"""Describes a failed test run with a sequence diagram and a script that reproduces it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ def describe(cluster: RecordingCluster, error: BaseException) -> str:
 
 
 def save(script: str, bug: str | None = None) -> str:
-    """Save *script*, which was found with *bug* planted. Return instructions for viewing it."""
+    """Save *script* to a file, and return instructions for viewing it.
+
+    *bug* names the bug that was planted when the script was recorded, if any.
+    """
     if bug is None or bug in BUGS:
         return save_counterexample(script, bug)
     note = f"The playground does not offer the bug {bug}, so it will run the correct core."
@@ -25,5 +28,5 @@ def save(script: str, bug: str | None = None) -> str:
 
 
 def script_in(text: str) -> str:
-    """Return the script in the text that `describe` returned."""
+    """Extract the script from the output of `describe`."""
     return text[text.index("\n# ") + 1 : text.index("\n\nn1") + 1]

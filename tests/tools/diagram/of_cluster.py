@@ -74,7 +74,7 @@ def _row(records: list[Record], place: int) -> Row:
 
 
 def _left(records: list[Record], packet: int) -> int | None:
-    """Return the diagram row in which *packet* was sent, or None if that was before the first."""
+    """Return the diagram row in which *packet* was sent, or None if it predates the diagram."""
     record = next(place for place, one in enumerate(records) if one.packets >= packet)
     return record - 1 if record else None
 

@@ -30,7 +30,7 @@ _INK, _SOFT, _LANE, _LEADS, _LOST, _BAND = (
 
 @dataclass(frozen=True, slots=True)
 class _Text:
-    """A label beside a node's vertical lane. ``below`` is its offset from the top of its row."""
+    """A label beside a node's vertical line. ``below`` is the offset from the top of the row."""
 
     lane: int
     below: float
@@ -44,7 +44,7 @@ class _Text:
         return max(map(len, self.lines)) * _LETTER + 2 * _GAP + self.indent
 
     def lowest(self) -> int:
-        """Return the number of lines."""
+        """Return the number of lines of text in this label."""
         return len(self.lines)
 
 
@@ -78,7 +78,7 @@ class _Drawing:
         return self.diagram.nodes.index(node)
 
     def _texts_of(self, row: Row) -> Iterator[_Text]:
-        """Yield the label of the row's event, and the notes on its results."""
+        """Yield the labels for *row*: one for its event, and others for the event's results."""
         notes: dict[NodeId, list[str]] = {}
         for note in row.notes:
             notes.setdefault(note.node, []).append(note.text)
@@ -103,7 +103,7 @@ class _Drawing:
     def _lanes_apart(self) -> tuple[list[float], float]:
         """Return the x coordinate of each lane, and the total width.
 
-        The space between two lanes fits the labels of both, in every row.
+        Neighbouring lanes are placed far enough apart that their labels never overlap.
         """
         count = len(self.diagram.nodes)
         needed = [_MARGIN, *[_APART] * (count - 1), _MARGIN]
@@ -162,7 +162,7 @@ class _Drawing:
         )
 
     def _draw_lanes(self) -> Iterator[Element]:
-        """Draw the lanes: thick and blue while a node leads, and dotted while it is down."""
+        """Draw each node's vertical line: thick and blue as leader, and dotted while down."""
         for lane, node in enumerate(self.diagram.nodes):
             x = self.lanes[lane]
             yield el(

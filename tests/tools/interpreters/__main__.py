@@ -2,7 +2,8 @@
 
 Interpreters are looked for in build/interpreters, on the PATH, in pyenv and in npm's global
 packages. Each must pass the checks, and produce the same digest as the Python that runs this
-program. The exit code is 1 if one fails or cannot be installed. A missing one is only reported.
+program. The exit code is 1 if an interpreter fails or cannot be installed. A missing interpreter is
+reported, but is not an error.
 """
 # ruff: noqa: T201  # it prints a table
 
@@ -32,7 +33,7 @@ def print_row(kind, version, result, error=None):
 
 
 def check_all(found, install_errors):
-    """Print a row for each kind of interpreter. Return whether nothing failed."""
+    """Check each kind of interpreter, and print a row for it. Return True if none failed."""
     print(f"{'interpreter':15}{'Python':9}result")
     expected, error = check((sys.executable,))
     print_row("this Python", sys.version_info[:3], "FAILED" if error else "passed", error)

@@ -43,7 +43,7 @@ def check_simulation(seed):
 
 
 def check_stored_journal():
-    """Read a journal that CPython wrote, and return its contents encoded again."""
+    """Decode a stored journal file that CPython wrote, and return its contents re-encoded."""
     image = decode_journal(bytes.fromhex((TESTS / "driver" / "journal-1.hex").read_text()))
     assert (image.node_id, image.log[3].payload) == ("n1", b"kept")
     return encode_image(image)

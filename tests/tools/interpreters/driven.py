@@ -1,8 +1,8 @@
-"""Run a golden script with a `Driver` beside each server, and require that the two agree.
+"""Run a scripted scenario with a `Driver` beside each server, and check that the two agree.
 
-A script fires any timer at any moment and completes any prefix of the pending writes. The driver
-exists to prevent both, so `ScriptedDriver` adds these two operations. Every other event goes
-through the public methods. The clock stands still, so scripts do not test the timers' durations.
+A script can fire any timer at any moment, and complete any prefix of the pending writes. `Driver`
+deliberately allows neither, so `ScriptedDriver` adds these two operations. Every other event goes
+through the public methods. The clock never advances, so timer durations are not tested.
 """
 
 from huffleraft import core
@@ -45,7 +45,10 @@ class ScriptedDriver(Driver):
 
 
 class Shadow:
-    """Compares a `Driver` with one server until it restarts. Output is added to *encoded*."""
+    """Feeds a server's events to a `Driver`, and checks that both behave the same.
+
+    An instance lasts until the server restarts. The driver's output is appended to *encoded*.
+    """
 
     def __init__(self, name, node, limits, encoded):
         self.encoded = encoded

@@ -1,4 +1,4 @@
-"""Find the newest interpreter of each kind, and install one into build/interpreters on request."""
+"""Find the newest Python interpreter of each kind, or install one in build/interpreters."""
 
 import os
 import re
@@ -36,7 +36,7 @@ class Interpreter(NamedTuple):
 
 
 def run(*command):
-    """Run *command* in the project's root. It counts as failed if it cannot start or hangs."""
+    """Run *command* in the project's root. Report a failure if it hangs or cannot start."""
     try:
         return subprocess.run(
             command,
@@ -103,7 +103,10 @@ def install_command(kind):
 
 
 def install(kind):
-    """Install *kind* into build/interpreters unless it is there. Return an error text or None."""
+    """Install an interpreter of this *kind* in build/interpreters, unless one is already there.
+
+    Return an error message, or None on success.
+    """
     folder = BUILD / kind
     if kind in find(installed_commands(folder)):
         return None

@@ -1,4 +1,4 @@
-"""The record of a planted bug, and the functions that the catalogue is written with."""
+"""The `Bug` class, and the helper functions for writing entries in the catalogue of bugs."""
 
 from dataclasses import dataclass
 
@@ -18,7 +18,7 @@ class Bug:
 
 
 def bug(name: str, *parts: str | Check | Patch) -> Bug:
-    """Build a bug from its checks and patches. The description is optional if the name is clear."""
+    """Build a `Bug` from *parts*: its checks, its patches and an optional description."""
     about = next((part for part in parts if isinstance(part, str)), name.replace("-", " "))
     checks = tuple(part for part in parts if isinstance(part, Check))
     return Bug(name, about, checks, tuple(part for part in parts if isinstance(part, Patch)))

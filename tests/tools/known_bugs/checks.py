@@ -1,4 +1,4 @@
-"""The checks that a planted bug can be assigned to. Each test program runs one kind."""
+"""The ways in which a planted bug must be caught. Each test program runs one kind of check."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -24,7 +24,10 @@ class RuleTest(Check):
 
 @dataclass(frozen=True)
 class Script(Check):
-    """The output of the golden script *name* must change. `tests.core.patches` runs this check."""
+    """The output of the scripted scenario called *name* must change.
+
+    `tests.core.patches` runs this check.
+    """
 
     rule: str
     name: str
@@ -34,7 +37,7 @@ class Script(Check):
 class Schedules(Check):
     """The Hypothesis state machine *machine* must report a violation of *invariant*.
 
-    The search starts at *seed*, as for `History`.
+    Seeds are tried in order, starting at *seed*.
     """
 
     machine: str
@@ -44,9 +47,10 @@ class Schedules(Check):
 
 @dataclass(frozen=True)
 class World(Check):
-    """The exhaustive search of the small cluster *name* must report a violation of *invariant*.
+    """The state explorer must find a violation of *invariant* in the cluster model called *name*.
 
-    Only the invariants between servers are checked, unless *by_steps* adds those of single steps.
+    It checks the cluster-wide invariants. If *by_steps* is true, it also checks the invariants of
+    each step of a single server.
     """
 
     name: str
@@ -58,7 +62,8 @@ class World(Check):
 class History(Check):
     """The core simulator must catch the bug from the clients' history alone.
 
-    The search starts at *seed*. After a change to the core, a later seed may be the first to fail.
+    Seeds are tried in order, starting at *seed*, because a change to the core may alter which seed
+    catches the bug.
     """
 
     seed: int
@@ -73,9 +78,9 @@ class Spec(Check):
 
 @dataclass(frozen=True)
 class Clients(Check):
-    """The client simulator's check *name* must fail when run with *workload* and *faults*.
+    """The client simulator must report a failure of the check called *name*.
 
-    The search starts at *seed*, as for `History`.
+    It runs with the given *workload* and *faults*. Seeds are tried in order, starting at *seed*.
     """
 
     name: str
@@ -86,7 +91,10 @@ class Clients(Check):
 
 @dataclass(frozen=True)
 class Processes(Check):
-    """The test file *test*, which uses real processes, must report that the check *name* failed."""
+    """A test with real processes must report a failure of the check called *name*.
+
+    *test* is the path of the test file.
+    """
 
     name: str
     test: str
@@ -136,7 +144,7 @@ def liveness(source: str) -> Matrix:
 
 
 def answers(source: str) -> Matrix:
-    """Return the check for a bug that causes a missing or redundant message, but is safe."""
+    """Return the check for a bug that omits a message or sends a needless one, but is safe."""
     return Matrix(Breaks.ANSWERS, source, tuple(name for name in OF_CORE if name != "monitor"))
 
 

@@ -1,7 +1,7 @@
 """Hashes of the source code, which show whether a saved test result is out of date.
 
-A digest ignores comments, docstrings and layout. In the core it also ignores the text of messages,
-so rewording the core does not invalidate any result.
+A digest ignores comments, docstrings and layout. In the core it also ignores the text of error
+messages, so rewording them does not invalidate any result.
 """
 
 import ast
@@ -51,7 +51,10 @@ def of_core() -> str:
 
 
 def of_tests(row: str, layer: str) -> str:
-    """Return a hash of the patches of the bug *row* and of the test code in *layer*."""
+    """Return a hash of one bug's patches and of the code of one kind of test.
+
+    *row* is the bug's id, and *layer* names the kind of test.
+    """
     return _hash([_of_layer(layer), repr(BUGS[row].patches)])
 
 
@@ -71,7 +74,10 @@ def _of_layer(layer: str) -> str:
 
 
 def bare_code(source: str, *, messages: bool = True) -> str:
-    """Return *source* without comments, docstrings and layout, and optionally without messages."""
+    """Return *source* without its comments, docstrings and formatting.
+
+    If *messages* is false, also blank out the strings that look like error messages.
+    """
     tree = ast.parse(source)
     for node in ast.walk(tree):
         if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):

@@ -1,7 +1,8 @@
 """The planted bugs that CI runs: the worst ones, some outside the core, and all harmless changes.
 
-Limits count steps of the core, so a slow machine takes longer and gets the same results. Each bug
-starts with the kinds of test and the seeds that caught it in the last full run.
+Each search is limited by a number of Raft steps instead of by time, so a slow machine gets the same
+results. For each bug, the kinds of test and the seeds that caught it in the last full run are tried
+first.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ to a node changes which seeds do.
 
 
 def misses(jobs: int) -> list[str]:
-    """Return the bugs that too few kinds of test caught, and the harmless changes that failed."""
+    """Return the bugs that too few kinds of test caught, and any flagged harmless changes."""
     results, saved = Results(), Results(RESULTS)
     controls = [row for row, one in MATRIX.items() if one.breaks is Breaks.NOTHING]
     with ThreadPoolExecutor(jobs) as pool:
@@ -53,7 +54,10 @@ def misses(jobs: int) -> list[str]:
 
 
 def _try_bug(row: str, results: Results, saved: Results) -> None:
-    """Try each kind of test until two catch the bug, so that `check_step` is not the only one."""
+    """Run one kind of test after another on a bug, until two of them have caught it.
+
+    Requiring two ensures that the single-step invariants (`check_step`) are not the only defence.
+    """
     layers = sorted(SEARCHING, key=lambda layer: saved.seconds_to_kill(row, layer))
     for steps in STEPS_OF_A_BUG:
         for layer in layers:
@@ -64,7 +68,7 @@ def _try_bug(row: str, results: Results, saved: Results) -> None:
 
 
 def _try_around(row: str, results: Results, saved: Results) -> None:
-    """Try each kind of test until one catches the bug, which is outside the Raft core."""
+    """Run one kind of test after another on a bug outside the Raft core, until one catches it."""
     for layer in sorted(MATRIX[row].layers, key=lambda layer: saved.seconds_to_kill(row, layer)):
         if not any(results.killed(row, one) for one in ABOVE_CORE):
             _try_out(row, layer, STEPS_OF_A_BUG_AROUND, results, saved.seed(row, layer))

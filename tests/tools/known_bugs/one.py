@@ -26,9 +26,10 @@ def try_out(
     first_seed: int | None,
     answers: Connection,
 ) -> None:
-    """Plant the bug, run each kind of test against it, and send each outcome to *answers*.
+    """Plant a bug, run each kind of test against it, and send the outcomes to the parent process.
 
-    Nothing is sent for a test whose process dies.
+    *row* is the bug's id, and *answers* is the pipe to the parent. Nothing is sent for a test whose
+    process dies.
     """
     os.setsid()  # so that the parent can kill this process and its forks together
     nowhere = os.open(os.devnull, os.O_RDWR)

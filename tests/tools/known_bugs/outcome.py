@@ -26,7 +26,7 @@ class Verdict(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """A verdict, the check that gave it, and the steps and CPU seconds that it took."""
+    """The result of one search for a bug: the verdict, the check that failed, and the cost."""
 
     verdict: Verdict
     by: str

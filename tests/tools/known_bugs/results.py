@@ -18,10 +18,11 @@ RESULTS = Path(__file__).with_name("results.jsonl")
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The outcome of running the tests *layer* on the bug *row*, for at most *limit* CPU seconds.
+    """The outcome of running one kind of test (*layer*) on one planted bug (*row*).
 
-    *core* and *tests* are digests of the code that it was measured on, and *commit* names that
-    code for readers. *seed* is the seed that killed the bug, in a layer that has seeds.
+    *limit* is the time limit in CPU seconds. *core* and *tests* are hashes of the code that was
+    run, and *commit* is its Git commit. *seed* is the seed that caught the bug, if the test uses
+    seeds.
     """
 
     row: str
@@ -55,24 +56,24 @@ class Results:
                     self.latest[one.row, one.layer] = one
 
     def verdict(self, row: str, layer: str) -> Verdict | None:
-        """Return the latest verdict of the tests *layer* on the bug *row*, if there is one."""
+        """Return the latest verdict for a bug (*row*) and a kind of test (*layer*), or None."""
         one = self.latest.get((row, layer))
         return Verdict(one.verdict) if one else None
 
     def killed(self, row: str, layer: str) -> bool:
-        """Return whether the tests *layer* caught the bug *row*."""
+        """Return whether a kind of test (*layer*) caught a bug (*row*)."""
         return self.verdict(row, layer) is Verdict.KILLED
 
     def seconds_to_kill(self, row: str, layer: str) -> float:
-        """Return how long the tests *layer* took to catch the bug *row*, or else infinity."""
+        """Return how long a kind of test (*layer*) took to catch a bug (*row*), or infinity."""
         return self.latest[row, layer].seconds if self.killed(row, layer) else math.inf
 
     def seed(self, row: str, layer: str) -> int | None:
-        """Return the seed with which the tests *layer* caught the bug *row*, if there is one."""
+        """Return the seed with which a kind of test (*layer*) caught a bug (*row*), or None."""
         return self.latest[row, layer].seed if self.killed(row, layer) else None
 
     def is_current(self, row: str, layer: str) -> bool:
-        """Return whether the result was measured on the current code."""
+        """Return whether the saved result for a bug and a kind of test is up to date."""
         one = self.latest[row, layer]
         return one.core == digests.of_core() and one.tests == digests.of_tests(row, layer)
 
@@ -85,13 +86,13 @@ class Results:
         return ran_long_enough and self.is_current(row, layer)
 
     def add(self, one: Result) -> None:
-        """Record *one*, and append it to the file."""
+        """Record a result, and append it to the results file."""
         with self._lock:
             self.latest[one.row, one.layer] = one
             self._write([one], "a")
 
     def forget(self, pairs: list[tuple[str, str]]) -> None:
-        """Drop the results for these pairs of a bug and a kind of test."""
+        """Drop the saved results for the given (bug, kind of test) pairs."""
         for pair in pairs:
             self.latest.pop(pair, None)
 

@@ -36,10 +36,10 @@ def run_all(
     jobs: int,
     enough: Callable[[str], bool] = lambda _: False,
 ) -> int:
-    """Run the (bug, test layer) *pairs* that lack a current result. Return how many gave none.
+    """Run each (bug, kind of test) pair that has no up-to-date result.
 
-    A bug's remaining layers are skipped once *enough* returns True for it. The layers that were
-    quickest to kill it last time run first.
+    Return the number of runs that broke without a verdict. For each bug, the kinds of test that
+    caught it fastest last time run first, and the rest are skipped once `enough(bug)` is true.
     """
     outdated = [pair for pair in pairs if not results.suffices(*pair, limit)]
     missing: dict[str, list[str]] = {}
@@ -93,7 +93,10 @@ def run_layers(
     steps: float = math.inf,
     first_seed: int | None = None,
 ) -> Iterator[Result]:
-    """Run each kind of test in *layers* on the bug *row*, for at most *seconds* or *steps*."""
+    """Run each kind of test in *layers* on one bug, and yield the results.
+
+    *row* is the bug's id. *seconds* and *steps* limit each run.
+    """
     answers, end = _PROCESSES.Pipe(duplex=False)
     arguments = (row, layers, seconds, steps, first_seed, end)
     process = _PROCESSES.Process(target=try_out, args=arguments, daemon=True)

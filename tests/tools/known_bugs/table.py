@@ -1,4 +1,7 @@
-"""Renders `docs/generated/kill-matrix.md`, and finds its holes: missed bugs and false alarms."""
+"""Renders the table of which tests catch which bugs, and finds missed bugs and false alarms.
+
+The table is `docs/generated/kill-matrix.md`.
+"""
 
 import textwrap
 from collections import Counter
@@ -83,7 +86,7 @@ single kill, use the seed in its result:
 
 
 def page(results: Results) -> str:
-    """Return the text of the page."""
+    """Return the text of `docs/generated/kill-matrix.md`."""
 
     def table(title: str, rows: list[str], breaks: Breaks, layers: tuple[str, ...]) -> str:
         note = "Why it is harmless" if breaks is Breaks.NOTHING else "Seen in"
@@ -160,7 +163,7 @@ def _describe(layers: tuple[str, ...], rows: list[str], results: Results) -> str
 
 
 def holes(rows: Iterable[str], results: Results) -> list[str]:
-    """Return a sentence for each missed bug or false alarm among the bugs *rows*."""
+    """Return a message for each missed bug or false alarm. *rows* lists the ids of the bugs."""
     measured = {row for row, _ in results.latest}
     found = [hole for row in rows if row in measured for hole in holes_of(row, results)]
     missing = [row for row in rows if row not in measured]
@@ -168,7 +171,7 @@ def holes(rows: Iterable[str], results: Results) -> list[str]:
 
 
 def holes_of(row: str, results: Results) -> Iterator[str]:
-    """Yield a sentence for each way in which the results for the bug *row* fall short."""
+    """Yield a message for each problem with one bug's results. *row* is the bug's id."""
     one = MATRIX[row]
     killers = [layer for layer in SEARCHING if results.killed(row, layer)]
     in_rules = results.killed(row, "rules")

@@ -1,4 +1,7 @@
-"""Every planted bug applies to the current source, and the page of results is up to date."""
+"""Every planted bug's patch applies to the current source, and the kill matrix is up to date.
+
+The kill matrix is the generated page that shows which tests catch which bugs.
+"""
 
 from collections import Counter
 from dataclasses import replace

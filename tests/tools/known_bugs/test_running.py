@@ -1,4 +1,4 @@
-"""Results for planted bugs are saved and reused for unchanged code, and misses are reported."""
+"""Tests of the runner for planted bugs: it saves and reuses results, and reports missed bugs."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Check that the tests catch a random sample of small changes to one part (`make mutation`).
+"""Run mutation testing on one part of the project (`make mutation`).
 
 mutmut generates the changes (mutants) and runs the tests, in a copy of the project. This program
-chooses the sample and reports the results. The exit code is 0 if enough mutants were killed.
+chooses a random sample of the mutants and reports the results. The exit code is 0 if enough mutants
+were killed.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ def main() -> int:
 
 
 def surviving(workspace: Workspace, drawn: list[str], jobs: int) -> list[str]:
-    """Test the mutants *drawn*, and return those that no test noticed."""
+    """Test the mutants named in *drawn*, and return those that no test caught."""
     workspace.test(drawn, jobs)
     outcomes = workspace.outcomes()
     # On a busy machine, a mutant may time out although it does not loop forever.

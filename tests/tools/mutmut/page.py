@@ -1,4 +1,4 @@
-"""Renders the results in `docs/generated/mutation.md`, which has one section for each part."""
+"""Renders `docs/generated/mutation.md`, with one section for each mutated part of the project."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PAGE = Path(__file__).parents[3] / "docs" / "generated" / "mutation.md"
 
 @dataclass(frozen=True, slots=True)
 class Survivor:
-    """A change that no test noticed."""
+    """A mutant (a small change to the source) that no test caught."""
 
     name: str
     removed: str
@@ -25,7 +25,11 @@ class Survivor:
 def section(
     part: Part, drawn: list[str], survivors: list[Survivor], seed: int | None, total: int
 ) -> str:
-    """Return the section about the *survivors* among the mutants *drawn*, out of *total*."""
+    """Return the report's section for one part of the project.
+
+    *total* is the number of mutants generated, *drawn* lists the ones that were tested, and
+    *survivors* the ones that no test caught.
+    """
     which = f"All {total} mutants"
     if seed is not None:
         which = f"{len(drawn)} of {total} mutants, seed {seed}"
@@ -45,13 +49,13 @@ def section(
 
 
 def section_in(page: str, part: Part) -> str:
-    """Return the section of *page* about the mutated code *part*, or "" if it has none."""
+    """Return the section of the report *page* that covers *part*, or "" if there is none."""
     found = re.search(rf"^## {part.title}\n.*?(?=\n## |\Z)", page, re.MULTILINE | re.DOTALL)
     return found[0] if found else ""
 
 
 def with_section(page: str, part: Part, text: str) -> str:
-    """Return *page* with *text* as its section about *part*."""
+    """Return the report *page*, with the section that covers *part* set to *text*."""
     old = section_in(page, part)
     return page.replace(old, text) if old else f"{page}\n{text}"
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """Some source files, as patterns in *sources*, and the arguments of pytest that test them."""
+    """A part of the project to mutate: its source files, and the pytest arguments that test it."""
 
     title: str
     sources: tuple[str, ...]
@@ -22,7 +22,7 @@ class Part:
         return self.sources[0].partition("/")[0]
 
     def module_of(self, mutant: str) -> str:
-        """Return the module of *mutant*, relative to the folder of the sources."""
+        """Return the name of the module that contains *mutant*, relative to this part's folder."""
         folder = self.sources[0].rpartition("/")[0].replace("/", ".")
         return mutant.rpartition(".")[0].removeprefix(f"{folder}.")
 

@@ -1,4 +1,4 @@
-"""Explanations for the mutants that survive the tests of each part.
+"""Explanations of why certain mutants are not caught by any test.
 
 A mutant is identified by its original and changed line, because mutmut's numbers shift with edits.
 """

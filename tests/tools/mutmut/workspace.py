@@ -33,7 +33,10 @@ class Workspace:
         (folder / "pyproject.toml").write_text(f"{project}\n{settings(part)}", "utf-8")
 
     def generate(self) -> list[str]:
-        """Generate the mutants, record which tests reach each function, and return their names."""
+        """Generate the mutants, and return their names.
+
+        mutmut also records which tests reach each function.
+        """
         # mutmut has no command for this. It does both before it rejects an unknown name.
         done = self._mutmut("run", "--max-children", "1", "no-mutant", check=False)
         if "nothing matches" not in done.stderr:
@@ -41,7 +44,7 @@ class Workspace:
         return sorted(self.outcomes())
 
     def test(self, names: list[str], jobs: int) -> None:
-        """Run the tests against each of the mutants *names*."""
+        """Run the tests against each mutant listed in *names*."""
         self._mutmut("run", "--max-children", str(jobs), *names)
 
     def outcomes(self) -> dict[str, str]:
@@ -50,7 +53,7 @@ class Workspace:
         return dict(line.strip().split(": ", 1) for line in lines if "__mutmut_" in line)
 
     def diff(self, name: str) -> str:
-        """Return the change that the mutant *name* makes."""
+        """Return the diff of the mutant called *name*."""
         return self._mutmut("show", name).stdout
 
     def _mutmut(self, *arguments: str, check: bool = True) -> subprocess.CompletedProcess[str]:
@@ -69,7 +72,7 @@ class Workspace:
 
 
 def settings(part: Part) -> str:
-    """Return mutmut's table of pyproject.toml."""
+    """Return the `[tool.mutmut]` table for pyproject.toml that mutates *part*."""
     table = {
         "source_paths": [part.package],
         "only_mutate": part.sources,
@@ -87,7 +90,7 @@ def settings(part: Part) -> str:
 
 
 def _expanded(arguments: tuple[str, ...]) -> list[str]:
-    """Replace each pattern by the files that match it. Like a shell, keep one without a match."""
+    """Expand the glob patterns in *arguments*. A pattern with no match is kept, as in a shell."""
     return [
         name
         for argument in arguments

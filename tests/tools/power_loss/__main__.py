@@ -26,7 +26,7 @@ KEPT = Path("runs/power-loss")
 
 
 def main() -> int:
-    """Run the campaign, print the result, and return the exit code."""
+    """Run the power loss simulations, print the result, and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.power_loss", description=__doc__)
     parser.add_argument("--images", type=int, default=20_000, help="the number of disk images")
     parser.add_argument("--seed", type=int, default=secrets.randbits(32), help="the first seed")

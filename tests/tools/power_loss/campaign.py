@@ -33,7 +33,7 @@ _SHARE = 0.25
 
 @dataclass(slots=True)
 class Tally:
-    """The statistics of a campaign."""
+    """Statistics on the power losses that have been simulated."""
 
     losses: int = 0
     images: int = 0
@@ -71,9 +71,10 @@ def lose_power(
     tally: Tally | None = None,
     on_progress: Callable[[Tally], None] = lambda _: None,
 ) -> Broken | None:
-    """Check *images* disk images, starting with those of *seed*. Return the first failure.
+    """Simulate power losses until a restart fails its check. Return that failure, or None.
 
-    *folder* is used for temporary files.
+    *images* is the number of disk images to check, and *seed* is the first seed to use. *folder*
+    holds temporary files.
     """
     tally = Tally() if tally is None else tally
     begun = process_time()
@@ -104,7 +105,10 @@ def lose_power(
 
 
 def _live(disk: Path, image: Image | None, held: MemoryDisk, rng: Random) -> list:
-    """Run a node on the disk *image*. Return its file operations, and the data it acknowledged."""
+    """Run a node, starting from the disk contents in *image*.
+
+    Return a list of the node's file operations, interleaved with the data that it acknowledged.
+    """
     shutil.rmtree(disk, ignore_errors=True)
     disk.mkdir()
     if image is not None:
@@ -117,7 +121,10 @@ def _live(disk: Path, image: Image | None, held: MemoryDisk, rng: Random) -> lis
 
 
 def _losses(calls: Sequence[Call | Promise], rng: Random) -> Iterator[tuple[Image, Promise]]:
-    """Yield disk images for power losses during *calls*, each with the data that must survive."""
+    """Simulate power losses at random points among the file operations in *calls*.
+
+    For each one, yield the resulting disk image and the data that must have survived.
+    """
     disk = Disk()
     promise = None
     for call in calls:

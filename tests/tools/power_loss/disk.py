@@ -112,7 +112,7 @@ class _Directory:
 
 
 def _share(rng: Random) -> float:
-    """Return the probability that unsynced data survives, which is often near 0 or 1."""
+    """Choose the probability that unsynced data survives. Values near 0 and 1 are favoured."""
     return rng.choice((0, 0.05, 0.5, 0.95, 1))
 
 
@@ -147,7 +147,7 @@ class Image:
         return hash(tuple((path, self.contents[number]) for path, number in self.names.items()))
 
     def write(self, to: Path) -> None:
-        """Recreate the image in the directory *to*."""
+        """Write this image's files into the given directory."""
         written: dict[int, Path] = {}
         for path, number in self.names.items():
             content = self.contents[number]

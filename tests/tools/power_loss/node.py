@@ -1,8 +1,8 @@
 """Runs a node's store while recording its file operations and the data that it acknowledges.
 
 Every call is first made on a store in memory, which serves as the model. After a power loss, the
-disk must match the model. If power fails during a call, it may match the model's state before or
-after that call.
+disk must match the model. If power fails during a call, the disk may match the model's state before
+or after that call.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def copied(disk: MemoryDisk) -> MemoryDisk:
 
 
 class Node:
-    """A real store whose file operations are recorded, and its model on the in-memory *disk*."""
+    """A real store whose file operations are recorded, paired with an in-memory model of it."""
 
     def __init__(self, recorder: Recorder[Promise], disk: MemoryDisk, rng: Random) -> None:
         self._recorder = recorder
@@ -55,7 +55,7 @@ class Node:
         self._writes = 0
 
     async def live(self, path: Path, steps: int) -> None:
-        """Open the directory, take *steps* random actions, and close it."""
+        """Open the store at *path*, perform *steps* random operations, and close the store."""
         self._model, _ = await open_memory(self._disk, found=FOUNDING)
         self._recorder.promise([replace(copied(self._disk), boot=self._disk.boot - 1)])
         self._store, _ = await open_sqlite(path, found=FOUNDING)
@@ -87,7 +87,7 @@ class Node:
         await self._store.close()
 
     async def _do(self, call: Callable[[SqliteStore | MemoryStore], Awaitable[object]]) -> None:
-        """Run *call* on the real store and on the model, and then any background jobs."""
+        """Run *call* on the model and on the real store. Then run the store's background jobs."""
         before = copied(self._disk)
         await call(self._model)
         after = copied(self._disk)

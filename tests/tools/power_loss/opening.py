@@ -20,7 +20,10 @@ PARTS = ("vote", "snapshot", "base", "entries", "last_applied", "rows", "session
 
 
 def open_image(image: Image, folder: Path) -> MemoryDisk | str:
-    """Write *image* to *folder* and open it. Return its contents, or the error message."""
+    """Write the disk image to *folder*, and open it as a store.
+
+    Return the store's contents, or the error message if it cannot be opened.
+    """
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     image.write(folder)
@@ -47,7 +50,10 @@ def open_image(image: Image, folder: Path) -> MemoryDisk | str:
 
 
 def is_kept(promised: MemoryDisk, found: MemoryDisk | str) -> bool:
-    """Whether *found* has exactly the acknowledged data *promised*, and a higher restart count."""
+    """Whether a reopened store (*found*) holds exactly the acknowledged data (*promised*).
+
+    Its restart count must also have increased.
+    """
     return (
         not isinstance(found, str)
         and found.boot > promised.boot
@@ -56,7 +62,7 @@ def is_kept(promised: MemoryDisk, found: MemoryDisk | str) -> bool:
 
 
 def difference(promised: MemoryDisk, found: MemoryDisk | str) -> str:
-    """Describe the first difference between *promised* and *found*."""
+    """Describe the first difference between the acknowledged data and what a restart found."""
     if isinstance(found, str):
         return f"the node did not start: {found}"
     for part in PARTS:

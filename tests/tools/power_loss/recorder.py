@@ -1,7 +1,7 @@
 """Records the file operations in a directory.
 
-Before each system call, the files are compared with their contents before the previous one. So it
-does not matter whether SQLite or Python writes them, or how.
+At each system call, the recorder reads the files and notes what has changed since the previous
+call. So it sees every write, whether SQLite or Python made it.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Recorder(Generic[P]):
         self.calls += [Synced(number) for number in self._numbers.values()]
 
     def __call__(self, name: str, descriptor: int) -> None:
-        """Record what the previous system call changed, and the current call if it is a sync."""
+        """Record any changes since the previous system call, and this call if it is an fsync."""
         self.look()
         if name == "fsync":
             number = self._numbers.get(os.fstat(descriptor).st_ino)
@@ -40,7 +40,7 @@ class Recorder(Generic[P]):
                 self.calls.append(Synced(number))
 
     def promise(self, promised: P) -> None:
-        """Record that the store has acknowledged the data *promised* at this point."""
+        """Record that the store has now acknowledged the data in *promised*."""
         self._promised.append(promised)
 
     def look(self) -> None:

@@ -1,4 +1,7 @@
-"""Write the index of rules, and print what any rule lacks: `python -m tests.tools.rule_index`."""
+"""Write the index of Raft rules, and list the rules that lack code, a test or a planted bug.
+
+Run it as `python -m tests.tools.rule_index`.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from tests.tools.rule_index.page import PAGE, page
 
 
 def main() -> int:
-    """Write the page, and print what is missing. Return 1 if anything is."""
+    """Write the index of rules, and print any gaps in it. Return 1 if there are gaps."""
     found = rule_map()
     PAGE.write_text(page(found), "utf-8")
     missing = [gap for _, rules in found for one in rules for gap in one.gaps()]

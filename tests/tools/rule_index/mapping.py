@@ -74,7 +74,7 @@ def _is_invariant_check(file: str) -> bool:
 
 
 def _named_by(rule: Rule, tests: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
-    """Return the tests that are named after *rule*. Those of §3.6.1 do not count for §3.6."""
+    """Return the tests whose names start with *rule*'s id. A test of §3.6.1 is not one of §3.6."""
     name = re.compile(rf"{rule.test_prefix}(?!\d)")
     found = {file: tuple(filter(name.match, tests_in(text))) for file, text in tests.items()}
     return {file: names for file, names in found.items() if names}

@@ -29,7 +29,7 @@ that embeds the core. Each rule has up to five lists:
 
 
 def page(rule_map: Sequence[tuple[str, Sequence[Mapped]]]) -> str:
-    """Return the text of the page."""
+    """Return the text of `docs/generated/rules.md`."""
     lines = [_HEAD, _summary(rule_map)]
     for title, rules in rule_map:
         lines += ["", f"## {title}", ""]

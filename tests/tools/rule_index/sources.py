@@ -21,7 +21,7 @@ SCRIPTS = TESTS / "core" / "scripts"
 
 @lru_cache(maxsize=1024)
 def citations(text: str) -> dict[str, tuple[str, ...]]:
-    """Return the functions and classes in the Python *text* that cite each rule.
+    """Map each rule to the functions and classes that cite it in the source code *text*.
 
     The empty name stands for the module itself.
     """
@@ -38,7 +38,7 @@ def citations(text: str) -> dict[str, tuple[str, ...]]:
 
 @lru_cache(maxsize=1024)
 def tests_in(text: str) -> tuple[str, ...]:
-    """Return the names of the tests in the Python *text*."""
+    """Return the names of the tests that are defined in the source code *text*."""
     names = (name for name, _, _ in _definitions(ast.parse(text)))
     return tuple(name for name in names if name.startswith("test_") and "." not in name)
 
@@ -66,7 +66,7 @@ def texts_of_tests() -> dict[str, str]:
 
 
 def script_texts() -> dict[str, str]:
-    """Return the golden scripts, by name."""
+    """Return the text of each scripted scenario, by name."""
     return _texts(SCRIPTS, "*.txt")
 
 

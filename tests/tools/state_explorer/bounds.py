@@ -22,7 +22,7 @@ ELECTIONS: tuple[type[Message], ...] = (*PRE_VOTES, RequestVoteRequest, RequestV
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Allowance:
-    """How many more times each of these events may happen, over all nodes."""
+    """How many more events of each kind may happen, in total across all nodes."""
 
     crashes: int = 0
     proposals: int = 0

@@ -37,7 +37,7 @@ def _world(make: Callable[[], tuple[Bounds, Bounds]]) -> Callable[[], tuple[Boun
 
 @_world
 def election() -> tuple[Bounds, Bounds]:
-    """Three nodes, where every message of a campaign, including pre-votes, is a separate move.
+    """Three nodes, where every message of a campaign, including pre-votes, is a separate event.
 
     Small: one term and one crash. Large: two terms, in which any node may campaign repeatedly, with
     symmetry reduction.
@@ -50,8 +50,8 @@ def election() -> tuple[Bounds, Bounds]:
 def replication() -> tuple[Bounds, Bounds]:
     """Three nodes and a command, where appends and responses may be late, lost or duplicated.
 
-    An election is one move. Small: one leader, a command and a crash. Large: two terms and a
-    command, without symmetry reduction.
+    A whole election is a single transition. Small: one leader, a command and a crash. Large: two
+    terms and a command, without symmetry reduction.
     """
     small = Bounds(start="cluster n1 n2 n3", terms=2, allowance=Allowance(proposals=1, crashes=1))
     large = replace(small, terms=3, allowance=Allowance(proposals=1))
@@ -63,8 +63,8 @@ def durability() -> tuple[Bounds, Bounds]:
     """A disk with up to three pending writes, and an entry that its leader has lost.
 
     n1 led term 2 and crashed before its first entry was durable. That entry is still in flight to
-    n2 and n3, and the disk of n3 is slow. Pre-votes are one move. Small: one more term. Large: also
-    a crash, which any prefix of the writes may survive.
+    n2 and n3, and the disk of n3 is slow. The whole pre-vote phase is a single transition. Small:
+    one more term. Large: also a crash, which any prefix of the writes may survive.
     """
     small = Bounds(
         start="""
@@ -91,8 +91,8 @@ def durability() -> tuple[Bounds, Bounds]:
 def figure_8() -> tuple[Bounds, Bounds]:
     """The paper's Figure 8 with three servers: an entry of an older term on a majority.
 
-    An election is one move. Small: one more term, starting from part (b) of the figure. Large:
-    three terms, starting from a new cluster, without symmetry reduction.
+    A whole election is a single transition. Small: one more term, starting from part (b) of the
+    figure. Large: three terms, starting from a new cluster, without symmetry reduction.
     """
     small = Bounds(
         start="""
@@ -108,10 +108,10 @@ def figure_8() -> tuple[Bounds, Bounds]:
 
 @_world
 def membership() -> tuple[Bounds, Bounds]:
-    """A joint change from n1 n2 n3 to n1 n4, after n4 has caught up as a learner.
+    """The voters change from {n1, n2, n3} to {n1, n4}, after n4 has caught up as a learner.
 
-    An election is one move. Small: one change and one election. Large: the change may be to n2 n3
-    instead.
+    A whole election is a single transition. Small: one change and one election. Large: the change
+    may be to {n2, n3} instead.
     """
     small = Bounds(
         start="""
@@ -153,8 +153,8 @@ def reads() -> tuple[Bounds, Bounds]:
     """Reads on a leader that does not know that it has been deposed.
 
     A read must see every write that was acknowledged before it started. Small: n1 leads term 2 with
-    a round in flight, and n2 has been elected; a command and a read follow. Large: the same, but
-    starting before that election, in which only n2 may campaign.
+    a round of heartbeats in flight, and n2 has been elected; a command and a read follow. Large:
+    the same, but starting before that election, in which only n2 may campaign.
     """
     small = Bounds(
         start="""
@@ -181,7 +181,7 @@ def follower_reads() -> tuple[Bounds, Bounds]:
     """Reads on a follower, whose requests and responses may be late, lost or duplicated.
 
     n1 leads term 2, and has answered one read index request of n2. Small: a command, another read
-    on n2 or on the leader, one more round and a crash. Large: two reads.
+    on n2 or on the leader, one more round of heartbeats and a crash. Large: two reads.
     """
     small = Bounds(
         start="""

@@ -40,9 +40,10 @@ class Report:
 def explore(
     world: World, *, most: int | None = None, on_progress: Callable[[Report], None] = lambda _: None
 ) -> Report:
-    """Explore every state of *world*, or *most* of them, and stop at the first violation.
+    """Explore the states of *world* until an invariant is violated or no state is left.
 
-    After Ctrl-C, return a report on the states so far.
+    If *most* is given, stop after that many states. After Ctrl-C, return a report on the states
+    explored so far.
     """
     report, began = Report(), time.process_time()
     alike = Alike(world)
@@ -90,7 +91,10 @@ def _way(states: list[State], parents: array[int], place: int) -> list[State]:
 
 
 def _moves(world: World, alike: Alike, way: list[State]) -> Iterator[Move]:
-    """Yield the transitions along a path, undoing symmetry reduction, and then the failing one."""
+    """Yield the transitions that follow the path *way*, and then the one that violates a check.
+
+    The states in *way* are symmetry-reduced, but the transitions use the real node names.
+    """
     here = world.initial
     for there in way[1:]:
         move, here = next(
@@ -107,7 +111,7 @@ def _moves(world: World, alike: Alike, way: list[State]) -> Iterator[Move]:
 
 @contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Disable the garbage collector, which would double the time and find no cycles."""
+    """Disable the garbage collector, which would double the search time and free nothing."""
     gc.freeze()
     gc.disable()
     try:

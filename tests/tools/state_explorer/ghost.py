@@ -1,4 +1,4 @@
-"""Ghost state: the commits, leaders and acknowledgements that the checks must remember."""
+"""Ghost state: a record of past commits, leaders and acknowledgements, kept only for checks."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ class Ghost(NamedTuple):
 
 
 def check_nodes(ghost: Ghost, nodes: Sequence[Node]) -> Ghost:
-    """Check *nodes* against *ghost*, and return the updated ghost state."""
+    """Check the cluster-wide invariants of *nodes*, given the record of the past in *ghost*.
+
+    Return the updated record.
+    """
     history = History(leaders=dict(ghost.leaders), committed=list(ghost.committed))
     servers = {node.server.id: node.server for node in nodes}
     disks = {node.server.id: node.disk for node in nodes}
@@ -48,7 +51,10 @@ def asked(ghost: Ghost, node: NodeId, ref: Ref) -> Ghost:
 
 
 def check_replies(ghost: Ghost, node: NodeId, said: tuple[ClientReply, ...]) -> Ghost:
-    """Check that the read replies in *said* are linearizable, and return the new ghost state."""
+    """Check that no read reply misses a write that was acknowledged before the read started.
+
+    *said* holds the replies that *node* sent to clients. Return the updated ghost state.
+    """
     for ref, at, read in said:
         if not read:
             ghost = ghost._replace(acknowledged=max(ghost.acknowledged, at or 0))

@@ -13,7 +13,10 @@ from tests.tools.state_explorer.world import World
 
 
 def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None = None) -> World:
-    """Return the state space for *bounds*. *observer* sees the steps of its setup script."""
+    """Run the setup script in *bounds*, and return the state space that starts from its result.
+
+    *observer* is notified of each step of the script.
+    """
     story = Scenario(check_steps=check_steps, observer=observer)
     for line in start_of(bounds):
         story.execute(line)

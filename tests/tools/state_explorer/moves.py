@@ -38,7 +38,10 @@ _FIRST_READ = 1000
 
 
 class Move(NamedTuple):
-    """A transition of the node at position *node*. *what* is its argument, such as a message id."""
+    """A state transition. *word* is its kind, and *node* is the position of the node that acts.
+
+    *what* is an argument, such as a message id.
+    """
 
     word: str
     node: int
@@ -46,7 +49,10 @@ class Move(NamedTuple):
 
 
 class Happens(NamedTuple):
-    """A possible transition, the function that performs it, and the event budget that it uses."""
+    """A possible transition, with the function that performs it.
+
+    *cost* names the limited kind of event that it counts as, if any.
+    """
 
     move: Move
     make: Callable[[], After]
@@ -113,10 +119,11 @@ def next_read(node: Node) -> Ref:
 def campaign(
     nodes: Sequence[Node], at_once: tuple[type[Message], ...], physics: Physics
 ) -> tuple[list[Node], list[Envelope]] | None:
-    """Let the first of *nodes* campaign. Return their new states and the messages left in flight.
+    """Run an election among *nodes*, with the first node as the candidate.
 
-    Messages of the kinds *at_once* are delivered immediately among *nodes*, and to no other node.
-    Return None if the campaign fails.
+    Messages whose type is in *at_once* are delivered immediately if the receiver is in *nodes*, and
+    are dropped otherwise. Return the nodes' new states and the other messages, which stay in
+    flight. Return None if the candidate loses.
     """
     now = {node.server.id: node for node in nodes}
     candidate = nodes[0].server.id
@@ -139,10 +146,11 @@ def campaign(
 def stream(
     word: str, source: Node, number: int, receiver: Node, physics: Physics
 ) -> tuple[Node, Node, list[Envelope]]:
-    """Return the new states of *source* and *receiver*, and their messages, after a snapshot.
+    """Deliver or lose a snapshot that is in flight from *source* to *receiver*.
 
-    *word* is the fate of the snapshot. With ``arrive``, it arrives and the sender is notified. With
-    ``repeat``, it arrives but stays in flight. With ``cut``, it is lost and the sender is notified.
+    Return both nodes' new states, and the messages that they send. *word* says what happens. With
+    ``arrive``, the snapshot arrives and the sender is notified. With ``repeat``, it arrives but
+    also stays in flight. With ``cut``, it is lost and the sender is notified.
     """
     letter = source.streams[number]
     ended = replace(source, streams=source.streams[:number] + source.streams[number + 1 :])

@@ -31,7 +31,7 @@ class Network:
     """Represents sets of messages as bit masks, and caches the results for each message."""
 
     def __init__(self, ids: Sequence[NodeId], nodes: Numbering[Node], *, forget: bool) -> None:
-        """Create a network between *ids*. With *forget*, obsolete messages are removed."""
+        """Connect the nodes in *ids*. If *forget* is true, obsolete messages are dropped."""
         self.letters: Numbering[Envelope] = Numbering()
         self.inbox = dict.fromkeys(ids, 0)
         self._nodes = nodes
@@ -43,7 +43,7 @@ class Network:
         self._lies: dict[tuple[int, int], tuple[int, int]] = {}
 
     def posted(self, letters: Iterable[Envelope]) -> int:
-        """Return *letters* as a bit mask."""
+        """Return the bit mask that represents the messages in *letters*."""
         bits = 0
         for letter in letters:
             number = self.letters.number(letter)
@@ -56,7 +56,10 @@ class Network:
         return bits
 
     def dead(self, k: int) -> int:
-        """Return a bit mask of the messages that can never again affect a node in state *k*."""
+        """Return a bit mask of the messages that can never again affect a given node.
+
+        *k* is the id of that node's state.
+        """
         dead, looked_at = self._dead.get(k, (0, 0))
         if looked_at < self._known and self._forget:
             node = self._nodes[k]
@@ -68,7 +71,7 @@ class Network:
         return dead
 
     def check_acknowledgements(self, ks: Sequence[int], letters: int) -> None:
-        """Check that no follower acknowledges entries that are not on its disk (AckTruth)."""
+        """Check that no follower acknowledges entries that are not on its disk."""
         if not letters & self._acknowledgements:
             return
         for leader in ks:
@@ -103,12 +106,12 @@ class Network:
 
 
 def is_dead(node: Node, letter: Envelope) -> bool:
-    """Whether *letter* can never affect *node* again, whatever happens to the node.
+    """Whether the message *letter* is dead, meaning that it can never affect *node* again.
 
-    A response is dead if its term is before the node's durable term. Within that term, a vote is
-    dead unless the node is a candidate. An acknowledgement is dead unless the node is a candidate
-    or the leader, because a crash can only make it a follower. A bug in this very reasoning would
-    show in a world with ``forget=False``.
+    Only responses can be dead. A response is dead if its term is lower than the term on the node's
+    disk. If the terms are equal, a vote is dead unless the node is a candidate, and an
+    acknowledgement is dead unless the node is a candidate or the leader. (A crash can only turn the
+    node into a follower.) To test this reasoning, compare with a search that has ``forget=False``.
     """
     message, server = letter.message, node.server
     term = node.disk.vote.current_term

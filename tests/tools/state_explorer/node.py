@@ -1,8 +1,8 @@
 """One node as an immutable value: its Raft state, its disk and its pending writes.
 
-A node is always up. Nothing happens to a node that is down, so a crash and the restart are one
-move. The stickiness timer expires immediately. This loses no behaviour, because a sticky follower
-only ignores a request, and that request could equally have been delayed.
+A node is always up. Nothing can happen to a node while it is down, so a crash and the restart are
+one transition. Leader stickiness (ignoring vote requests just after hearing from a leader) is
+switched off. No behaviour is lost, because an ignored request has the same effect as a delayed one.
 """
 
 from __future__ import annotations
@@ -60,9 +60,10 @@ class Envelope(NamedTuple):
 
 
 class ClientReply(NamedTuple):
-    """A reply to a client: the index *at* which a command was committed or a read was served.
+    """A reply to a client's command or read.
 
-    For a rejected read, *at* is None.
+    *at* is the log index at which the command was committed or the read was served. It is None for
+    a rejected read.
     """
 
     ref: Ref
@@ -72,10 +73,10 @@ class ClientReply(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A running node, whose writes are numbered from the first one that is not yet durable.
+    """A running node: its Raft server, its disk, and its pending writes and messages.
 
-    ``rows`` is the last index in the durable state machine. ``streams`` holds the snapshots that
-    the node is still sending.
+    ``rows`` is the last log index that the state machine has saved to disk. ``streams`` holds the
+    snapshots that the node is still sending.
     """
 
     server: Server
@@ -122,14 +123,14 @@ class Physics:
     observer: Observer | None = None
 
     def happen(self, node: Node, event: Event) -> After:
-        """Return *node* after *event*. If its disk is fast, its writes are also complete."""
+        """Return *node*'s state after *event*. Writes complete at once unless the disk is slow."""
         after = _expire_stickiness(self._step(node, event), self._step)
         while after.node.writes and node.server.id not in self.slow:
             after = _joined(after, self.flush(after.node, len(after.node.writes)))
         return after
 
     def flush(self, node: Node, count: int) -> After:
-        """Return *node* after its oldest *count* writes are durable and have been reported."""
+        """Complete the oldest *count* pending writes of *node*, and return its new state."""
         number = node.writes[count - 1].write
         free, held = _parted(node.held, number)
         disk = _written(node, count, self.observer)
@@ -140,7 +141,10 @@ class Physics:
         return after._replace(node=after.node.renumbered())
 
     def crash(self, node: Node, survive: int) -> After:
-        """Return *node* after a crash and restart, which its oldest *survive* writes survive."""
+        """Crash and restart *node*, and return its new state.
+
+        *survive* is the number of pending writes that reach the disk, oldest first.
+        """
         disk = _written(node, survive, self.observer)
         entries = disk.log.between(disk.log.first_index, disk.log.last_index)
         server, effects = recover(
@@ -189,7 +193,10 @@ def _joined(first: After, second: After) -> After:
 def _parted(
     held: Iterable[Send | SendSnapshot], durable: WriteNumber
 ) -> tuple[list[Send | SendSnapshot], list[Send | SendSnapshot]]:
-    """Split *held* into the messages that may be sent after write *durable*, and the rest."""
+    """Split the messages in *held* into those that may now be sent and those that must still wait.
+
+    *durable* is the number of the last disk write that has completed.
+    """
     waiting: list[Send | SendSnapshot] = []
     free: list[Send | SendSnapshot] = []
     for one in held:
@@ -198,10 +205,11 @@ def _parted(
 
 
 def _written(node: Node, count: int, observer: Observer | None) -> Image:
-    """Return the disk of *node* after its oldest *count* writes, and check each change of vote.
+    """Return *node*'s disk after its oldest *count* pending writes, and check each change of vote.
 
-    The term never decreases, and a vote is final within its term. A vote for the node itself may be
-    cleared, because it may have lost; the check for one leader per term covers the other case.
+    The term must never decrease, and a vote must not change within a term. The exception is that a
+    node may clear its vote for itself, as it may have lost the election. If it had won, the check
+    for one leader per term would catch any harm.
     """
     disk, itself = node.disk, node.server.id
     for persist in node.writes[:count]:

@@ -1,7 +1,7 @@
 """Translates a path through the state space into a script that can be replayed.
 
-Each transition becomes one or more commands. They are run on a cluster as they are written, to find
-the position of each message on its link.
+Each transition becomes one or more script commands. A command identifies a message by its position
+in the queue between two nodes, so the script is run on a cluster while it is being built.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class PathScript:
         moves: Sequence[Move],
         look: Callable[[CoreCluster], None] = lambda _: None,
     ) -> None:
-        """Translate the transitions *moves*. *look* is called with the cluster after each one."""
+        """Build the script for *moves*. After each move, *look* is called with the cluster."""
         self.start = start_of(world.bounds)
         self.lines: list[str] = []
         self.broken: str | None = None

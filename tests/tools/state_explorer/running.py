@@ -21,7 +21,10 @@ EXHAUSTED, BROKEN, INTERRUPTED = 0, 1, 2
 
 
 def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
-    """Run the searches *names* with small or large bounds, and print a line for each."""
+    """Explore each cluster model listed in *names*, and print a line of statistics for each.
+
+    *bound* selects the small or the large bounds.
+    """
     _say(_HEAD)
     for name in names:
         bounds = WORLDS[name].bounds(bound)
@@ -42,7 +45,10 @@ def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
 
 
 def run_planted(name: str, bound: str, bug: str, *, by_steps: bool, most: int | None) -> int:
-    """Run the search *name* with *bug* planted. It must fail, and so must its replay."""
+    """Explore the cluster model called *name*, in which *bug* has been planted.
+
+    The search must find a violation, and replaying the counterexample must reproduce it.
+    """
     world = begin(WORLDS[name].bounds(bound), check_steps=by_steps)
     with _progress(name) as on_progress:
         report = explore(world, most=most, on_progress=on_progress)

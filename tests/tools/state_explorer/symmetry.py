@@ -24,10 +24,13 @@ Names = Mapping[str, str]
 
 
 class Alike:
-    """Maps a state to the representative of its symmetry class, if symmetry reduction is on."""
+    """Maps all states that differ only in node names to one representative state.
+
+    If symmetry reduction is off, each state is its own representative.
+    """
 
     def __init__(self, world: World) -> None:
-        """Prepare the renamings of *world*'s nodes."""
+        """Prepare every permutation of the node names in *world*."""
         bounds, slow = world.bounds, world.physics.slow
         self._changes: list[_Renaming] = []
         if bounds.symmetric:
@@ -37,7 +40,7 @@ class Alike:
             self._changes = [_Renaming(world, places) for places in others]
 
     def __call__(self, state: State) -> State:
-        """Return the representative of *state*."""
+        """Return the state that represents *state* and all its renamings."""
         if not self._changes:
             return state
         ks = best = state[:-3]
@@ -81,7 +84,7 @@ class _Renaming:
         return tuple(moved)
 
     def letters(self, letters: int) -> int:
-        """Return the bit mask of the messages *letters* after the nodes are renamed."""
+        """Return the bit mask of messages that *letters* becomes when the nodes are renamed."""
         moved = 0
         while letters:
             bit = letters & -letters
@@ -107,7 +110,10 @@ class _Renaming:
 
 
 def renamed(value: Any, names: Names) -> Any:
-    """Return *value* with all *names* replaced, and re-sorted wherever it is sorted by name."""
+    """Return a copy of *value* with its node names replaced according to the mapping *names*.
+
+    Collections that are ordered by node name are sorted again.
+    """
     if isinstance(value, str):
         return names.get(value, value)
     if isinstance(value, Configuration):

@@ -39,7 +39,7 @@ def walk(world: World, rng: Random, most: int) -> tuple[list[Move], list[list[Kn
 
 
 def kind(move: Move) -> str:
-    """Return the kind of *move*. Crashes differ in kind by how many writes survive them."""
+    """Return a label for the kind of *move*. A crash's label includes how many writes survive."""
     return f"{move.word} {move.what}" if move.word == "crash" else move.word
 
 

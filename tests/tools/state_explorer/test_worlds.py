@@ -1,7 +1,7 @@
-"""Each world (bounded cluster model) is explored completely, and catches its planted bug.
+"""Each small cluster model can be explored completely, and exposes the bug planted for it.
 
-The number of states is pinned, because a different number means that the behaviour has changed.
-`make worlds` uses larger bounds.
+The tests assert the exact number of states, because a different number means that the core's
+behaviour has changed. `make worlds` uses larger bounds.
 """
 
 from __future__ import annotations

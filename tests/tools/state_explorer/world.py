@@ -1,8 +1,9 @@
 """The states of a bounded cluster model, and the transitions between them.
 
 A state is a tuple of integers: the id of each node's state, a bit mask of the messages in flight,
-the remaining event budget, and the ghost state. A million cluster states contain only a few
-thousand distinct node states, so caching saves almost all calls to the real `step`.
+the number of events still allowed, and the ghost state (the facts about the past that the checks
+need). A million cluster states contain only a few thousand distinct node states, so caching saves
+almost all calls to the real `step`.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _FREE = -1
 
 
 class Option(NamedTuple):
-    """A transition of one node: its new state, the messages it sends, and the event budget used."""
+    """A transition of one node: its new state, its outgoing messages and its cost in events."""
 
     move: Move
     after: int
@@ -64,7 +65,10 @@ class World:
         ghost: Ghost,
         physics: Physics,
     ) -> None:
-        """Start from *nodes*, with the ghost state *ghost* and *letters* in flight."""
+        """Create the state space. Initially, *letters* are the messages in flight between *nodes*.
+
+        *ghost* holds the facts about the past that the checks need.
+        """
         self.bounds, self.physics = bounds, physics
         self.ids = [node.server.id for node in nodes]
         self.nodes: Numbering[Node] = Numbering()
@@ -125,7 +129,7 @@ class World:
         return self._settle(ks, letters | option.letters, left, past)
 
     def _heard(self, past: int, place: int, k: int, option: Option) -> int:
-        """Update the ghost state for a client's read, a reply or a crash."""
+        """Update the checks' record of the past after a client's read, a reply or a crash."""
         ghost = self.past[past]
         if option.move.word == "read":
             ghost = asked(ghost, self.ids[place], next_read(self.nodes[k]))
@@ -165,7 +169,7 @@ class World:
         return self._received[key]
 
     def _joint_moves(self, place: int, ks: tuple[int, ...]) -> list[Joint]:
-        """Return the elections and snapshot transfers that the node at *place* can take part in."""
+        """Return the possible elections and snapshot transfers of the node at position *place*."""
         node = self.nodes[ks[place]]
         leads = isinstance(node.server.role, Leader)
         campaigns = not leads and bool(self.bounds.at_once) and may_campaign(node, self.bounds)
@@ -263,7 +267,7 @@ def _rounds(node: Node) -> int:
 def tidy(node: Node) -> Node:
     """Return *node* with its unsent messages and its outgoing snapshots in a canonical order.
 
-    Duplicates among the held messages are dropped, because the network can duplicate them anyway.
+    Duplicate unsent messages are dropped, because the network can duplicate any message anyway.
     """
     if len(node.held) < 2 and len(node.streams) < 2:
         return node

@@ -1,7 +1,7 @@
 """Test etcd, Redis, PySyncObj and PostgreSQL, and compare the outcomes with the documented ones.
 
-They are in docs/jepsen-lite/known-anomalies.md. The exit code is 1 if a case has another outcome,
-and 2 if a system is not installed.
+The expected outcomes are in docs/jepsen-lite/known-anomalies.md. The exit code is 1 if a case has a
+different outcome, and 2 if a system is not installed.
 """
 # ruff: noqa: T201  # it prints a table
 
@@ -50,7 +50,10 @@ def install(cases):
 
 
 def run(case, seed, runs):
-    """Run *case* once in the folder *runs*. Return whether it went as expected, and a summary."""
+    """Run *case* once, and store its files in the folder *runs*.
+
+    Return whether the outcome was the expected one, and a summary.
+    """
     shutil.rmtree(runs, ignore_errors=True)
     arguments = ["--target", case.target, *shlex.split(case.arguments), "--seed", str(seed)]
     command = [sys.executable, "-m", "jepsen_lite", "run", *arguments, "--runs", runs]
@@ -82,7 +85,7 @@ def as_they_finish(futures):
 
 
 def run_all(cases, first_seed, jobs, runs):
-    """Run every case, and print a line after each run. Return those with an unexpected outcome."""
+    """Run every case, printing a line per run. Return the cases whose outcome was unexpected."""
     began = time.monotonic()
     expected = {case: [] for case in cases}
     pool = ThreadPoolExecutor(jobs)

@@ -10,10 +10,11 @@ LIBRARIES = {OLD_PYSYNCOBJ: "pysyncobj==0.3.15", NEW_PYSYNCOBJ: "pysyncobj"}
 
 
 class Case(NamedTuple):
-    """A system under test with its *arguments*, which is run with *seeds* different seeds.
+    """A system to test, its command-line arguments, and the expected outcome.
 
-    If *finds* is empty, every run must pass. Otherwise every run must have a finding of one of
-    these kinds. With *once*, one such run is enough, and the others may have any verdict.
+    *seeds* is the number of runs. *finds* lists kinds of anomaly. If it is empty, every run must
+    pass. Otherwise every run must find one of those anomalies, or at least one run if *once* is
+    true.
     """
 
     name: str

@@ -61,7 +61,10 @@ def _parts(seeds: range, jobs: int) -> Iterator[range]:
 
 
 def followed(seeds: range) -> tuple[Tally, list[int]]:
-    """Return statistics on the traces of *seeds*, and the seeds whose traces are rejected."""
+    """Record a trace for each of *seeds*, and validate it against the TLA+ specification.
+
+    Return statistics on the traces, and the seeds whose traces were rejected.
+    """
     traces = [rewritten(seed) for seed in seeds]
     total = sum((one.tally for one in traces), Tally())
     with Checker() as checker:

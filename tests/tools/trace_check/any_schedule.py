@@ -1,6 +1,6 @@
-"""Records traces of the schedules that Hypothesis generates.
+"""Records traces of the event sequences that Hypothesis generates.
 
-A simulated cluster mostly behaves like a real one. These schedules are more extreme: power fails
+A simulated cluster mostly behaves like a real one. These sequences are more extreme: power fails
 between two effects of a step, and old messages are delivered repeatedly.
 """
 
@@ -55,14 +55,14 @@ class TracedSchedule(AnySize):
         self.cluster = TracedCluster(size, spares=spares, limits=limits, check_steps=False)
 
     def finish(self) -> None:
-        """Heal, and keep the trace."""
+        """Heal the cluster, and save the trace of this run."""
         super().finish()
         assert isinstance(self.cluster, TracedCluster)
         self.traces.append(self.cluster.lines.getvalue())
 
 
 def any_schedules(examples: int) -> list[Rewritten]:
-    """Generate *examples* runs with Hypothesis, and return their traces, split into pieces."""
+    """Run Hypothesis for the given number of examples, and return the traces, split into pieces."""
 
     class Kept(TracedSchedule):
         traces: ClassVar[list[str]] = []

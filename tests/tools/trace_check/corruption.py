@@ -81,7 +81,10 @@ def _recorded(seed: int, lines: int) -> list[Any]:
 
 
 def corrupted(steps: Sequence[Any], field: str, rng: Random) -> list[Any] | None:
-    """Change *field* in one of *steps*, and truncate the trace soon after. None if none has it."""
+    """Return a copy of the trace *steps* in which one value of *field* is changed.
+
+    The copy ends soon after the changed step. Return None if no step has that field.
+    """
     sites = [
         (place, way)
         for place, step in enumerate(steps)
@@ -102,7 +105,7 @@ def corrupted(steps: Sequence[Any], field: str, rng: Random) -> list[Any] | None
 
 
 def _sites(document: Any, path: Sequence[str]) -> Iterator[tuple[tuple[Any, ...], Any]]:
-    """Yield the keys and the value of each match of *path* in the JSON value *document*."""
+    """Find each value in a JSON document that matches *path*. Yield its location and the value."""
     if not path:
         yield (), document
         return

@@ -17,9 +17,10 @@ SECONDS = 300.0
 
 
 def notices(row: str, seconds: float = SECONDS) -> str | None:
-    """Return why the traces of a core with the bug *row* are rejected, or None if they are not.
+    """Plant a bug, and return why the specification rejects the resulting traces.
 
-    Raises CalledProcessError if the check could not run.
+    *row* is the bug's id. Return None if all traces are accepted. Raise CalledProcessError if the
+    check could not run.
     """
     command = [sys.executable, "-m", __name__, row]
     found = subprocess.run(command, capture_output=True, text=True, timeout=seconds, check=True)
@@ -27,7 +28,7 @@ def notices(row: str, seconds: float = SECONDS) -> str | None:
 
 
 def look(row: str) -> str | None:
-    """Do the work of `notices` in this process, which must not have imported the core."""
+    """Like `notices`, but run in this process, which must not have imported the core yet."""
     install(row, BUGS[row].patches)
     from huffleraft.spec import Checker, find_specification  # noqa: PLC0415
     from huffleraft.spec.traces import explain, follow  # noqa: PLC0415

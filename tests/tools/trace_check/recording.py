@@ -1,7 +1,7 @@
 """Records traces of the core simulator, in the same format as those of real processes.
 
-A trace is short, so it has more faults than an ordinary simulation: snapshots are frequent, disks
-are slow, and a leader that starts a membership change is soon cut off.
+A traced run is short, so it is given more faults than an ordinary simulation: snapshots are
+frequent, disks are slow, and a leader that starts a membership change is soon cut off.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ FAILURES = (AssertionError, LookupError, ValueError, RecursionError)
 
 
 class Enough(Exception):  # noqa: N818  # used for control flow, so no Error suffix
-    """Stops the simulation once the trace is long enough."""
+    """Raised to stop the simulation once the trace is long enough."""
 
 
 class Recording:
-    """Records the first *steps* steps of the simulation of *seed*."""
+    """Records the beginning of one simulation. *steps* is the number of steps to record."""
 
     def __init__(self, seed: int, steps: int) -> None:
         self.steps = steps
@@ -70,7 +70,10 @@ class Recording:
             Faults(self.cluster, self.timeline, self.dice)
 
     def run(self, *, planted: bool) -> str:
-        """Return the trace. With a *planted* bug, it ends at the first of `FAILURES`."""
+        """Run the simulation, and return its trace.
+
+        If *planted* is true, an exception listed in `FAILURES` ends the trace and is not raised.
+        """
         with suppress(Enough, *(FAILURES if planted else ())):
             self.timeline.run(self.cluster.conditions.lasts)
         return self.stream.getvalue()
@@ -85,19 +88,19 @@ class Recording:
 
 
 def record(seed: int, steps: int = STEPS, *, planted: bool = False) -> str:
-    """Return the trace of *seed*."""
+    """Run the simulation for *seed*, and return its trace."""
     return Recording(seed, steps).run(planted=planted)
 
 
 def rewritten(seed: int, *, planted: bool = False) -> Rewritten:
-    """Return the first piece of the trace of *seed*, in the input format of TLC."""
+    """Record a trace for *seed*, and return its first piece in the input format of TLC."""
     name = f"seed {seed}"
     lines = record(seed, planted=planted).splitlines()
     return next(rewrite(list(steps_of(lines, name)), name, MOST_LINES))
 
 
 def draw(dice: Random, scenario: bool) -> Conditions:
-    """Return random fault rates and delays: mild ones for a *scenario*, otherwise harsh ones."""
+    """Return random fault rates and delays: mild if *scenario* is true, and otherwise harsh."""
     founders = 3 if scenario else dice.choice([1, 2, 3, 3, 3, 4, 5])
     churns = not scenario and dice.random() < 0.7
     return Conditions(

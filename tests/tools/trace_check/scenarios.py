@@ -35,9 +35,10 @@ def deposed(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def parted(cluster: SimulatedCluster, leader: NodeId) -> None:
-    """A leader returns with a divergent log that is longer than the committed one.
+    """An isolated leader reconnects with a divergent log that is longer than the committed log.
 
-    Its successor has crashed by then, so one of the two remaining nodes needs the other's vote.
+    By then its successor has crashed, so neither of the two remaining nodes can be elected without
+    the other's vote.
     """
     cut_off(cluster, leader, OUTVOTED)
     write(cluster, leader, 4)
@@ -45,7 +46,7 @@ def parted(cluster: SimulatedCluster, leader: NodeId) -> None:
 
 
 def unplug_others_leader(cluster: SimulatedCluster, former: NodeId) -> None:
-    """Cut the power of every leader except the *former* one."""
+    """Cut the power of every leader other than the node *former*."""
     for node in cluster.running:
         if node != former and isinstance(cluster[node].role, Leader):
             cluster.fail_power(node)
@@ -117,7 +118,7 @@ def begin(cluster: SimulatedCluster, scenario: Scenario) -> None:
 
 
 def cut_off(cluster: SimulatedCluster, node: NodeId, milliseconds: int) -> None:
-    """Isolate *node* in both directions for a while."""
+    """Drop all messages to and from *node* for a while."""
     others = [other for other in cluster.nodes if other != node]
     links = {link for other in others for link in ((node, other), (other, node))}
     cluster.cut |= links

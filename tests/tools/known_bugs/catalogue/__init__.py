@@ -1,11 +1,12 @@
 """Every planted bug of the test programs, with the checks that must catch it.
 
 Each module of this package holds the bugs of one topic. A tool finds its own bugs with `select`.
-Nothing here imports a module that a bug changes, because the bug must be planted before that.
+Nothing here imports a module that a bug changes, because a bug must be planted before its module is
+imported.
 
-Bugs of the kill matrix have ids such as E03; a lowercase suffix marks a variant. The bugs of the
-chaos suite ship with it, in `jepsen_lite.targets.huffleraft.planted_bugs`, and
-`spec/mutants.toml` has those of the TLA+ specification.
+The bugs that `make mutants` runs have ids such as E03; a lowercase suffix marks a variant. Two
+other lists exist: `jepsen_lite.targets.huffleraft.planted_bugs` for jepsen-lite, and
+`spec/mutants.toml` for the TLA+ specification.
 """
 
 from importlib import import_module
@@ -27,7 +28,7 @@ BUGS = {bug.name: bug for bug in ALL}
 
 
 def select(kind: type[_Kind]) -> list[tuple[Bug, _Kind]]:
-    """Return every check of this *kind*, each with the bug that it must catch."""
+    """Return a (bug, check) pair for every check of type *kind* in the catalogue."""
     return [(bug, check) for bug in ALL for check in bug.checks if isinstance(check, kind)]
 
 

@@ -1,4 +1,4 @@
-"""Controls: harmless changes to the core. An invariant that flags one of them is wrong."""
+"""Controls: harmless changes to the core. Any invariant that they violate is too strict."""
 
 from tests.tools.known_bugs.bug import bug, core
 from tests.tools.known_bugs.checks import RuleTest, control

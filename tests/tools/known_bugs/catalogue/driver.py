@@ -1,4 +1,4 @@
-"""Bugs in `huffleraft.driver`: the embedder's obligations, snapshot transfers and the journal."""
+"""Bugs in `huffleraft.driver`, which does the I/O bookkeeping for programs that embed the core."""
 
 from tests.tools.known_bugs.bug import bug, patch
 from tests.tools.known_bugs.checks import promise

@@ -1,7 +1,8 @@
 """Bugs in client sessions (§6.3).
 
-Sessions belong to the state machine, so only clients can observe these bugs. Bug X06 also makes
-sessions expire early. The harmless change O4 does only that, to show that early expiry is safe.
+Sessions belong to the state machine, so only clients can observe these bugs. Besides its bug, the
+patch X06 makes sessions expire early. The harmless patch O4 only makes them expire early, which
+shows that early expiry alone is safe.
 """
 
 from huffleraft.playground.patching import Patch

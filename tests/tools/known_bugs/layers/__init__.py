@@ -1,7 +1,8 @@
 """The layers (kinds of test) that each planted bug is run against.
 
 Each layer is a module with a function `look(row, budget)`, which searches for a failure until the
-budget is spent. A layer must be imported after the bug is planted, so this module imports none.
+budget is spent. A layer must be imported after the bug is planted, so this module does not import
+any layer.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """One kind of test: its description, and the files that it depends on besides its module."""
+    """One kind of test: a description, and the source files that its results depend on."""
 
     about: str
     files: tuple[str, ...]

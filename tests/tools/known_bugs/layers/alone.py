@@ -1,4 +1,4 @@
-"""The simulator of a single state machine and its database, run on consecutive seeds."""
+"""Searches for a bug by simulating a single state machine and its database, seed after seed."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from itertools import count
 
 
 class Budget:
-    """A limit in CPU seconds, or in Raft steps, whose count is the same on every machine."""
+    """A limit on a search, in CPU seconds or in Raft steps. Steps do not depend on the machine."""
 
     def __init__(
         self, seconds: float = math.inf, steps: float = math.inf, first_seed: int | None = None
@@ -19,7 +19,7 @@ class Budget:
         self._began = time.process_time()
 
     def seeds(self, start: int) -> Iterator[int]:
-        """Yield the first seed, if there is one, and then all others from *start* on."""
+        """Yield `first_seed`, if it is set, and then every other seed from *start* upwards."""
         if self.first_seed is not None:
             yield self.first_seed
         yield from (seed for seed in count(start) if seed != self.first_seed)
@@ -29,9 +29,9 @@ class Budget:
         return time.process_time() - self._began
 
     def is_empty(self, steps: int) -> bool:
-        """Whether the budget is used up after *steps* steps."""
+        """Whether the budget is used up, given the number of steps taken so far."""
         return steps >= self.steps or self.spent() >= self.seconds
 
     def share(self, of: int) -> Budget:
-        """Split the remaining budget into *of* equal parts, and return one."""
+        """Return an equal share of the remaining budget. *of* is the number of shares."""
         return Budget(max(0.0, self.seconds - self.spent()) / of, self.steps / of)

@@ -13,7 +13,7 @@ from tests.tools.known_bugs.outcome import Outcome
 
 @invariant()
 def _nobody_halts(self: AnySchedule) -> None:
-    """Fail if a server has halted, because that means it has detected an error."""
+    """Fail if a server has halted, which a server does only when it detects an error."""
     require(not self.cluster.halted, "NobodyHalts", "{}", self.cluster.halted)
 
 

@@ -1,7 +1,7 @@
 """Searches for a bug by checking only the clients' history for linearizability.
 
-Half of the steps are simulations, and half are generated schedules. For a bug in reads, most are
-schedules with many reads.
+The work is split evenly between the core simulator and Hypothesis. For a bug in reads, most of it
+goes to Hypothesis runs with many reads.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from tests.tools.known_bugs.outcome import Outcome, Verdict, judge
 
 
 def _judged(self: AnySchedule) -> None:
-    """Heal the cluster if possible, and check the history."""
+    """Heal the cluster if possible, and check that the clients' history is linearizable."""
     leader = None
     if sys.exception() is None:
         with suppress(AssertionError):
@@ -39,7 +39,7 @@ _LOOKS_AT = {
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run until a history fails the check, or the budget is spent."""
+    """Run until a history is not linearizable, or the budget is spent."""
     steps = 0
     try:
         for by, taken in _noticed(row):
@@ -54,7 +54,10 @@ def look(row: str, budget: Budget) -> Outcome:
 
 
 def _noticed(row: str) -> Iterator[tuple[str | None, int]]:
-    """Alternate simulator and Hypothesis runs. Yield each one's violation and step count."""
+    """Alternate between simulator runs and Hypothesis runs.
+
+    For each run, yield the name of the violated check (or None) and the number of steps.
+    """
     family = MACHINES[FIRST.get(row[0], ("plain",))[0]]
     machines = cycle((family, family, MACHINES["any size"]))
     share = 5 if row.startswith("Q") else 1

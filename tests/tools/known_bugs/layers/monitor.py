@@ -1,4 +1,4 @@
-"""Searches for a bug with only the monitor, which compares each run with the proved protocol.
+"""Searches for a bug with only `tests.tools.monitor`, which checks runs against a model of Raft.
 
 Simulator runs and Hypothesis runs alternate. Only a `ProtocolViolation` counts as catching the bug:
 any other failed assertion merely ends its run.

@@ -1,4 +1,4 @@
-"""The simulator of whole nodes, run on consecutive seeds."""
+"""Searches for a bug by simulating complete nodes, seed after seed."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ class _Listener:
 
 
 def _one_of(error: BaseException) -> BaseException:
-    """Pick one of the failures that Hypothesis found, preferring a violation to a crash."""
+    """Pick one exception from a group that Hypothesis raised, preferring a failed assertion."""
     while isinstance(error, BaseExceptionGroup) and not isinstance(error, Flaky):
         error = (error.subgroup(AssertionError) or error).exceptions[0]
     return error
@@ -49,7 +49,7 @@ def look(row: str, budget: Budget) -> Outcome:
 
 
 def run_tests(chosen: list[str], budget: Budget) -> Outcome:
-    """Run the tests that the arguments *chosen* select, until one fails."""
+    """Run pytest with the arguments in *chosen*, and stop at the first failure."""
     listener = _Listener()
     arguments = ["-x", "-q", "--assert=plain", "-p", "no:cacheprovider"]
     code = pytest.main([*arguments, *chosen], plugins=[listener])

@@ -57,7 +57,7 @@ _SETTINGS = settings(
 
 
 def look(row: str, budget: Budget) -> Outcome:
-    """Run schedules until an invariant is violated, or a cluster does not recover."""
+    """Run generated event sequences until an invariant fails or a cluster does not recover."""
     return search(row, budget, {"check_steps": False})
 
 
@@ -72,7 +72,10 @@ def nobody_looks(self: AnySchedule) -> None:
 
 
 def machines_for(row: str) -> list[str]:
-    """Order the Hypothesis state machines, so that every second one targets the bug *row*."""
+    """Return the names of the Hypothesis state machines, in the order in which to run them.
+
+    Every second entry is a machine that specializes in the topic of the bug whose id is *row*.
+    """
     first = FIRST.get(row[0], ("plain",))
     return [
         name
@@ -82,7 +85,10 @@ def machines_for(row: str) -> list[str]:
 
 
 def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
-    """Run the Hypothesis state machines in turn, with the attributes in *looks_at* overridden."""
+    """Run the Hypothesis state machines in turn, until one fails or the budget is spent.
+
+    *looks_at* overrides class attributes of each machine, to switch checks on or off.
+    """
     steps, names = 0, machines_for(row)
     for turn in budget.seeds(0):
         found, taken = tell(MACHINES[names[turn % len(names)]], turn, looks_at)
@@ -97,7 +103,10 @@ def search(row: str, budget: Budget, looks_at: Mapping[str, object]) -> Outcome:
 def tell(
     base: type[AnySchedule], turn: int, looks_at: Mapping[str, object]
 ) -> tuple[Exception | None, int]:
-    """Run the Hypothesis state machine *base*. Return the exception, if any, and the step count."""
+    """Run a Hypothesis state machine of the class *base*, with *turn* as the seed.
+
+    Return the exception that it raised (or None) and the number of steps.
+    """
     made: list[AnySchedule] = []
 
     def counted(self: AnySchedule) -> None:

@@ -1,4 +1,4 @@
-"""The core simulator with its invariants, run on consecutive seeds."""
+"""Searches for a bug with the core simulator and its invariant checks, seed after seed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def look(row: str, budget: Budget) -> Outcome:
 
 
 def simulated(judge: Judge, seeds: Iterable[int]) -> Iterator[tuple[int, Finding | None, int]]:
-    """Simulate each of *seeds*, and yield the seed, what was found, and the number of steps."""
+    """Run one simulation per seed. Yield the seed, any violation, and the number of steps."""
     for seed in seeds:
         tally = Tally()
         found = run(seed, 0, judge, tally=tally)

@@ -1,4 +1,4 @@
-"""Searches for a bug by exploring small clusters exhaustively, the most relevant one first."""
+"""Searches for a bug by exploring every state of small cluster models, most relevant first."""
 
 from __future__ import annotations
 
