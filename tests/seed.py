@@ -10,7 +10,7 @@ SEED = int(os.environ.get("HUFFLERAFT_SEED") or secrets.randbits(32))
 
 @contextmanager
 def seed_on_failure(command: str) -> Iterator[None]:
-    """If the `with` block raises, note the seed and *command* on the exception, to reproduce it."""
+    """If the `with` block raises, add a note on how to rerun *command* with the same seed."""
     try:
         yield
     except BaseException as error:

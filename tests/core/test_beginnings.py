@@ -145,7 +145,7 @@ def test_3_4_a_new_leader_cancels_its_election_timer_and_starts_its_periodic_tim
     } <= set(effects)
 
 
-def test_entries_from_earlier_terms_count_against_a_leaders_limit_on_uncommitted_bytes() -> None:
+def test_entries_from_earlier_terms_count_against_the_limit_on_uncommitted_bytes() -> None:
     limits = Limits(uncommitted_bytes=10, command_bytes=5)
     server = leader("1:1", "2:1", "3:1", term=1, commit=2, limits=limits)
     assert server.log[3].size == 3
@@ -168,7 +168,7 @@ def test_3_6_1_a_candidate_that_lacks_a_committed_entry_is_denied_votes() -> Non
             assert sent(effects) == [RequestVoteResponse("n1", 3, vote_granted=False)], lacking
 
 
-def test_3_6_2_a_new_leaders_no_op_commits_the_entries_of_earlier_terms() -> None:
+def test_3_6_2_the_no_op_of_a_new_leader_commits_the_entries_of_earlier_terms() -> None:
     server = leader("1:1", "2:1", term=1)
 
     server, effects = receive(server, appended("2:1", 3, term=2))
@@ -198,7 +198,7 @@ def test_4_2_3_a_follower_still_knows_its_leader_after_leader_stickiness_expires
     assert (server.leader, server.is_sticky) == ("n2", False)
 
 
-def test_4_1_a_configuration_applies_from_its_append_until_it_is_truncated() -> None:
+def test_4_1_a_configuration_takes_effect_when_appended_and_is_undone_when_truncated() -> None:
     empty, _ = recover("n1", 1, Limits(), Vote(), None, at("0:0"), (), 0)
     assert (empty.configuration, may_campaign(empty)) == (NOBODY, False)
 

@@ -126,7 +126,7 @@ def test_4_2_3_a_server_ignores_vote_requests_for_a_while_after_a_restart() -> N
     assert receive(server, ask("9:2", term=3)) == (server, ())
 
 
-def test_4_2_3_learning_of_a_higher_term_does_not_end_a_followers_leader_stickiness() -> None:
+def test_4_2_3_learning_of_a_higher_term_does_not_end_leader_stickiness() -> None:
     server, _ = receive(follower("1:1", term=2), append("1:1", term=2))
 
     server, _ = receive(server, appended("1:1", 1, term=3))

@@ -95,7 +95,7 @@ def test_w15_a_canonicalized_server_still_ignores_a_read_index_from_before_its_r
             assert (ReadReady(9) in effects) is served, (boot, one.boot)
 
 
-def test_canonicalizing_a_leader_clears_its_disk_stall_marker_once_that_write_completes() -> None:
+def test_canonicalizing_a_leader_forgets_a_stalled_disk_write_that_has_completed() -> None:
     cluster = long_run()
     cluster.expire("n1", Timer.CHECK_QUORUM)
     witnessed: Server = cluster["n1"]

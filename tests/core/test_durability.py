@@ -261,7 +261,7 @@ def test_w15_a_read_waits_for_a_heartbeat_round_that_started_after_it_arrived() 
     assert ReadReady(2) in second
 
 
-def test_w15_a_read_waits_for_the_first_commit_of_the_leaders_own_term() -> None:
+def test_w15_a_read_waits_for_the_first_commit_of_the_current_term() -> None:
     server, _ = take(leader("1:1", "2:1", term=1), ReadRequested((1,)))
 
     server, confirmed = receive(server, refused("2:1", "1:1", term=2, round_=1))

@@ -205,7 +205,7 @@ def test_is_5_a_snapshot_of_already_committed_entries_is_not_installed() -> None
     assert sent(effects) == [InstallSnapshotResponse("n1", 1, 2)]
 
 
-def test_is_6_if_the_log_has_the_snapshots_last_entry_the_entries_after_it_are_kept() -> None:
+def test_is_6_a_log_that_matches_the_snapshot_keeps_its_later_entries() -> None:
     server = follower("1:1", "2:1", "3:1", "4:1", "5:1", commit=1)
 
     server, effects = receive(server, install("3:1", term=1))
@@ -427,9 +427,7 @@ def _elected(server: Server) -> Server:
     return durable(server)
 
 
-def test_5_1_a_leader_that_compacts_while_sending_a_snapshot_tries_an_append_before_another() -> (
-    None
-):
+def test_5_1_a_leader_that_compacts_again_tries_an_append_before_a_second_snapshot() -> None:
     server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
     server, _ = take(server, ClientRequested(((1, b"x"), (2, b"y"))))
     server, _ = receive(durable(server), appended("5:2", 7, term=2, source="n3"))

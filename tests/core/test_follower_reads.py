@@ -262,7 +262,7 @@ def test_w15_the_leader_keeps_only_the_latest_read_index_request_of_each_server(
     assert sent(effects, "n3") == [response(1, 2, source="n1", boot=2)]
 
 
-def test_w15_a_read_index_request_waits_for_the_first_commit_of_the_leaders_term() -> None:
+def test_w15_a_read_index_request_waits_for_the_first_commit_of_the_current_term() -> None:
     server, _ = receive(leader("1:1", "2:1", term=1), request(7, source="n3"))
 
     server, effects = receive(server, refused("2:1", "1:1", term=2, round_=1))

@@ -110,9 +110,7 @@ def test_3_5_a_rejection_without_a_conflict_hint_still_lowers_next_index() -> No
     assert after_refusal(Progress(next_index=4), refusal, log).next_index == 3
 
 
-def test_6_4_a_late_response_does_not_undo_a_peers_confirmation_of_a_newer_heartbeat_round() -> (
-    None
-):
+def test_6_4_a_late_response_does_not_undo_the_confirmation_of_a_newer_heartbeat_round() -> None:
     server, _ = receive(leader("1:1", term=1), appended("1:1", 2, term=2, round_=0))
     server, _ = take(server, ReadRequested((1,)))
     server, _ = receive(server, appended("2:2", 2, term=2, round_=1))

@@ -78,7 +78,7 @@ def test_6_4_1_a_leader_that_holds_a_lease_serves_reads_without_a_heartbeat_roun
     assert server == holding()
 
 
-def test_6_4_1_lease_reads_also_wait_for_the_first_commit_of_the_leaders_term() -> None:
+def test_6_4_1_lease_reads_also_wait_for_the_first_commit_of_the_current_term() -> None:
     server, _ = take(leader(term=1, limits=LEASES), reading(1))
     server, _ = receive(server, appended("1:1", 1, term=2, round_=1))
     assert lease(server) == Lease(1, held=True)

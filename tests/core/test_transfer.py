@@ -328,7 +328,7 @@ def test_3_10_a_transfer_that_expires_after_timeout_now_has_an_unknown_outcome()
     assert outcomes(effects, 2) == [Unknown(None)]
 
 
-def test_3_10_on_quorum_loss_a_transfers_outcome_is_unknown_only_if_timeout_now_was_sent() -> None:
+def test_3_10_losing_the_quorum_after_timeout_now_leaves_the_transfer_outcome_unknown() -> None:
     def deposed(server: Server) -> list[Outcome]:
         server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
         server, effects = take(server, TimerExpired(Timer.CHECK_QUORUM))
@@ -402,7 +402,7 @@ def test_3_10_a_leader_ignores_a_stale_timeout_now() -> None:
     assert receive(ready(), TimeoutNow("n2", 1)) == (ready(), ())
 
 
-def test_3_10_a_timeout_now_from_a_higher_term_starts_an_election_in_the_term_after_it() -> None:
+def test_3_10_a_timeout_now_from_a_higher_term_also_starts_an_election() -> None:
     server, effects = receive(following(), TimeoutNow("n3", 5))
 
     assert server.vote == Vote(6, "n1")

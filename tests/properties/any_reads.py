@@ -111,7 +111,7 @@ class AnyReads(AnySchedule):
 
     @rule(pick=NODE)
     def lease_expires(self, pick: int) -> None:
-        """A leader's lease timer expires."""
+        """The timer for a leader lease expires on one node."""
         self.cluster.expire(self.node(pick), Timer.LEASE)
 
     @rule(pick=NODE, to=NODE, start=NODE, length=st.integers(2, 5))
@@ -158,7 +158,7 @@ class AnyReads(AnySchedule):
         self.require_answers()
 
     def forget_leaders_of_the_past(self) -> None:
-        """Expire the election timer of each node with an outdated term, such as a removed member."""
+        """Expire the election timer of each node in an old term, such as a removed member."""
         newest = max(self.cluster[node].current_term for node in self.cluster.running)
         for node in self.cluster.running:
             if self.cluster[node].current_term < newest:

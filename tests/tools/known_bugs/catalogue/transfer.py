@@ -108,7 +108,7 @@ BUGS = (
         RuleTest("§3.10", "transfer", "3_10_a_transfer_fails"),
         core("roles", "    if not transfer.told:", "    if False:")),
     bug("any-step-down-counts-as-a-transfer",
-        RuleTest("§3.10", "transfer", "3_10_on_quorum_loss"),
+        RuleTest("§3.10", "transfer", "3_10_losing_the_quorum"),
         core("roles", "HandedOver(transfer.to) if deposed else Unknown(leader)",
              "HandedOver(transfer.to)")),
     bug("former-leader-never-answers-the-transfer",
