@@ -58,7 +58,8 @@ def _try_bug(row: str, results: Results, saved: Results) -> None:
 
     Requiring two ensures that the single-step invariants (`check_step`) are not the only defence.
     """
-    layers = sorted(SEARCHING, key=lambda layer: saved.seconds_to_kill(row, layer))
+    layers = [layer for layer in SEARCHING if layer in MATRIX[row].layers]
+    layers.sort(key=lambda layer: saved.seconds_to_kill(row, layer))
     for steps in STEPS_OF_A_BUG:
         for layer in layers:
             if not results.killed(row, layer):
