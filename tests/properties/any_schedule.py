@@ -4,7 +4,7 @@ Uniformly random steps rarely reach the states that break Raft. So each Hypothes
 of a scenario: a node campaigns or proposes, one side of a partition exchanges all its messages, a
 message is duplicated, or power fails partway through a step. An AppendEntries request carries one
 entry, as in raft.tla, because large batches hide bugs in committing entries of earlier terms
-(§3.6.2). `AnyScheduleOfBatches` uses batches of three, to test batches that are not full.
+(§3.6.2). `AnyScheduleOfBatches` allows up to three entries, so some batches are not full.
 
 The machine checks every step (`check_step` and the monitor), every state (`check_cluster`), and
 every read against the writes acknowledged before it. At the end, the healed cluster must make

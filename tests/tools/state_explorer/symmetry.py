@@ -1,8 +1,8 @@
 """Symmetry reduction: states that differ only in the names of their nodes count as one.
 
 Raft uses names only to distinguish nodes, so such states have the same successors, up to renaming.
-The world must also treat all nodes equally: any node may campaign, no requested configuration names
-a node, and either all disks are slow or none is.
+The explored model must also treat all nodes equally: any node may campaign, no membership change
+singles out a node, and either all disks are slow or none is.
 """
 
 from __future__ import annotations

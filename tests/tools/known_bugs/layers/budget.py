@@ -19,7 +19,7 @@ class Budget:
         self._began = time.process_time()
 
     def seeds(self, start: int) -> Iterator[int]:
-        """Yield `first_seed`, if it is set, and then every other seed from *start* upwards."""
+        """Yield `first_seed`, if it is set, and then the remaining seeds from *start* upwards."""
         if self.first_seed is not None:
             yield self.first_seed
         yield from (seed for seed in count(start) if seed != self.first_seed)
