@@ -23,9 +23,9 @@ from jepsen_lite.report.summary import summarize_run
 from jepsen_lite.run import Run
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.shipped import SHIPPED
 from jepsen_lite.support import folders
 from jepsen_lite.target import Target, defines, options_of
-from jepsen_lite.targets import SHIPPED
 from jepsen_lite.user_code.hooks import is_raised_by_target, mistake
 from jepsen_lite.user_code.loading import class_named, construct, name_of_class
 from jepsen_lite.user_code.spelling import misspelled_members

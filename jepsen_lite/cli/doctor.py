@@ -15,7 +15,7 @@ def doctor() -> int:
 
     from jepsen_lite import doctor as trials  # noqa: PLC0415
     from jepsen_lite.networks import NETWORKS  # noqa: PLC0415
-    from jepsen_lite.targets import SHIPPED  # noqa: PLC0415
+    from jepsen_lite.shipped import SHIPPED  # noqa: PLC0415
 
     print("Faults")
     problem = trials.try_signals()

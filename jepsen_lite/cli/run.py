@@ -12,7 +12,7 @@ import typer
 
 from jepsen_lite.cli.exits import UsageError
 from jepsen_lite.errors import TargetError
-from jepsen_lite.targets import SHIPPED
+from jepsen_lite.shipped import SHIPPED
 
 if TYPE_CHECKING:
     from rich.console import Console

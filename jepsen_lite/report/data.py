@@ -45,7 +45,7 @@ class Additions:
     """The facts that a shipped target adds to its reports, from files that only it can read.
 
     A target provides them with a function `(run_folder, settings) -> Additions`, which
-    `jepsen_lite.targets.REPORT_ADDITIONS` names.
+    `jepsen_lite.shipped.REPORT_ADDITIONS` names.
     """
 
     lifetimes: Mapping[str, tuple[int, int]] = field(default_factory=dict)

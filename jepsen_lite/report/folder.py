@@ -27,8 +27,8 @@ from jepsen_lite.report.data import (
 )
 from jepsen_lite.report.results import RunResults
 from jepsen_lite.report.wording import describe_exit
+from jepsen_lite.shipped import REPORT_ADDITIONS
 from jepsen_lite.support.jsonl import read_lines
-from jepsen_lite.targets import REPORT_ADDITIONS
 
 _DEFAULTS: Final = {"target": "huffleraft", "model": "kv"}
 """The settings that `run.toml` may lack. Older versions could test only huffleraft's own keys."""

@@ -17,7 +17,7 @@ from jepsen_lite.checkers.registry import bind, check_history, checker_named, mo
 from jepsen_lite.history import MalformedHistory, read_history
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.plan import read_settings
-from jepsen_lite.targets import OWN_CHECKS
+from jepsen_lite.shipped import OWN_CHECKS
 from jepsen_lite.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.verdicts import evidence
 from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, TargetEnd

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from jepsen_lite import Target, TargetError, doctor, targets
+from jepsen_lite import Target, TargetError, doctor
 from jepsen_lite.cli import main
 from jepsen_lite.networks import NodeNetwork
 
@@ -27,7 +27,7 @@ class Missing(Target):
 @pytest.mark.deep
 def test_doctor_tries_faults_and_targets(monkeypatch, capsys):
     shipped = {"missing": f"{__name__}:Missing", "installed": f"{__name__}:Installed"}
-    monkeypatch.setattr(targets, "SHIPPED", shipped)
+    monkeypatch.setattr("jepsen_lite.shipped.SHIPPED", shipped)
     monkeypatch.setattr("jepsen_lite.launch.SHIPPED", shipped)
     monkeypatch.setattr("gc.set_threshold", lambda _: None)
     with pytest.raises(SystemExit) as ending:
