@@ -31,6 +31,7 @@ def test_every_rule_has_code_that_cites_it_a_test_and_any_required_planted_bug(r
     assert found(rule).gaps() == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
 def test_a_missing_citation_is_reported(rule: Rule) -> None:
     id_ = re.compile(rf"(?<![\w.]){re.escape(rule.id)}(?![\w])")
@@ -41,6 +42,7 @@ def test_a_missing_citation_is_reported(rule: Rule) -> None:
     assert f"{rule.id} has no function that cites it" in found(rule, product=product).gaps()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
 def test_a_missing_test_is_reported(rule: Rule) -> None:
     tests = {file: text.replace(rule.test_prefix, "test_of_") for file, text in TESTS.items()}

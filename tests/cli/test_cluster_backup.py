@@ -104,6 +104,7 @@ def test_a_place_that_cannot_be_written_is_told(shell: Shell, tmp_path: Path) ->
     assert "No such file or directory" in told
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sent, code", [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_a_signal_leaves_nothing(tmp_path: Path, sent: signal.Signals, code: int) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:

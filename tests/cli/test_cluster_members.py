@@ -212,6 +212,7 @@ def test_an_attempt_that_the_deadline_cuts_short_does_not_hide_the_learner(
     assert "n2 is still catching up as a learner" in told
 
 
+@pytest.mark.long
 def test_a_change_in_doubt_is_told_from_one_without_effect(shell: Shell) -> None:
     shell.server.store.instead = errors.OutcomeUnknown("it was not done in time")
     told = shell.sentence("remove", "n1", "--timeout", "1", code=cluster_members.UNFINISHED)

@@ -87,6 +87,7 @@ def test_options_that_cannot_work_together_are_told(
     assert not data_dir.exists()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "typed,meant",
     [

@@ -226,6 +226,7 @@ def test_one_endpoint_that_answers_is_enough(shell: Shell) -> None:
     shell.run("put", "through", "1", "--endpoints", f"{gone},{shell.endpoints}")
 
 
+@pytest.mark.long
 def test_a_node_that_takes_the_write_and_never_answers_leaves_it_in_doubt() -> None:
     """It lets a session begin, and hangs up on every write."""
     with half_deaf_node() as address:
@@ -259,6 +260,7 @@ def half_deaf_node() -> Iterator[str]:
             thread.join()
 
 
+@pytest.mark.long
 def test_the_help_of_each_command_ends_with_the_exit_codes() -> None:
     for verb in ("get", "put", "delete", "cas", "list"):
         told = [line.strip() for line in Shell("").run(verb, "--help").decode().splitlines()]

@@ -99,6 +99,7 @@ async def test_a_new_certificate_is_shown_and_a_request_under_way_is_not_lost(
                 await checkpoint()
 
 
+@pytest.mark.long
 async def test_what_cannot_be_used_leaves_the_certificate_as_it_was(
     server: Server, tmp_path: Path, connect: Connect, caplog: pytest.LogCaptureFixture
 ) -> None:

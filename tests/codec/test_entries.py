@@ -15,6 +15,7 @@ from huffleraft.errors import FrameInvalid
 from tests.codec.strategies import batches
 
 
+@pytest.mark.slow
 @given(batches(7, 1, NUMBER_MAX))
 def test_a_batch_survives_packing(entries: tuple[Entry, ...]) -> None:
     assert unpack_entries(7, pack_entries(entries)) == entries

@@ -17,6 +17,7 @@ def simulate(directory, host, seed, actions):
     return check(directory)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("host", HOSTS)
 def test_a_correct_host_conforms(tmp_path, host):
     report = simulate(tmp_path, host, seed=3, actions=10)

@@ -190,6 +190,7 @@ FAULTS = [
 QUICK = {"reply first", "written early", "no cancel", "other timing", "same boot", "ignores halt"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "obligations, host, fault, scenario, words",
     [

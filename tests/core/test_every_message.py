@@ -303,6 +303,7 @@ def test_every_message_is_handled_in_every_role(role: type[Role], relation: int)
             recovered(new, new.last_applied)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
 def test_every_event_other_than_a_message_is_handled_in_every_role(role: type[Role]) -> None:
     make: Callable[[], list[Server]] = SERVERS[role]

@@ -124,6 +124,7 @@ async def test_after_a_sweep_an_idle_client_is_looked_for_anew(
                     pass
 
 
+@pytest.mark.long
 async def test_many_clients_at_once_are_answered() -> None:
     answers: list[bytes] = []
     async with open_server() as server, anyio.create_task_group() as crowd:

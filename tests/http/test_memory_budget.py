@@ -170,7 +170,7 @@ async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
             assert b"overloaded" in await response(patient)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 async def test_slow_clients_keep_nobody_waiting_and_are_answered(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

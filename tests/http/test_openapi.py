@@ -22,7 +22,7 @@ def filled(path: str) -> str:
     return path.replace("{key}", "a").replace("{id}", "n1").replace("{lease}", "7")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_page_is_valid() -> None:
     assert not [str(error) for error in OpenAPIV31SpecValidator(DOCUMENT).iter_errors()]
 

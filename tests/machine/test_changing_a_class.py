@@ -166,6 +166,7 @@ ALLOWED = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", ALLOWED)
 async def test_a_change_is_rolled_out_node_by_node(case: str) -> None:
     source, *edits = ALLOWED[case]

@@ -60,6 +60,7 @@ SENTENCES = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("script, bug, expected", SENTENCES, ids=range(len(SENTENCES)))
 def test_the_sentence_gives_the_reason(script, bug, expected):
     assert expected in last(script, bug)["sentence"]

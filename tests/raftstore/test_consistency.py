@@ -173,6 +173,7 @@ async def test_a_read_that_lost_its_leader_is_answered_under_the_next_one() -> N
 # Under a lease.
 
 
+@pytest.mark.long
 async def test_a_lease_read_needs_nobody_while_the_lease_holds_and_is_not_served_after() -> None:
     hub = MemoryHub()
     async with stores(None, hub=hub, settings=LEASING) as cluster:

@@ -148,6 +148,7 @@ async def test_a_peer_that_falls_silent_is_given_up_and_served_later() -> None:
         await lagging.caught_up()
 
 
+@pytest.mark.long
 async def test_two_peers_receive_one_copy_at_once() -> None:
     async with lagging_cluster(count=5, down=2) as lagging:
         await lagging.cluster.open(lagging.down[0])

@@ -23,6 +23,7 @@ def root(request: pytest.FixtureRequest, tmp_path: Path) -> Path | None:
     return tmp_path if request.param == "sockets" else None
 
 
+@pytest.mark.long
 async def test_a_node_that_was_down_catches_up_by_one_install(root: Path | None) -> None:
     async with stores(root, settings=SMALL) as cluster:
         down = (await cluster.followers())[0].node_id

@@ -134,6 +134,7 @@ steps = st.one_of(
 )
 
 
+@pytest.mark.long
 @settings(max_examples=settings().max_examples // 3)
 @given(st.lists(steps, min_size=15, max_size=30))
 def test_every_read_agrees_with_the_store_in_memory(all_steps):

@@ -37,6 +37,7 @@ async def large(path: Path) -> SqliteStore:
     return store
 
 
+@pytest.mark.long
 async def test_a_store_at_rest_gives_back_what_was_deleted(tmp_path: Path) -> None:
     store = await large(tmp_path)
     await store.write((CUT,))

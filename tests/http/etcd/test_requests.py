@@ -38,6 +38,7 @@ async def test_numbers_are_signed_64_bit_integers_and_base64_may_have_line_break
         assert (await ask("lease/timetolive", ID=0))["TTL"] == "-1"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", [4, 5])
 async def test_a_range_has_the_same_result_inside_a_transaction(tmp_path: Path, level: int) -> None:
     rng, drawn = Random(SEED), Drawn(SEED)

@@ -207,6 +207,7 @@ def test_a_correct_system_passes(name, seed):
     assert result.valid is Verdict.TRUE, result.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name, method, replacement, kind",
     [

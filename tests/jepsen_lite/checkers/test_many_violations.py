@@ -3,6 +3,8 @@
 import cProfile
 import pstats
 
+import pytest
+
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.verdict import Verdict
@@ -27,5 +29,6 @@ def function_calls(keys):
     return pstats.Stats(profile).total_calls
 
 
+@pytest.mark.slow
 def test_the_work_grows_no_faster_than_the_number_of_keys():
     assert function_calls(400) < 11 * function_calls(40)

@@ -63,6 +63,7 @@ def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> N
     assert list(islice(Budget(first_seed=3).seeds(1), 4)) == [3, 1, 2, 4]
 
 
+@pytest.mark.long
 def test_the_remaining_kinds_of_test_are_skipped_once_enough_have_caught_a_bug() -> None:
     results, layers = Results(), ["simulation", "worlds", "history"]
 

@@ -33,6 +33,7 @@ DISTINCT = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name",
     [
