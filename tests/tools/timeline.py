@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import heapq
 import itertools
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import TypeAlias
 
@@ -41,7 +42,7 @@ class Timeline:
         self.now = max(self.now, until)
 
 
-class Network(Timeline):
+class Network(Timeline, ABC):
     """A timeline on which hosts exchange packets.
 
     If the attribute ``isolated`` names a host, all packets to or from that host are dropped. A
@@ -62,14 +63,14 @@ class Network(Timeline):
         for _ in range(self.copies()):
             self.after(self.delay(), arrive)
 
+    @abstractmethod
     def copies(self) -> int:
         """Return how many times the next packet arrives."""
-        raise NotImplementedError
 
+    @abstractmethod
     def delay(self) -> float:
         """Return how many seconds the next packet takes."""
-        raise NotImplementedError
 
+    @abstractmethod
     def deliver(self, target: str, data: bytes) -> None:
         """Pass *data* to the host *target*, if it is running."""
-        raise NotImplementedError
