@@ -1,4 +1,4 @@
-"""Who calls by TLS: told by the first message of real clients, however it is cut."""
+"""The proxy identifies a TLS client by its first message, however that message is split."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from jepsen_lite.targets.huffleraft.proxy.caller import identify_caller
 
 
 def client_hello(host: str | None, version: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3) -> bytes:
-    """What a client sends first that wants *host*."""
+    """Return the first bytes that a client sends to *host*."""
     context = ssl.create_default_context()
     context.maximum_version = version
     context.set_alpn_protocols(["h2", "http/1.1"])
