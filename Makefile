@@ -23,6 +23,7 @@ LAYER ?= all
 TIER ?= all
 COUNT ?= 300
 PART ?= core
+SIMULATORS ?= core hosts nodes
 QUICK ?=
 TRACES ?= 2000
 FRAMES ?= 100000
@@ -53,7 +54,7 @@ OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMB
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss checker properties coverage mutation schedules simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets detection embeddings site playground wheel newest lowest bench clean
 
 # The targets that `make help` lists first.
 EVERYDAY := quick test format chaos site
@@ -150,6 +151,11 @@ simulation: with-test ## run the simulators of the core, of nodes and of clients
 	$(BIN)/python -m tests.tools.node_simulator --alone --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 	$(BIN)/python -m tests.tools.node_simulator --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 	$(BIN)/python -m tests.tools.client_simulator --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
+
+progress: with-test ## check that a connected quorum makes progress while all other faults stay (SIMULATORS=, SEED=, COUNT= runs of each)
+	@status=0; for simulator in $(SIMULATORS); do \
+		$(BIN)/python -m tests.tools.progress --simulator $$simulator --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS) || status=1; \
+	done; exit $$status
 
 worlds: with-test ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)
 	$(BIN)/python -m tests.tools.state_explorer --world $(WORLD) --bound $(BOUND) $(ARGS)

@@ -1,0 +1,1 @@
+"""The command that runs the progress check of any of the three simulators."""
