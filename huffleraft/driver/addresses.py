@@ -56,8 +56,3 @@ class Addresses:
         if heard is None or heard == configured:
             return () if configured is None else (configured,)
         return (heard,) if configured is None else (configured, heard)
-
-    def find(self, peer: NodeId, leader: NodeId | None) -> str | None:
-        """Return the likelier address of *peer*, or None if it is unknown."""
-        heard, configured = self._heard.get(peer), self._configured.get(peer)
-        return heard if heard and (peer == leader or configured is None) else configured

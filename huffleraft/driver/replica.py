@@ -71,6 +71,8 @@ class Replica:
     - *members* maps the ids of a new cluster's voters to their addresses. Omit it for a server that
       will be added to a running cluster. It is ignored unless *journal* is empty.
     - *cluster* names the cluster. Packets and journals with another name are refused.
+    - *address* is where this server listens. Its packets ask for replies there, so that its peers
+      find it after a move. By default it is the server's address in the configuration.
 
     The other arguments are those of `Driver`. Raises DecodeError if the journal is damaged. A
     replica is not thread-safe, so call it from one thread, or hold one lock around every call.
@@ -84,12 +86,14 @@ class Replica:
         *,
         members: Mapping[NodeId, str] | None = None,
         cluster: str = "",
+        address: str = "",
         last_applied: LogIndex = 0,
         timing: Timing | None = None,
         limits: Limits | None = None,
         uniform: Uniform = random.uniform,
         observer: Observer | None = None,
     ) -> None:
+        check_text(address)
         if journal:
             disk = decode_journal(journal)
         else:
@@ -114,7 +118,7 @@ class Replica:
         self._is_boot_durable = False
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._refs = itertools.count(1)
-        self._addresses = Addresses(node_id)
+        self._addresses = Addresses(node_id, address)
         self._outgoing: deque[tuple[str, bytes]] = deque()
         self._results: deque[Result | LogIndex] = deque()
         self._has_yielded_halt = False
@@ -336,7 +340,7 @@ class Replica:
                     if is_running:
                         self._snapshots.start_upload(effect.to, effect.message, now)
                 case core.ConfigurationChanged():
-                    self._addresses.configure(effect)
+                    self._addresses.configure(effect, self.server.membership.index)
                 case _:
                     assert_never(effect)
         self._collect_results()
@@ -362,8 +366,7 @@ class Replica:
                 self._results.append(result)
 
     def _send(self, to: NodeId, body: Body) -> None:
-        address = self._addresses.find(to, self.server.leader)
         # No peer may see a boot number before it is durable (O6).
-        if address is not None and self._is_boot_durable:
-            packet = Packet(self._cluster, to, self._addresses.own, body)
-            self._outgoing.append((address, encode_packet(packet)))
+        if self._is_boot_durable and (addresses := self._addresses.of(to)):
+            data = encode_packet(Packet(self._cluster, to, self._addresses.own, body))
+            self._outgoing.extend((address, data) for address in addresses)
