@@ -5,6 +5,7 @@ The checks use only what a host can see: the bytes in its journal and packets, a
 
 from collections import Counter
 from functools import lru_cache
+from math import inf
 from random import Random
 
 from huffleraft import core
@@ -26,10 +27,13 @@ class Host:
         self.world, self.name = world, name
         self.journal, self.replica, self.write = b"", None, None
         self.boots_seen = set()
+        self.address, self.knows_address = f"{name}.example", False
+        self.has_lost_data = False
+        self.sync_time, self.disk_speed, self.latency = 0, inf, 0
 
     def start(self):
         world = self.world
-        self.state, self.pending, self.has_sent = [], {}, False
+        self.state, self.pending, self.answers, self.has_sent = [], {}, {}, False
         try:
             if self.journal:
                 read_disk(self.journal)
@@ -39,11 +43,12 @@ class Host:
             self.name,
             self.journal,
             world.now,
-            members=INITIAL if self.name in INITIAL else None,
+            members=world.initial if self.name in world.initial else None,
+            address=self.address if self.knows_address else "",
             limits=world.limits,
             uniform=world.rng.uniform,
         )
-        self.alarm = None
+        self.alarm, self.snapshot_at, self.restores = None, 0, 0
         self.pump()
 
     def crash(self):
@@ -56,13 +61,28 @@ class Host:
             self.world.reached["a torn write"] += 1
         self.replica = self.write = None
 
+    def move(self, *, knows_address):
+        """Restart at a new address, which the host may or may not pass to its replica."""
+        world = self.world
+        self.crash()
+        del world.listeners[self.address]
+        world.former[self.address] = self.name
+        self.address = f"{self.name}.{next(world.order)}.example"
+        self.knows_address = knows_address
+        world.listeners[self.address] = self.name
+        world.reached["a move"] += 1
+        self.start()
+
+    def disk_time(self, size):
+        return self.world.delay_of(self.name) + self.sync_time + size / self.disk_speed
+
     def later(self, delay, action):
         replica = self.replica
         self.world.after(delay, lambda: self.replica is replica and (action(), self.pump()))
 
     def finish_write(self):
         write, world = self.write, self.world
-        if world.is_faulty and world.rng.random() < 0.004:
+        if world.has_faults(self.name) and world.rng.random() < 0.004:
             self.replica.write_failed("the disk failed", world.now)
             return
         self.journal = write.data if write.replaces else self.journal + write.data
@@ -72,23 +92,30 @@ class Host:
     def take_snapshot(self):
         # The separator varies, so that a mix of the chunks of two snapshots is noticed.
         separator = b" " * (int(self.name[1:]) + len(self.state) % 3)
-        self.replica.take_snapshot(separator.join(self.state), self.world.now)
+        data = separator.join(self.state).ljust(self.world.snapshot_size)
+        self.snapshot_at = self.replica.applied
+        self.replica.take_snapshot(data, self.world.now)
         self.pump()
 
     def request(self, ref, what):
         assert ref not in self.pending
         self.pending[ref] = what
         self.pump()
+        return ref
 
     def pump(self):
         world, replica = self.world, self.replica
+        if not world.furthest or replica.server.commit_index > world.furthest.commit_index:
+            world.furthest = replica.server
         if write := replica.next_write():
             assert self.write is None, "O2: two writes are in flight"
             self.write = write
-            self.later(world.delay(), self.finish_write)
+            self.later(self.disk_time(len(write.data)), self.finish_write)
         for address, data in replica.outgoing():
-            self.check_packet(decode_packet(data).body)
-            world.send(self.name, address.removesuffix(".example"), data)
+            if world.checks_packets:
+                self.check_packet(decode_packet(data).body)
+            if address in world.listeners:
+                world.send(self.name, world.listeners[address], data)
         for result in replica.results():
             self.carry_out(result)
         if self.replica and replica.deadline != self.alarm:
@@ -122,43 +149,73 @@ class Host:
                 assert ref is None or self.pending[ref] == command
                 world.check_state(self.state)
             case RestoreState(data, index):
-                self.state = data.split()
+                self.state, self.snapshot_at = data.split(), index
+                self.restores += 1
                 included = [one for one in world.history if world.indexes[one] <= index]
                 assert self.state == included, "a snapshot has the wrong data"
                 world.check_state(self.state)
             case core.ReadReady(ref):
                 assert len(self.state) >= self.pending.pop(ref), "a stale read"
+                self.answers[ref] = world.now, result
             case core.Reply(ref, outcome):
                 command = self.pending.pop(ref)
+                self.answers[ref] = world.now, outcome
                 if isinstance(command, bytes) and isinstance(outcome, core.Committed):
                     assert command in self.state, "O1: a reply came before its command was applied"
                     world.acknowledged = max(world.acknowledged, self.state.index(command) + 1)
                 elif isinstance(command, bytes) and isinstance(outcome, core.Rejected):
                     world.rejected.add(command)
             case core.Halt(reason):
-                assert reason == "the disk failed"
+                is_loss = self.has_lost_data and "lost entries" in reason
+                assert is_loss or reason == "the disk failed", f"{self.name} halted: {reason}"
                 assert not self.pending, "a request was never answered"
                 self.crash()
 
 
 class World(Network):
-    """Three initial members and two servers that may join, under seeded faults."""
+    """Five hosts under seeded faults. Those that are not among the *initial* members may join."""
 
-    def __init__(self, seed, *, is_faulty=True, limits=LIMITS):
+    def __init__(self, seed, *, is_faulty=True, limits=LIMITS, initial=INITIAL):
         super().__init__()
         self.rng, self.is_faulty, self.limits = Random(seed), is_faulty, limits
         self.history, self.acknowledged, self.rejected = [], 0, set()
-        self.reached, self.indexes = Counter(), {}
+        self.reached, self.indexes, self.initial = Counter(), {}, initial
+        self.furthest = None  # the state of the server that has had the highest commit index
         self.hosts = {f"n{number}": Host(self, f"n{number}") for number in range(1, 6)}
+        self.listeners = {host.address: name for name, host in self.hosts.items()}
+        self.former = {}  # the addresses that hosts have left
+        self.cuts = set()  # (source, target)
+        self.healed = set()  # the hosts whose disks and mutual links are free of faults
+        self.bandwidth, self.busy_until = inf, {}
+        self.snapshot_size, self.checks_packets = 0, True
         for host in self.hosts.values():
             host.start()
+
+    def has_faults(self, *names):
+        return self.is_faulty and not self.healed.issuperset(names)
 
     def delay(self):
         is_slow = self.is_faulty and self.rng.random() < 0.05
         return self.rng.uniform(0, 0.8 if is_slow else 0.01)
 
+    def delay_of(self, *names):
+        return 0.002 if self.healed.issuperset(names) else self.delay()
+
     def copies(self):
         return self.rng.choice([0, 2, *[1] * 10]) if self.is_faulty else 1
+
+    def send(self, source, target, data):
+        """Queue a packet on its link. A link between healed hosts keeps its packets in order."""
+        if (link := (source, target)) in self.cuts:
+            return
+        sent = max(self.now, self.busy_until.get(link, 0)) + len(data) / self.bandwidth
+        self.busy_until[link] = sent
+        wait = sent - self.now + self.hosts[source].latency + self.hosts[target].latency
+        for _ in range(self.copies() if self.has_faults(*link) else 1):
+            self.after(
+                wait + self.delay_of(*link),
+                lambda: self.isolated in link or self.deliver(target, data),
+            )
 
     def deliver(self, target, data):
         if (host := self.hosts[target]).replica:
@@ -177,7 +234,19 @@ class World(Network):
 
     def propose(self, host, size=0):
         command = (b"c%d" % next(self.order)).ljust(size, b".")
-        host.request(host.replica.propose(command, self.now), command)
+        return host.request(host.replica.propose(command, self.now), command)
+
+    def read(self, host, *, lease=False):
+        return host.request(host.replica.read(self.now, lease=lease), self.acknowledged)
+
+    def change_members(self, leader, voters, learners):
+        """Request these members, at their present addresses."""
+        voters, learners = (
+            {name: self.hosts[name].address for name in sorted(names)}
+            for names in (voters, learners)
+        )
+        ref = leader.replica.change_members(voters, self.now, learners=learners)
+        return leader.request(ref, "members")
 
     def act(self):
         """Make one random request or cause one random fault."""
@@ -187,33 +256,42 @@ class World(Network):
             host.start()
             return
         leader, roll = self.leader() or host, rng.random()
-        if roll < 0.5:
+        members = leader.replica.server.configuration
+        if roll < 0.45:
             self.propose(rng.choice([host, leader, leader]))
-        elif roll < 0.7:
-            host.request(host.replica.read(now, lease=roll < 0.6), self.acknowledged)
-        elif roll < 0.83:
+        elif roll < 0.63:
+            self.read(host, lease=roll < 0.54)
+        elif roll < 0.75:
             host.take_snapshot()
-        elif roll < 0.92:
-            members = leader.replica.server.configuration
+        elif roll < 0.86:
             voters, learners = set(members.voters), set(members.learners) ^ {host.name}
             voters ^= {host.name} if host.name in members.members else set()
-            addresses = [{one: f"{one}.example" for one in ids} for ids in (voters, learners)]
-            ref = leader.replica.change_members(addresses[0], now, learners=addresses[1])
-            leader.request(ref, "members")
-        elif roll < 0.94:
+            self.change_members(leader, voters, learners)
+        elif roll < 0.88:
             leader.request(leader.replica.transfer_leadership(None, now), "transfer")
-        elif roll < 0.97:
+        elif roll < 0.91:
             host.crash()
-        else:
+        elif roll < 0.93:
+            host.move(knows_address=rng.random() < 0.5)
+            self.change_members(leader, members.voters, members.learners)
+        elif roll < 0.95:
             self.isolated = rng.choice([None, host.name, leader.name])
+        elif roll < 0.98:
+            others = rng.sample(sorted(self.hosts), rng.choice([0, 1, 2, 5]))
+            links = [(rng.choice([host, leader]).name, other) for other in others]
+            self.cuts = {link[:: 1 if roll < 0.965 else -1] for link in links}
+        else:
+            host.sync_time = 0 if host.sync_time else rng.choice([0.05, 0.3, 1, 3])
 
     def heal(self):
         """End the faults, and check that every member catches up and answers every request."""
-        self.is_faulty, self.isolated = False, None
+        self.is_faulty, self.isolated, self.cuts = False, None, set()
+        self.listeners |= self.former
         for host in self.hosts.values():
+            host.sync_time = 0
             if host.replica is None:
                 host.start()
-        self.run(8)
+        self.run(10)
         before = len(self.history)
         self.propose(leader := self.leader())
         self.run(2)

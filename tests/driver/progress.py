@@ -1,0 +1,348 @@
+"""The progress check for `Replica`: heal only a quorum, and leave every other fault in place.
+
+docs/verification/progress.md states the conditions and the bounds.
+"""
+
+from collections import deque
+from dataclasses import replace
+from random import Random
+
+from huffleraft import core
+from tests.driver.hosts import World, read_disk
+
+SITUATIONS = (
+    "joint configuration",
+    "snapshot transfer",
+    "one-way cut",
+    "slow disk",
+    "move",
+    "move that no configuration has",
+    "leader outside the quorum",
+    "lost read request",
+    "lost entries",
+    "large snapshot",
+)
+
+# The bounds, in seconds. The timeouts are the defaults, so the longest election timeout is 1.2.
+RECOVERY = 15
+RESPONSE = 1
+
+BANDWIDTH = 40_000  # bytes per second, for each direction of each link
+DISK_SPEED = 1_000_000
+SNAPSHOT_SIZE = 2 * BANDWIDTH  # so the leader takes the next snapshot while it sends this one
+LARGE_SNAPSHOT_SIZE = 3 * DISK_SPEED
+SNAPSHOT_EVERY = 12  # entries
+STEP = 0.1  # seconds between two writes
+LIMITS = core.Limits(
+    trailing_entries=8,
+    entries_per_append=8,
+    bytes_per_append=4000,
+    appends_in_flight=4,
+    promotion_lag=5,
+)
+
+
+class Run:
+    """One run. Each stage raises AssertionError if the healed hosts miss a bound."""
+
+    def __init__(self, seed):
+        rng = Random(f"progress {seed}")
+        initial = {f"n{one + 1}": f"n{one + 1}.example" for one in range(rng.choice([3, 3, 4, 5]))}
+        self.world = World(seed, limits=replace(LIMITS, lease=rng.random() < 0.5), initial=initial)
+        self.rng, self.hosts = rng, self.world.hosts
+        self.reached, self.takes_snapshots = set(), True
+        self.requests = deque()  # (deadline, host, ref, what) of the requests that must succeed
+
+    # Faults.
+
+    def cause_faults(self):
+        world, rng = self.world, self.rng
+        world.run(1.5)
+        for _ in range(rng.randrange(20, 90)):
+            world.run(rng.expovariate(15))
+            world.act()
+        if not (leader := world.leader()):
+            return
+        # End in the middle of a change, which the random actions seldom do.
+        members = leader.replica.server.configuration
+        voters, learners = set(members.voters), set(members.learners)
+        host, roll = self.hosts[rng.choice(members.members)], rng.random()
+        if roll < 0.4:
+            world.change_members(leader, voters ^ {host.name}, learners - {host.name})
+            world.run(rng.uniform(0, 0.03))
+        elif roll < 0.8 and host is not leader:
+            self.hosts[rng.choice(sorted(members.members, key=leader.name.__eq__)[:-1])].crash()
+            host.move(knows_address=rng.random() < 0.5)
+            world.change_members(leader, voters, learners)
+            world.run(rng.uniform(0, 1))
+
+    def possible_configurations(self):
+        """Return the last committed configuration, and those that may still follow it."""
+        furthest = self.world.furthest
+        committed = furthest.commit_index
+        found = [furthest.log.configuration_at(committed, furthest.snapshot)]
+        for host in self.hosts.values():
+            if host.replica or host.journal:
+                stored = host.replica.server if host.replica else read_disk(host.journal)
+                entries = stored.log.between(committed + 1, stored.log.last_index)
+                found += [one.payload for one in entries if type(one.payload) is core.Configuration]
+        return [one for one in found if one.voters] or [core.Configuration.of(self.world.initial)]
+
+    def heal_a_quorum(self):
+        """Heal a set of hosts from which none could be left out, and damage the others for good."""
+        world, configurations = self.world, self.possible_configurations()
+        quorum, leader = set(self.hosts), world.leader()
+        order = self.rng.sample(sorted(quorum), len(quorum))
+        for name in [leader.name, *order] if leader and self.rng.random() < 0.6 else order:
+            if all(one.is_quorum(quorum - {name}) for one in configurations):
+                quorum.discard(name)
+        world.bandwidth, world.snapshot_size, world.checks_packets = BANDWIDTH, SNAPSHOT_SIZE, False
+        for host in self.hosts.values():
+            host.disk_speed = DISK_SPEED
+            if host.name in quorum:
+                self.heal(host)
+            else:
+                self.damage(host)
+        self.make_reachable(configurations)
+        members = {name for one in configurations for name in one.members}
+        if any((b, a) not in world.cuts and {a, b} <= members for a, b in world.cuts):
+            self.reached.add("one-way cut")
+        if any(self.hosts[name].replica and self.hosts[name].sync_time for name in members):
+            self.reached.add("slow disk")
+        if any(self.hosts[name].replica.server.configuration.is_joint for name in quorum):
+            self.reached.add("joint configuration")
+        if not quorum.isdisjoint(world.former.values()):
+            self.reached.add("move")
+
+    def heal(self, host):
+        world = self.world
+        world.healed.add(host.name)
+        world.cuts = {link for link in world.cuts if not world.healed.issuperset(link)}
+        world.isolated = None if world.isolated == host.name else world.isolated
+        host.sync_time = 0
+        if not host.replica:
+            host.start()
+
+    def damage(self, host):
+        """Add one more fault, or none, to those that *host* has."""
+        rng, cuts = self.rng, self.world.cuts
+        others = rng.sample(sorted(self.hosts.keys() - {host.name}), rng.choice([1, 2, 4, 4]))
+        match rng.randrange(5):
+            case 0:
+                host.crash()
+            case 1:
+                cuts.update((host.name, other) for other in others)
+            case 2:
+                cuts.update((other, host.name) for other in others)
+            case 3:
+                host.sync_time = rng.choice([0.3, 0.7, 1, 3, 1000])
+
+    def make_reachable(self, configurations):
+        """Forward the old addresses of moved hosts, where no member could learn the new ones."""
+        healed = [self.hosts[name] for name in sorted(self.world.healed)]
+        unlisted = [
+            host
+            for host in healed
+            if any(one.address_of(host.name) not in (None, host.address) for one in configurations)
+        ]
+        if len(unlisted) == 1 and self.can_announce(unlisted[0], healed):
+            self.reached.add("move that no configuration has")
+        else:
+            for host in unlisted:
+                self.forward(host)
+
+    def can_announce(self, host, healed):
+        """Whether *host* knows its address, and sends it to all of *healed* when it campaigns."""
+        known = host.replica.server.configuration
+        return host.knows_address and all(
+            known.has_vote(one.name) and (one is host or known.address_of(one.name) == one.address)
+            for one in healed
+        )
+
+    def forward(self, host):
+        world = self.world
+        world.listeners |= {old: name for old, name in world.former.items() if name == host.name}
+
+    # The load.
+
+    def step(self, seconds=STEP):
+        """Let time pass, and take the snapshots that are due."""
+        self.world.run(seconds)
+        for host in self.hosts.values():
+            is_due = host.replica and host.replica.applied >= host.snapshot_at + SNAPSHOT_EVERY
+            if is_due and self.takes_snapshots:
+                host.take_snapshot()
+
+    def members(self):
+        """Return the healed hosts that are running and are members of the latest configuration."""
+        names = self.world.healed.intersection(self.world.furthest.configuration.members)
+        return [self.hosts[name] for name in sorted(names) if self.hosts[name].replica]
+
+    def recover(self, event):
+        """Write until a healed leader commits, and all healed members keep up with it."""
+        world = self.world
+        deadline, begin = world.now + RECOVERY, world.now
+        proposals, committed_by, restores = [], {}, self.count_restores()
+        acknowledged = deque(maxlen=round(RESPONSE / 2 / STEP))
+        while True:
+            proposals += [
+                (host, host.answers, world.propose(host), world.now)
+                for host in self.hosts.values()
+                if host.replica and host.replica.server.leader == host.name
+            ]
+            self.step()
+            acknowledged.append(world.acknowledged)
+            committed_by |= {
+                host: proposed
+                for host, answers, ref, proposed in proposals
+                if ref in answers and isinstance(answers[ref][1], core.Committed)
+            }
+            proposals = [one for one in proposals if one[2] not in one[1]]
+            leader = world.leader()
+            behind = [one.name for one in self.members() if len(one.state) < acknowledged[0]]
+            # By then a leader that lacks a quorum has stepped down, and slow packets have arrived.
+            if committed_by.get(leader, 0) > begin + 2 * RESPONSE:
+                if leader.name not in world.healed:
+                    # It has a quorum of its own, so a member that it cannot reach has to wait.
+                    self.reached.add("leader outside the quorum")
+                    leader.crash()
+                    deadline = world.now + RECOVERY
+                elif not behind and self.is_settled(leader):
+                    break
+            if world.now > deadline:
+                problem = f"{', '.join(behind)} did not catch up" if behind else "no steady commits"
+                raise AssertionError(f"{problem} within {RECOVERY} s of {event}\n{self.describe()}")
+        if self.count_restores() > restores:
+            self.reached.add("snapshot transfer")
+
+    def count_restores(self):
+        return sum(self.hosts[name].restores for name in self.world.healed)
+
+    def is_settled(self, leader):
+        """Whether no change is pending, and no peer will depose *leader* with a later term."""
+        world, server = self.world, leader.replica.server
+        for peer in (self.hosts[name] for name in server.peers):
+            links = {(leader.name, peer.name), (peer.name, leader.name)}
+            is_cut = world.isolated == peer.name or not links.isdisjoint(world.cuts)
+            is_lost = server.configuration.address_of(peer.name) not in world.listeners
+            can_answer = peer.replica and not (is_cut or is_lost or peer.sync_time > RECOVERY)
+            if can_answer and peer.replica.server.current_term > server.current_term:
+                return False
+        return not server.configuration.is_joint and server.last_applied >= server.membership.index
+
+    def serve(self, seconds, during, *, step=STEP, readers=None):
+        """Require that the leader stays, and that every write and read succeeds in time."""
+        world, leader = self.world, self.world.leader()
+        term = leader.replica.server.current_term
+        for count in range(round(seconds / step)):
+            self.require(leader, world.propose(leader), "a write")
+            if count % 4 == 0 and (hosts := self.members() if readers is None else readers):
+                host = self.rng.choice(hosts)
+                lease = host is leader and self.rng.random() < 0.5
+                self.require(host, world.read(host, lease=lease), "a read")
+            self.step(self.rng.uniform(0.5, 1.5) * step)
+            server = leader.replica.server
+            assert (server.leader, server.current_term) == (leader.name, term), (
+                f"the leader was deposed {during}\n{self.describe()}"
+            )
+            while self.requests and self.requests[0][0] <= world.now:
+                deadline, host, answers, ref, what = self.requests.popleft()
+                when, outcome = answers.get(ref, (deadline, None))
+                is_success = isinstance(outcome, core.Committed | core.ReadReady)
+                is_in_time = is_success and when <= deadline
+                assert is_in_time, (
+                    f"{what} on {host.name} did not succeed within {RESPONSE} s {during}: "
+                    f"{outcome}\n{self.describe()}"
+                )
+
+    def require(self, host, ref, what):
+        self.requests.append((self.world.now + RESPONSE, host, host.answers, ref, what))
+
+    def describe(self):
+        world = self.world
+        lines = [f"  at {world.now:.1f} s: cuts {sorted(world.cuts)}, isolated {world.isolated}"]
+        for name, host in self.hosts.items():
+            line = f"  {name} at {host.address}{' (healed)' if name in world.healed else ''}: "
+            if server := host.replica and host.replica.server:
+                line += (
+                    f"{type(server.role).__name__} of term {server.current_term}, "
+                    f"log {server.log.base.index}..{server.log.last_index}, "
+                    f"applied {server.last_applied}, {host.restores} restores, "
+                    f"sync {host.sync_time} s, {server.configuration}"
+                )
+            lines.append(line if server else line + "down")
+        return "\n".join(lines)
+
+    # The stages after the quorum has recovered.
+
+    def return_a_member(self):
+        """Heal one more host, which needs a snapshot while the quorum goes on committing."""
+        world, leader = self.world, self.world.leader()
+        members = leader.replica.server.configuration
+        spare = [name for name in self.hosts if members.is_quorum(world.healed - {name})]
+        spare = [name for name in spare if name != leader.name]
+        if not spare:
+            return None
+        host = self.hosts[self.rng.choice(spare)]
+        host.crash()
+        self.forward(host)
+        learners = {*members.learners, host.name} - set(members.voters)
+        self.require(leader, world.change_members(leader, members.voters, learners), "a change")
+        self.serve(2, "while a member was down")
+        self.requests.clear()
+        self.heal(host)
+        self.recover(f"the return of {host.name}")
+        return host
+
+    def lose_a_read_request(self, host):
+        """Drop a distant follower's ReadIndex request, while most heartbeats announce commits."""
+        world, link = self.world, (host.name, self.world.leader().name)
+        host.latency, self.takes_snapshots = self.rng.uniform(0.03, 0.045), False
+        self.serve(0.2, "with a distant follower", step=STEP / 10, readers=[])
+        world.cuts.add(link)
+        self.require(host, ref := world.read(host), "a read whose request was lost")
+        world.cuts.remove(link)
+        while ref not in host.answers:
+            self.serve(STEP, "with a distant follower", step=STEP / 10, readers=[])
+        host.latency = 0
+        self.serve(0.3, "with a distant follower")
+        self.takes_snapshots = True
+        self.reached.add("lost read request")
+
+    def lose_entries(self, host):
+        """Restart *host* with an empty or an older disk. It must halt or catch up."""
+        world, journal = self.world, self.rng.choice([b"", host.journal])
+        others = [one for one in self.members() if one is not host]
+        self.serve(RESPONSE, "before a member lost entries", readers=others)
+        host.crash()
+        host.journal, host.has_lost_data, acknowledged = journal, True, world.acknowledged
+        host.start()
+        deadline = world.now + RECOVERY
+        while host.replica and len(host.state) <= acknowledged:
+            assert world.now < deadline, (
+                f"{host.name} lost entries, but neither halted nor caught up\n{self.describe()}"
+            )
+            self.serve(0.5, "after a member lost entries", readers=others)
+        self.reached.add("lost entries")
+
+    def take_large_snapshots(self):
+        """Take snapshots that occupy the disks for longer than any timeout."""
+        self.world.snapshot_size, self.takes_snapshots = LARGE_SNAPSHOT_SIZE, False
+        for host in self.members():
+            host.take_snapshot()
+            self.reached.add("large snapshot")
+        self.serve(LARGE_SNAPSHOT_SIZE / DISK_SPEED + RESPONSE, "during a large snapshot")
+
+
+def run_progress(seed):
+    """Return the situations that the run reached. Raise AssertionError if it missed a bound."""
+    run = Run(seed)
+    run.cause_faults()
+    run.heal_a_quorum()
+    run.recover("healing a quorum")
+    spare = run.return_a_member()
+    if spare and spare is not run.world.leader():
+        run.lose_a_read_request(spare)
+        run.lose_entries(spare)
+    run.take_large_snapshots()
+    return run.reached
