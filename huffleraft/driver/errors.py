@@ -17,3 +17,7 @@ class ObligationError(Exception):
 
 class DecodeError(ValueError):
     """Some bytes are not a valid message, packet or journal."""
+
+
+class NewerFormatError(DecodeError):
+    """Some bytes are intact, but have a format that only a newer release can read."""

@@ -17,7 +17,7 @@ import struct
 from typing import Final
 from zlib import crc32
 
-from huffleraft.driver.errors import DecodeError
+from huffleraft.driver.errors import DecodeError, NewerFormatError
 
 MAGIC: Final = b"hr"
 _VERSION: Final = 1
@@ -39,8 +39,20 @@ def frame_size(data: bytes | bytearray, start: int = 0) -> int:
     if magic != MAGIC or checksum != crc32(data[start : start + HEADER_SIZE - 4]):
         raise DecodeError("the data does not start with a valid frame header")
     if version != _VERSION:
-        raise DecodeError(f"the frame has format {version}, and this release reads {_VERSION}")
+        error = NewerFormatError if version > _VERSION else DecodeError
+        raise error(f"the frame has format {version}, and this release reads {_VERSION}")
     return HEADER_SIZE + int(length)
+
+
+def torn_frame_size_max(header: bytes) -> int:
+    """Return the largest size that a frame can have if *header* is what a crash left of its header.
+
+    The bytes that were not written read as 0x00, or as 0xFF on some flash disks. Whatever was
+    written of the length before them still limits the size.
+    """
+    written = header.rstrip(header[-1:]) if header.endswith((b"\0", b"\xff")) else b""
+    length = written[3:7] if written.startswith(MAGIC) else b""
+    return HEADER_SIZE + int.from_bytes(length.ljust(4, b"\xff"))
 
 
 def unframe(data: bytes) -> bytes:

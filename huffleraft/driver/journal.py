@@ -12,8 +12,15 @@ from typing import Any
 
 from huffleraft.core import Entry, Persist
 from huffleraft.driver.disk import DiskImage
-from huffleraft.driver.errors import DecodeError
-from huffleraft.driver.frames import MAGIC, frame, frame_size, unframe
+from huffleraft.driver.errors import DecodeError, NewerFormatError
+from huffleraft.driver.frames import (
+    HEADER_SIZE,
+    MAGIC,
+    frame,
+    frame_size,
+    torn_frame_size_max,
+    unframe,
+)
 from huffleraft.driver.values import decode, encode
 
 _Writes = tuple[Persist, ...]
@@ -43,14 +50,22 @@ def decode_entry(data: bytes) -> Entry:
 def decode_journal(data: bytes) -> DiskImage:
     """Return the state that a journal holds.
 
-    A crash during a write can leave an invalid last record, so such a record is ignored. Any other
-    damage raises DecodeError. After a restart, start a new journal with `encode_image`. Do not
-    append to the old journal, because it may end with an invalid record.
+    A crash during a write can leave an invalid last record, so an invalid end is ignored unless it
+    shows signs of a second record. Other damage raises DecodeError, and a record from a newer
+    release raises NewerFormatError. These bytes alone cannot reveal that a journal was cut short,
+    but `JournalFile` can (see docs/embed/journal.md).
+
+    After a restart, start a new journal with `encode_image`. Do not append to the old journal,
+    because it may end with an invalid record.
     """
     try:
         records = _records(data)
         image: DiskImage = _decode_record(DiskImage, next(records))
         return image.after(*chain.from_iterable(_decode_record(_Writes, one) for one in records))
+    except NewerFormatError as error:
+        raise NewerFormatError(
+            f"a newer release wrote this journal ({error}); keep it, and upgrade huffleraft"
+        ) from None
     except ValueError as error:
         raise DecodeError(f"the journal is damaged, or is not a journal: {error}") from None
 
@@ -74,23 +89,51 @@ def _decode_record(kind: object, record: bytes) -> Any:
 def _records(data: bytes) -> Iterator[bytes]:
     start = 0
     while start == 0 or start < len(data):
-        end = None
         try:
             end = start + frame_size(data, start)
             yield unframe(data[start:end])
+        except NewerFormatError:
+            raise
         except DecodeError as error:
-            is_last = end >= len(data) if end else not _has_header(data, start + 1)
-            if start > 0 and is_last:
+            if start > 0 and _may_be_torn(data, start):
                 return
             raise DecodeError(f"at byte {start}, {error}") from None
         start = end
 
 
-def _has_header(data: bytes, start: int) -> bool:
-    """Return whether a valid frame header occurs at or after *start*."""
+def _may_be_torn(data: bytes, start: int) -> bool:
+    """Return whether the invalid bytes from *start* on could be a single unfinished record."""
+    try:
+        return start + frame_size(data, start) >= len(data)
+    except DecodeError:
+        size_max = torn_frame_size_max(data[start : start + HEADER_SIZE])
+        return start + size_max >= len(data) and not _has_record(data, start + 1)
+
+
+def _has_record(data: bytes, start: int) -> bool:
+    """Return whether a record, whole or not, starts at or after *start*."""
     while (start := data.find(MAGIC, start)) >= 0:
         try:
-            return frame_size(data, start) > 0
+            end = start + frame_size(data, start)
+        except NewerFormatError:
+            return True
         except DecodeError:
             start += 1
+            continue
+        if not _is_other_frame(data[start:end]):
+            return True
+        start = end
+    return False
+
+
+def _is_other_frame(data: bytes) -> bool:
+    """Return whether *data* is an intact frame but not a record. A command may contain those."""
+    try:
+        payload = unframe(data)
+    except DecodeError:
+        return False
+    try:
+        decode(_Writes, payload)
+    except DecodeError:
+        return True
     return False

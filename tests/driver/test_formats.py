@@ -3,6 +3,7 @@
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from zlib import crc32
 
 import pytest
 from hypothesis import given
@@ -23,6 +24,7 @@ from huffleraft.driver import (
     encode_message,
     encode_writes,
 )
+from huffleraft.driver.errors import NewerFormatError
 from huffleraft.driver.frames import frame, unframe
 from huffleraft.driver.packets import Packet, encode_packet
 from tests.codec import strategies
@@ -120,6 +122,47 @@ def test_a_torn_last_record_is_dropped_whole(padding):
         torn = last[:size] + padding * (len(last) - size)
         if torn != last:
             assert decode_journal(b"".join([*RECORDS[:2], torn])) == FIRST.after(WRITES[0])
+
+
+@pytest.mark.parametrize("length", [256, 512, 65_536])
+def test_a_torn_record_is_dropped_whichever_part_of_its_header_was_written(length):
+    empty = len(unframe(encode_writes([core.Persist(2, entries=(core.Entry(2, 3, b""),))])))
+    for size in range(length - empty - 1, length - empty + 2):
+        last = encode_writes([core.Persist(2, entries=(core.Entry(2, 3, b"x" * size),))])
+        for cut in range(1, 16):
+            for torn in (last[:cut].ljust(len(last), b"\0"), bytes(cut) + last[cut:]):
+                assert decode_journal(b"".join([*RECORDS[:2], torn])) == FIRST.after(WRITES[0])
+
+
+def test_a_frame_inside_a_command_does_not_make_a_torn_record_look_like_two():
+    command = encode_entry(core.Entry(1, 1, b"a command may be any bytes"))
+    last = encode_writes([core.Persist(2, entries=(core.Entry(2, 3, command),))])
+
+    assert decode_journal(b"".join([*RECORDS[:2], bytes(15), last[15:]])) == FIRST.after(WRITES[0])
+
+
+@pytest.mark.parametrize("padding", [b"\0", b"\xff"])
+def test_many_erased_records_are_refused_if_the_length_of_the_first_is_left(padding):
+    for cut in range(7, len(RECORDS[1]) - 1):
+        with pytest.raises(DecodeError, match="damaged"):
+            decode_journal(JOURNAL[: len(RECORDS[0]) + cut].ljust(len(JOURNAL), padding))
+
+
+def test_an_erased_record_is_refused_if_a_torn_one_follows():
+    with pytest.raises(DecodeError, match="damaged"):
+        decode_journal(RECORDS[0] + bytes(len(RECORDS[1])) + RECORDS[2][:20])
+
+
+@pytest.mark.parametrize("position", range(len(RECORDS)))
+def test_a_newer_record_is_neither_damage_nor_a_torn_write(position):
+    records = list(RECORDS)
+    header = b"hr\xf0" + records[position][3:11]
+    records[position] = header + crc32(header).to_bytes(4) + records[position][15:]
+
+    with pytest.raises(NewerFormatError, match="upgrade") as caught:
+        decode_journal(b"".join(records))
+
+    assert "damage" not in str(caught.value)
 
 
 def test_damage_before_the_last_record_is_refused():
