@@ -10,5 +10,6 @@ See docs/verification/proof.md. Read the modules in this order:
 - `outline`: hints for the solver, which a reader can skip.
 
 `concrete` evaluates the protocol on Python values, and needs nothing installed. `symbolic`
-evaluates the same text on terms of the Z3 solver, and `prover` passes the results to the solver.
+evaluates the same text on `formulas`, and `prover` passes the results to the Z3 solver. `formulas`
+and `syntax` refuse a text that could mean different things in the two evaluations.
 """

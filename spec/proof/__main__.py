@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from spec.proof.axioms import AXIOMS
 from spec.proof.counterexamples import COUNTEREXAMPLES
+from spec.proof.logic import HiddenBranchError
 from spec.proof.protocol import ACTIONS
-from spec.proof.runs import false_axioms, run_with_every_action
+from spec.proof.runs import false_axioms, run_with_every_action, unrefuted
 from spec.proof.theorems import THEOREMS
 
 if TYPE_CHECKING:
@@ -46,11 +47,18 @@ def main(argv: list[str] | None = None) -> int:
 
     from spec.proof import prover
 
-    problems = _prove(prover.steps(options.without), options.seed, prover.LIMIT)
+    try:
+        steps = list(prover.steps(options.without))
+    except HiddenBranchError as error:
+        print(error, file=sys.stderr)
+        return 1
+    problems = _prove(steps, options.seed, prover.LIMIT)
+    if not problems and options.without is not None:
+        problems = ["The proof is unsound: the solver does not need a rule that a run needs"]
+    problems = problems or _check_runs(prover.rules())
     if not problems:
         print("Proved for any number of servers, terms and entries:")
         print(*(f"  {theorem.__name__}" for theorem in THEOREMS), sep="\n")
-        problems = _check_runs(prover.rules())
     if options.without is not None:
         example = COUNTEREXAMPLES[options.without]
         print(
@@ -93,6 +101,10 @@ def _check_runs(rules: Collection[str]) -> list[str]:
     )
     problems += (f"A legal run violates {theorem.__name__}" for theorem in run.violated())
     problems += (f"No counterexample for '{rule}'" for rule in rules if rule not in COUNTEREXAMPLES)
+    problems += (
+        f"No counterexample violates {theorem.__name__}, so it may follow from the axioms alone"
+        for theorem in unrefuted(THEOREMS, COUNTEREXAMPLES.values())
+    )
     for rule, example in COUNTEREXAMPLES.items():
         if problem := example.problem():
             problems.append(f"Without '{rule}', {problem}")
@@ -101,6 +113,7 @@ def _check_runs(rules: Collection[str]) -> list[str]:
             f"The {len(AXIOMS)} axioms have a model, and one run takes all {len(ACTIONS)} actions."
         )
         print(f"Without any one of the {len(rules)} rules, a run violates a theorem.")
+        print("Each theorem is false in one of those runs, so none follows from the axioms alone.")
     return problems
 
 

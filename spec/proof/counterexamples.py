@@ -11,8 +11,10 @@ from spec.proof import protocol
 from spec.proof.logic import Entry, Statement
 from spec.proof.runs import Counterexample, Run, Script
 from spec.proof.theorems import (
+    commits_never_conflict,
     election_safety,
     leader_completeness,
+    log_matching,
     reads_are_fresh,
     state_machine_safety,
 )
@@ -132,6 +134,21 @@ def _a_follower_appends_and_commits(run: Run) -> None:
     run.apply("c", run.commit("c", "bc"))
 
 
+@_without("the entry extends the log", log_matching)
+def _a_leader_overwrites_its_own_entry(run: Run) -> None:
+    run.elect("a", 2, "b")
+    run.replicate("a", run.append("a"), "b")
+    run.do(protocol.append, "a", run.entry(run.root, 2))
+
+
+@_without("the entry has the leader's term", log_matching)
+def _a_leader_appends_with_the_term_of_its_predecessor(run: Run) -> None:
+    run.elect("a", 2, "b")
+    run.append("a")
+    run.elect("b", 3, "c")
+    run.do(protocol.append, "b", run.entry(run.root, 2))
+
+
 @_without("change the configuration only after the last one is committed", leader_completeness)
 def _a_leader_leaves_the_joint_configuration_at_once(run: Run) -> None:
     run.elect("a", 2, "b")
@@ -192,6 +209,27 @@ def _a_leader_counts_itself_before_its_write(run: Run) -> None:
 
 
 # Committing and applying.
+
+
+@_without("commit only an entry in the log", commits_never_conflict)
+def _a_follower_commits_past_the_end_of_its_log(run: Run) -> None:
+    run.elect("a", 2, "b")
+    run.append("a")
+    entry = run.commit("a", "ab")
+    run.enter("c", 2)
+    run.do(protocol.learn_commit, "c", entry)
+
+
+@_without("the entry is after the commit index", reads_are_fresh)
+def _a_late_acknowledgement_lowers_the_commit_index(run: Run) -> None:
+    run.elect("a", 2, "b")
+    first = run.commit("a", "ab")
+    run.apply("a", first)
+    run.commit("a", "ab")
+    run.commit("a", "ab", first)
+    run.do(protocol.begin_read)
+    run.confirm("a", first, "ab")
+    run.serve("a")
 
 
 @_without("commit only an entry of this term", leader_completeness)
@@ -281,6 +319,17 @@ def _a_restarted_server_applies_its_whole_log(run: Run) -> None:
 # ReadIndex.
 
 
+@_without("read at an entry in the log", reads_are_fresh)
+def _a_new_leader_takes_an_inherited_entry_for_its_own(run: Run) -> None:
+    run.elect("a", 2, "b")
+    run.apply("a", run.commit("a", "ab"))
+    run.commit("a", "ab")
+    run.elect("b", 3, "c")
+    run.do(protocol.begin_read)
+    run.confirm("b", run.entry(run.root, 3), "bc")
+    run.serve("a")
+
+
 @_without("read at the commit index or later", reads_are_fresh)
 def _the_read_index_is_the_first_entry_of_the_term(run: Run) -> None:
     run.elect("a", 2, "b")
@@ -300,6 +349,17 @@ def _a_new_leader_trusts_its_commit_index(run: Run) -> None:
     run.do(protocol.begin_read)
     run.confirm("b", run.s.committed["b"], "bc")
     run.serve("b")
+
+
+@_without("the round began in this term", reads_are_fresh)
+def _a_reelected_leader_confirms_a_round_of_its_first_term(run: Run) -> None:
+    run.do(protocol.start_round, "a", _depose(run))
+    run.accept("a", "b", run.s.log("b"))
+    run.elect("a", 4, "b")
+    run.do(protocol.respond, "a")
+    run.do(protocol.respond, "b")
+    run.do(protocol.confirm_round, "a", run.s.rounds, "ab")
+    run.serve("a")
 
 
 @_without("confirm with a quorum", reads_are_fresh)

@@ -5,8 +5,7 @@
 
 from __future__ import annotations
 
-from z3 import And, Exists, Implies, Int, Not, Or
-
+from spec.proof.formulas import And, Exists, Implies, Int, Not, Or
 from spec.proof.logic import Bool, Commit, Entry, Server, Servers, Term, Write
 from spec.proof.state import CANDIDATE, LEADER, State
 from spec.proof.symbolic import is_member
@@ -39,11 +38,11 @@ def has_stored(s: State, server: Server, term: Term, entry: Entry) -> Bool:
     return Exists(write, And(between(0, write, s.durable[server]), holds))
 
 
-def is_committed(s: State, entry: Entry, last: Commit, term: Term = None) -> Bool:
-    """Whether a commit up to *last* covers the entry. *term* is a limit for that commit's term."""
+def is_committed(s: State, entry: Entry, last: Commit, *limits: Term) -> Bool:
+    """Whether a commit up to *last* covers the entry. Its term is at most each of the *limits*."""
     commit = Int("some commit")
     covers = And(between(0, commit, last), s.commit_entry[commit].contains(entry))
-    return Exists(commit, covers if term is None else And(covers, s.commit_term[commit] <= term))
+    return Exists(commit, And(covers, *(s.commit_term[commit] <= term for term in limits)))
 
 
 def is_overruled(s: State, entry: Entry, last: Term) -> Bool:

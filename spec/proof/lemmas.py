@@ -5,8 +5,7 @@
 
 from __future__ import annotations
 
-from z3 import And, Exists, Implies, Not, Or
-
+from spec.proof.formulas import And, Exists, Implies, Not, Or
 from spec.proof.invariants import between, has_stored, has_votes, previous_configuration
 from spec.proof.logic import Bool, Commit, Entry, Read, Server, Servers, Term
 from spec.proof.state import CANDIDATE, LEADER, State

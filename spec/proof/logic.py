@@ -2,11 +2,13 @@
 
 The protocol is evaluated in two ways: on Python values (`concrete`) and on terms of the solver
 (`symbolic`). It therefore never branches on a value. It uses comparisons, ``+``, ``&`` and ``|``,
-which work on both kinds of value, and the methods of `Logic` and `Entry`.
+which work on both kinds of value, and the methods of `Logic` and `Entry`. The proof refuses any
+other text with a `HiddenBranchError`.
 """
 
 from __future__ import annotations
 
+import linecache
 from collections.abc import Callable
 from typing import Annotated, Any, Protocol, TypeAlias, get_type_hints
 
@@ -27,6 +29,16 @@ Round: TypeAlias = Annotated[Any, "Round"]
 
 Statement: TypeAlias = Callable[..., Bool]
 """A claim about a state. It is meant for all values of its other parameters."""
+
+
+class HiddenBranchError(Exception):
+    """A line lets Python decide something, so the solver would see only one of the cases."""
+
+    def __init__(self, path: str, line: int, problem: str) -> None:
+        super().__init__(
+            f"{path}:{line}: {problem}; use ==, &, | and the methods of Logic instead\n"
+            f"    {linecache.getline(path, line).strip()}"
+        )
 
 
 class Entry(Protocol):
@@ -94,7 +106,7 @@ class Logic(Protocol):
         """Create an integer variable that starts at 0."""
 
     def given(self, meaning: str, condition: Bool) -> None:
-        """State what the parameters of an action mean, for example that a write exists."""
+        """State what a parameter means, or what a disk does. A check by a server is a `rule`."""
 
     def rule(self, name: str, condition: Bool) -> None:
         """State a rule of Raft. The action can happen only if the *condition* holds."""

@@ -11,19 +11,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from z3 import And, BoolSort, ForAll, Function, If, Implies, Int, IntSort, Not
-
+from spec.proof.formulas import And, ForAll, If, Implies, Int, Not
 from spec.proof.logic import Bool
+from spec.proof.symbolic import function
 
 
 def counting_steps() -> list[tuple[str, list[Bool], Bool]]:
     """Return the name, the facts and the goal of each step."""
     is_voter, in_one, in_other = (
-        Function(name, IntSort(), BoolSort()) for name in ("is_voter", "in_one", "in_other")
+        function(name, int, Bool) for name in ("is_voter", "in_one", "in_other")
     )
-    voters, ones, others = (
-        Function(name, IntSort(), IntSort()) for name in ("voters", "ones", "others")
-    )
+    voters, ones, others = (function(name, int, int) for name in ("voters", "ones", "others"))
     n, server = Int("n"), Int("server")
 
     def counts(count: Any, is_counted: Bool) -> Bool:
@@ -37,7 +35,7 @@ def counting_steps() -> list[tuple[str, list[Bool], Bool]]:
         counts(voters, is_voter(n)),
         counts(ones, And(is_voter(n), in_one(n))),
         counts(others, And(is_voter(n), in_other(n))),
-        ForAll(server, Not(And(in_one(server), in_other(server)))),
+        ForAll([server], Not(And(in_one(server), in_other(server)))),
     ]
     both_are_majorities = And(2 * ones(n) > voters(n), 2 * others(n) > voters(n))
     return [

@@ -189,7 +189,7 @@ LEMMAS: dict[Statement, Lemma] = {
         ],
         by_induction=True,
     ),
-    theorems.log_matching: Lemma(),
+    theorems.log_matching: Lemma((inv.writes_hold_appended_entries, lemmas.prefixes_were_appended)),
     theorems.commits_never_conflict: Lemma(
         (inv.leaders_only_append, lemmas.leaders_have_commits),
         lambda _s, server, _entry: [(inv.commit_indexes_are_committed, server)],

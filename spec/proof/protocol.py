@@ -126,8 +126,9 @@ def append(s: State, server: Server, entry: Entry) -> None:
     """
     term, log = s.term(server), s.log(server)
     is_configuration = entry.configuration == entry
-    s.logic.given("the entry extends the log", (entry.parent == log) & (entry.term == term))
     _require_leader(s, server)
+    s.logic.rule("the entry extends the log", entry.parent == log)
+    s.logic.rule("the entry has the leader's term", entry.term == term)
     s.logic.rule(
         "change the configuration only after the last one is committed",
         s.logic.implies(is_configuration, s.committed[server].contains(log.configuration)),
@@ -166,10 +167,8 @@ def acknowledge(s: State, server: Server, write: Write, entry: Entry) -> None:
 
 
 def _require_uncommitted(s: State, server: Server, entry: Entry) -> None:
-    s.logic.given(
-        "the entry is in the log, after the commit index",
-        s.log(server).contains(entry) & (entry.index > s.committed[server].index),
-    )
+    s.logic.rule("commit only an entry in the log", s.log(server).contains(entry))
+    s.logic.rule("the entry is after the commit index", entry.index > s.committed[server].index)
 
 
 def commit(s: State, server: Server, entry: Entry, quorum: Servers) -> None:
@@ -241,8 +240,8 @@ def begin_read(s: State) -> None:
 def start_round(s: State, server: Server, read_index: Entry) -> None:
     """Start a round of heartbeats. Its number is the new value of ``s.rounds``."""
     term = s.term(server)
-    s.logic.given("the entry is in the log", s.log(server).contains(read_index))
     _require_leader(s, server)
+    s.logic.rule("read at an entry in the log", s.log(server).contains(read_index))
     s.logic.rule("read at the commit index or later", read_index.contains(s.committed[server]))
     s.logic.rule("read at an entry of this term", read_index.term == term)
     s.rounds = s.rounds + 1
@@ -259,11 +258,9 @@ def respond(s: State, server: Server) -> None:
 def confirm_round(s: State, server: Server, round_: Round, quorum: Servers) -> None:
     """End a round, because a quorum was still in the leader's term after its reads had begun."""
     term, reads = s.term(server), s.reads_before_round[round_]
-    s.logic.given(
-        "the round began in this term",
-        (round_ >= 1) & (round_ <= s.rounds) & (s.round_term[round_] == term),
-    )
+    s.logic.given("the round has begun", (round_ >= 1) & (round_ <= s.rounds))
     _require_leader(s, server)
+    s.logic.rule("the round began in this term", s.round_term[round_] == term)
     s.logic.rule("confirm with a quorum", s.is_quorum(quorum, s.log(server)))
     s.logic.rule(
         "count only responses sent after the reads began",

@@ -16,13 +16,16 @@ from dataclasses import dataclass
 
 import z3
 
+from spec.proof import axioms, invariants, lemmas, protocol, read_invariants, state, theorems
 from spec.proof.axioms import AXIOMS
+from spec.proof.formulas import And, ForAll, Implies, Int, Not
 from spec.proof.logic import Bool, Server, Statement, parameters
 from spec.proof.majorities import counting_steps
 from spec.proof.outline import ACTION_FACTS, ALWAYS, INVARIANTS, LEMMAS, TRIGGERS, Instance
 from spec.proof.protocol import ACTIONS
 from spec.proof.state import State
 from spec.proof.symbolic import Symbolic, constants
+from spec.proof.syntax import check_syntax
 from spec.proof.theorems import THEOREMS
 
 LIMIT = 2_000_000
@@ -44,8 +47,8 @@ class Step:
         solver = z3.SimpleSolver(ctx=context)
         solver.set(rlimit=limit, random_seed=seed, mbqi=False, auto_config=False)
         solver.set(ctrl_c=False)  # leave Ctrl-C to Python, so that it is not taken for a failure
-        solver.add(z3.And(*self.facts, z3.Not(self.goal)).translate(context))
-        if solver.check() != z3.unsat:
+        solver.add(And(*self.facts, Not(self.goal)).ast.translate(context))
+        if solver.check() != z3.unsat:  # so "unknown" is a failure too
             return None
         return int(solver.statistics().get_key_value("rlimit count"))
 
@@ -77,9 +80,8 @@ class Facts:
         formula = statement(self.state, *(any_ if one is ... else one for one, any_ in pairs))
         variables = [any_ for one, any_ in pairs if one is ...]
         if statement in TRIGGERS and len(variables) == len(given):
-            trigger = z3.MultiPattern(*TRIGGERS[statement](self.state, *variables))
-            return z3.ForAll(variables, formula, patterns=[trigger])
-        return z3.ForAll(variables, formula) if variables else formula
+            return ForAll(variables, formula, [TRIGGERS[statement](self.state, *variables)])
+        return ForAll(variables, formula) if variables else formula
 
 
 def initial_steps() -> Iterator[Step]:
@@ -101,9 +103,9 @@ def lemma_steps() -> Iterator[Step]:
         given = facts.universal((*ALWAYS, *lemma.facts))
         given += map(facts.instance, lemma.instances(s, *arguments))
         if lemma.by_induction:
-            smaller = z3.Int("smaller")
-            is_smaller = z3.And(smaller >= 0, smaller < first)
-            given.append(z3.ForAll(smaller, z3.Implies(is_smaller, statement(s, smaller, *rest))))
+            smaller = Int("smaller")
+            is_smaller = And(smaller >= 0, smaller < first)
+            given.append(ForAll([smaller], Implies(is_smaller, statement(s, smaller, *rest))))
         yield Step(statement.__name__, given, statement(s, *arguments))
         facts.known.add(statement)
 
@@ -130,24 +132,38 @@ def action_steps(
             happens += map(facts.instance, ACTION_FACTS[action](facts.state, *arguments))
         for invariant, needed in INVARIANTS.items():
             goal = invariant(after, *values[invariant])
-            if not goal.eq(before[invariant]):
+            if not goal.ast.eq(before[invariant].ast):
                 given = [before[invariant], *facts.universal((*ALWAYS, invariant, *needed))]
                 yield Step(f"{action.__name__} keeps {invariant.__name__}", given + happens, goal)
+
+
+def _conditions(action: Callable[..., None]) -> Symbolic:
+    logic = Symbolic()
+    action(State(logic), *constants(action, "action"))
+    return logic
+
+
+def givens() -> set[str]:
+    """Return the name of each condition that is not a rule."""
+    return {given for action in ACTIONS for given in _conditions(action).givens}
 
 
 def rules() -> dict[str, list[Callable[..., None]]]:
     """Return the name of each rule, and the actions that have it."""
     found: dict[str, list[Callable[..., None]]] = {}
     for action in ACTIONS:
-        logic = Symbolic()
-        action(State(logic), *constants(action, "action"))
-        for rule in logic.rules:
+        for rule in _conditions(action).rules:
             found.setdefault(rule, []).append(action)
     return found
 
 
 def steps(without: str | None = None) -> Iterator[Step]:
-    """Yield all steps of the proof of the theorems. *without* names a rule to leave out."""
+    """Yield all steps of the proof of the theorems. *without* names a rule to leave out.
+
+    Raises `logic.HiddenBranchError` if the solver would not see all of the text.
+    """
+    for module in (state, protocol, theorems, axioms, invariants, read_invariants, lemmas):
+        check_syntax(module)
     if missing := [one.__name__ for one in THEOREMS if one not in {*INVARIANTS, *LEMMAS}]:
         raise ValueError(f"the outline does not prove {', '.join(missing)}")
     yield from (Step(*step) for step in counting_steps())

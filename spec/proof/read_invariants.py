@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from z3 import And, Implies
-
+from spec.proof.formulas import And, Implies
 from spec.proof.invariants import between
 from spec.proof.logic import Bool, Commit, Entry, Read, Round, Server, Term
 from spec.proof.state import State

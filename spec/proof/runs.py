@@ -66,12 +66,15 @@ class Run:
             self.vote(voter, server)
         self.do(protocol.become_leader, server, server + voters)
 
+    def entry(self, parent: Entry, term: int, voters: str | None = None, old: str = "") -> Entry:
+        """Create a command, or a configuration if there are *voters*. It is in no log yet."""
+        assert isinstance(parent, TreeEntry)
+        self.entries.append(parent.child(term, len(self.entries), voters, old))
+        return self.entries[-1]
+
     def append(self, leader: str, voters: str | None = None, old_voters: str = "") -> Entry:
         """Append a new command, or a configuration if there are *voters*. It is not durable yet."""
-        log = self.s.log(leader)
-        assert isinstance(log, TreeEntry)
-        entry = log.child(self.s.term(leader), len(self.entries), voters, old_voters)
-        self.entries.append(entry)
+        entry = self.entry(self.s.log(leader), self.s.term(leader), voters, old_voters)
         self.do(protocol.append, leader, entry)
         return entry
 
@@ -149,6 +152,20 @@ class Counterexample:
         except RefusedError:
             return None
         return "the rule does not forbid the run"
+
+
+def unrefuted(theorems: Iterable[Statement], examples: Iterable[Counterexample]) -> list[Statement]:
+    """Return the *theorems* that are false in none of the *examples*.
+
+    The axioms hold in every run, whichever rule it breaks. A theorem that is false in a run
+    therefore does not follow from them, and says something about the protocol.
+    """
+    examples = list(examples)
+    return [
+        theorem
+        for theorem in theorems
+        if not any(one.theorem is theorem and one.problem() is None for one in examples)
+    ]
 
 
 def _false(

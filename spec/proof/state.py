@@ -98,6 +98,11 @@ class State:
         log: Entry = self.written_log[server, self.issued[server]]
         return log
 
+    def holds(self, server: Server, entry: Entry) -> Bool:
+        """Whether the entry is in the log in the server's memory, or in the log on its disk."""
+        disk = self.written_log[server, self.durable[server]]
+        return self.log(server).contains(entry) | disk.contains(entry)
+
     def has_issued(self, server: Server, write: Write) -> Bool:
         """Whether the server has issued the write, and has not lost it in a crash."""
         return (write >= 0) & (write <= self.issued[server])

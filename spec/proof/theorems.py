@@ -14,11 +14,14 @@ def election_safety(s: State, one: Server, other: Server, term: Term) -> Bool:
     return s.logic.implies(s.won[one, term] & s.won[other, term], one == other)
 
 
-def log_matching(s: State, one: Entry, other: Entry) -> Bool:
-    """Two entries with the same index and term are the same, and so are the logs up to them."""
-    appended = s.was_appended(one) & s.was_appended(other)
-    same_position = (one.index == other.index) & (one.term == other.term)
-    return s.logic.implies(appended & same_position, one == other)
+def log_matching(s: State, server: Server, ours: Entry, peer: Server, theirs: Entry) -> Bool:
+    """If two servers' logs have an entry with the same index and term, they are equal up to it.
+
+    An entry represents the log that ends with it, so equal entries have equal logs before them.
+    """
+    are_held = s.holds(server, ours) & s.holds(peer, theirs)
+    same_position = (ours.index == theirs.index) & (ours.term == theirs.term)
+    return s.logic.implies(are_held & same_position, ours == theirs)
 
 
 def leader_completeness(s: State, commit: Commit, term: Term) -> Bool:

@@ -1,6 +1,8 @@
 """The solver accepts the proof, and rejects it when something that it needs is missing."""
 
+import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +14,7 @@ from spec.proof.logic import Entry
 z3 = pytest.importorskip("z3")
 
 from spec.proof import lemmas, outline, prover  # noqa: E402
+from spec.proof.formulas import Formula  # noqa: E402
 
 ENOUGH = prover.LIMIT // 5
 
@@ -49,6 +52,31 @@ def test_every_rule_has_a_counterexample():
 
 
 @pytest.mark.deep
+def test_the_page_explains_each_condition_that_is_not_a_rule():
+    page = (Path(__file__).parents[2] / "docs" / "verification" / "proof.md").read_text("utf-8")
+    assert set(re.findall(r"^\| (the [a-z ]+) \| `", page, re.MULTILINE)) == prover.givens()
+
+
+@pytest.mark.deep
+def test_nothing_is_called_proved_while_a_theorem_has_no_counterexample(monkeypatch, capsys):
+    monkeypatch.setattr(prover, "steps", lambda _: [])
+    for rule, example in list(COUNTEREXAMPLES.items()):
+        if example.theorem is theorems.log_matching:
+            monkeypatch.delitem(COUNTEREXAMPLES, rule)
+    assert main([]) == 1
+    output = capsys.readouterr()
+    assert "No counterexample violates log_matching" in output.err
+    assert "Proved for" not in output.out
+
+
+@pytest.mark.deep
+def test_a_proof_that_does_not_need_a_rule_is_refused(monkeypatch, capsys):
+    monkeypatch.setattr(prover, "steps", lambda _: [])
+    assert main(["--without", "vote once per term"]) == 1
+    assert "The proof is unsound" in capsys.readouterr().err
+
+
+@pytest.mark.deep
 def test_a_step_fails_at_the_limit():
     step = lemma_step(lemmas.quorums_overlap)
     work = step.check()
@@ -59,7 +87,7 @@ def test_a_step_fails_at_the_limit():
 @pytest.mark.deep
 def test_the_facts_of_an_action_are_not_contradictory():
     for step in prover.action_steps([protocol.restart]):
-        assert replace(step, goal=z3.BoolVal(False)).check(limit=20_000) is None, step.name
+        assert replace(step, goal=Formula(z3.BoolVal(False))).check(limit=20_000) is None, step.name
 
 
 @pytest.mark.deep

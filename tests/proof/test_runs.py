@@ -11,7 +11,7 @@ from spec.proof import protocol, theorems
 from spec.proof.concrete import RefusedError, copy_state, initial_state
 from spec.proof.counterexamples import COUNTEREXAMPLES
 from spec.proof.logic import Entry
-from spec.proof.runs import Run, false_axioms, run_with_every_action
+from spec.proof.runs import Run, false_axioms, run_with_every_action, unrefuted
 
 ROOT = Path(__file__).parents[2]
 
@@ -46,6 +46,40 @@ def test_a_wrong_counterexample_is_reported():
     other_theorem = replace(example, theorem=theorems.reads_are_fresh)
     assert other_rule.problem() == "the run also breaks 'vote once per term'"
     assert other_theorem.problem() == "the run does not violate reads_are_fresh"
+
+
+def test_no_theorem_follows_from_the_axioms_alone():
+    assert unrefuted(theorems.THEOREMS, COUNTEREXAMPLES.values()) == []
+
+
+def test_a_theorem_that_follows_from_the_axioms_is_found(monkeypatch):
+    def leader_logs_match(s, one: Entry, other: Entry):
+        appended = s.was_appended(one) and s.was_appended(other)
+        return not appended or (one.index, one.term) != (other.index, other.term) or one is other
+
+    monkeypatch.setattr("spec.proof.runs.THEOREMS", [leader_logs_match])
+    examples = [replace(one, theorem=leader_logs_match) for one in COUNTEREXAMPLES.values()]
+    assert unrefuted([leader_logs_match], examples) == [leader_logs_match]
+
+
+def test_log_matching_is_false_when_two_leaders_of_a_term_append():
+    run = Run(without="vote once per term")
+    run.elect("a", 2, "b")
+    run.append("a")
+    run.elect("c", 2, "b")
+    assert theorems.log_matching not in run.violated()
+    run.append("c")
+    assert theorems.log_matching in run.violated()
+
+
+@pytest.mark.parametrize("log", ["memory", "disk"])
+def test_log_matching_is_false_when_an_equal_entry_follows_different_entries(log):
+    run = Run()
+    for server, term in (("a", 2), ("b", 3)):
+        run.entries.append(last := run.root.child(term).child(4, "the same command"))
+        run.s.issued[server] = 1
+        run.s.written_log[server, 1 if log == "memory" else 0] = last
+    assert run.violated().count(theorems.log_matching) == 1
 
 
 def test_a_false_axiom_is_found():
