@@ -77,6 +77,38 @@ def test_walks_that_miss_an_action_or_a_situation_fail(
 
 
 @pytest.mark.deep
+def test_more_walks_are_taken_until_everything_has_occurred(
+    dice: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def steps(code: int, seed: int, *more: str) -> int:
+        walks = ("--behaviours", "1", "--depth", "2", "--seed", str(seed), *more)
+        out, _ = told(capsys, code, "simulate", "dice", "--spec", dice, *walks, "-o", "json")
+        return sum(json.loads(out)["models"]["dice"]["occurrences"]["actions"].values())
+
+    # One short walk misses Forget under some seeds, and which ones depends on the version of TLC.
+    taken = ((seed, steps(0, seed, "--up-to", "100")) for seed in range(0, 30_000, 1000))
+    seed, total = next(one for one in taken if one[1] > 2)
+
+    assert total < 100 * 2
+    assert steps(1, seed, "--up-to", str(total // 2 - 1)) == total - 2
+
+
+@pytest.mark.parametrize(
+    "arguments, message",
+    [
+        (["everything", "--up-to", "5"], "--up-to must be at least --behaviours, which is 1000"),
+        (["election", "--up-to", "5000"], "--up-to needs a model that is only simulated"),
+    ],
+)
+def test_a_limit_that_cannot_apply_is_refused(
+    arguments: list[str], message: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    _, err = told(capsys, 2, "simulate", "--spec", SPECIFICATION.folder, *arguments)
+
+    assert message in err
+
+
+@pytest.mark.deep
 @pytest.mark.usefixtures("tlc")
 def test_five_servers_catch_a_planted_bug(capsys: pytest.CaptureFixture[str]) -> None:
     mutant = ("--mutant", "answer-before-durable", "--seed", "1", "--depth", "1000")

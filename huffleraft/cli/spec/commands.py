@@ -184,6 +184,14 @@ def simulate(
     behaviours: Annotated[
         int, typer.Option(metavar="N", min=1, help="The number of random walks.")
     ] = 1_000,
+    up_to: Annotated[
+        int | None,
+        typer.Option(
+            metavar="N",
+            min=1,
+            help="Take more walks, up to N in all, until every action and situation has occurred.",
+        ),
+    ] = None,
     seconds: Seconds = None,
     depth: Annotated[
         int,
@@ -192,7 +200,8 @@ def simulate(
         ),
     ] = 100,
     seed: Annotated[
-        int | None, typer.Option(help="The random seed. Reuse it to repeat the same walks.")
+        int | None,
+        typer.Option(help="The random seed. It repeats the walks of the same TLC version."),
     ] = None,
     mutant: Annotated[
         str | None, typer.Option(metavar="NAME", help="Plant this mutant's bug first.")
@@ -210,5 +219,5 @@ def simulate(
     from huffleraft.cli.spec.check import Request
     from huffleraft.cli.spec.simulate import Walks, simulate_models
 
-    walks = Walks(behaviours, depth, seed)
+    walks = Walks(behaviours, depth, seed, up_to)
     simulate_models(Request(folder, jobs, seconds, output), model, walks, mutant)
