@@ -6,8 +6,8 @@ and the next timer deadline. This package needs only the standard library.
 
 - `Replica` takes and returns bytes. It needs one file and a way to send packets. Start with it.
 - `Driver` takes the core's events, and returns each effect only when it is safe to carry out. Use
-  it if you have your own storage or wire format, or if your snapshots do not fit in memory.
-  `Replica` is built on it, and so is huffleraft's own node.
+  it if you have your own storage or wire format. `Replica` is built on it, and so is huffleraft's
+  own node.
 - `DiskImage`, `encode_message` and the other codecs are useful with `Driver`, or with `step` alone.
 
 Both classes meet the obligations O1 to O7 (see `huffleraft.core`) as far as is possible without IO,
@@ -20,9 +20,9 @@ and raise `ObligationError` when they are misused. The remaining duties belong t
 - Never reuse the id of a server whose disk was lost.
 """
 
-from huffleraft.driver.disk import DiskImage
+from huffleraft.driver.disk import DiskImage, SnapshotFile
 from huffleraft.driver.driver import Batch, Driver, Observer
-from huffleraft.driver.errors import DecodeError, ObligationError
+from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationError
 from huffleraft.driver.frames import FrameReader
 from huffleraft.driver.journal import (
     decode_entry,
@@ -33,6 +33,15 @@ from huffleraft.driver.journal import (
 )
 from huffleraft.driver.packets import DATAGRAM_LIMITS, decode_message, encode_message
 from huffleraft.driver.replica import ApplyCommand, Replica, RestoreState, Write
+from huffleraft.driver.snapshot_tasks import (
+    DeleteSnapshot,
+    ReadSnapshot,
+    RestoreSnapshot,
+    SnapshotFailed,
+    SnapshotTask,
+    SweepSnapshots,
+    WriteSnapshot,
+)
 from huffleraft.driver.timers import Timing, now
 
 __all__ = [
@@ -40,15 +49,24 @@ __all__ = [
     "ApplyCommand",
     "Batch",
     "DecodeError",
+    "DeleteSnapshot",
     "DiskImage",
     "Driver",
     "FrameReader",
+    "NewerFormatError",
     "ObligationError",
     "Observer",
+    "ReadSnapshot",
     "Replica",
+    "RestoreSnapshot",
     "RestoreState",
+    "SnapshotFailed",
+    "SnapshotFile",
+    "SnapshotTask",
+    "SweepSnapshots",
     "Timing",
     "Write",
+    "WriteSnapshot",
     "decode_entry",
     "decode_journal",
     "decode_message",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from zlib import crc32
 
 from huffleraft.core import (
     Configuration,
@@ -19,6 +20,31 @@ from huffleraft.core import (
     Vote,
     recover,
 )
+from huffleraft.driver.errors import DecodeError
+
+
+@dataclass(frozen=True, slots=True)
+class SnapshotFile:
+    """A file that holds exactly the *size* bytes of a snapshot's data."""
+
+    name: str
+    size: int
+    block_size: int
+    checksums: tuple[int, ...] = field(repr=False)
+    """The CRC-32 of each block. Only the last block may be shorter than *block_size*."""
+
+    def __post_init__(self) -> None:
+        if self.block_size < 1 or len(self.checksums) != -(-self.size // self.block_size):
+            raise ValueError(f"{self} needs one checksum for each block")
+
+    def check_block(self, number: int, data: bytes) -> None:
+        """Raise DecodeError unless *data* is the block *number*, counted from 0."""
+        start = number * self.block_size
+        size = min(self.block_size, self.size - start)
+        if len(data) != size or crc32(data) != self.checksums[number]:
+            raise DecodeError(
+                f"the snapshot file {self.name} is damaged between bytes {start} and {start + size}"
+            )
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +61,8 @@ class DiskImage:
     """The state machine's state as of *snapshot*. Empty if the host stores it elsewhere."""
     cluster: str = ""
     """The name of the cluster that this disk belongs to (O6)."""
+    snapshot_file: SnapshotFile | None = field(default=None, metadata={"encoded": False})
+    """The file that holds the state instead of *snapshot_data*. `encode_image` stores it."""
 
     @classmethod
     def new(

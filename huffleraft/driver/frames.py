@@ -5,10 +5,12 @@ A frame has a header of 15 bytes, followed by its payload:
 | Bytes | Contents                                  |
 |-------|-------------------------------------------|
 | 2     | ``hr``                                    |
-| 1     | The format version, which is 1            |
+| 1     | The format version                        |
 | 4     | The length of the payload, big-endian     |
 | 4     | The CRC-32 of the payload                 |
 | 4     | The CRC-32 of the 11 bytes before it      |
+
+The version is 1, except in the first record of a journal that names a snapshot file.
 """
 
 from __future__ import annotations
@@ -25,22 +27,22 @@ _HEADER: Final = struct.Struct(">2sBIII")
 HEADER_SIZE: Final = _HEADER.size
 
 
-def frame(payload: bytes) -> bytes:
+def frame(payload: bytes, version: int = _VERSION) -> bytes:
     """Return *payload* as one frame."""
-    checked = _HEADER.pack(MAGIC, _VERSION, len(payload), crc32(payload), 0)[:-4]
+    checked = _HEADER.pack(MAGIC, version, len(payload), crc32(payload), 0)[:-4]
     return b"".join((checked, crc32(checked).to_bytes(4), payload))
 
 
-def frame_size(data: bytes | bytearray, start: int = 0) -> int:
+def frame_size(data: bytes | bytearray | memoryview, start: int = 0, newest: int = _VERSION) -> int:
     """Return the size of the frame whose header is at *start*, or raise DecodeError."""
     if len(data) < start + HEADER_SIZE:
         raise DecodeError("the data ends in the middle of a frame's header")
     magic, version, length, _, checksum = _HEADER.unpack_from(data, start)
     if magic != MAGIC or checksum != crc32(data[start : start + HEADER_SIZE - 4]):
         raise DecodeError("the data does not start with a valid frame header")
-    if version != _VERSION:
-        error = NewerFormatError if version > _VERSION else DecodeError
-        raise error(f"the frame has format {version}, and this release reads {_VERSION}")
+    if not _VERSION <= version <= newest:
+        error = NewerFormatError if version > newest else DecodeError
+        raise error(f"the frame has format {version}, and this release reads {newest}")
     return HEADER_SIZE + int(length)
 
 
@@ -55,9 +57,9 @@ def torn_frame_size_max(header: bytes) -> int:
     return HEADER_SIZE + int.from_bytes(length.ljust(4, b"\xff"))
 
 
-def unframe(data: bytes) -> bytes:
+def unframe(data: bytes | memoryview, newest: int = _VERSION) -> bytes:
     """Return the payload of *data*, which must be exactly one frame, or raise DecodeError."""
-    if (size := frame_size(data)) != len(data):
+    if (size := frame_size(data, 0, newest)) != len(data):
         raise DecodeError(f"expected one frame of {size} bytes, but got {len(data)} bytes")
     payload = bytes(data[HEADER_SIZE:])
     if crc32(payload) != _HEADER.unpack_from(data)[3]:

@@ -2,16 +2,20 @@
 
 The first record is a whole `DiskImage`, and each later one is a batch of writes. A record is one
 frame, so a batch is either read back completely or not at all (O2).
+
+An image that names a snapshot file is followed by that `SnapshotFile`, in a frame of version 2, so
+that a release which does not know about such files refuses the journal.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from itertools import chain
-from typing import Any
+from typing import Any, Final
 
 from huffleraft.core import Entry, Persist
-from huffleraft.driver.disk import DiskImage
+from huffleraft.driver.disk import DiskImage, SnapshotFile
 from huffleraft.driver.errors import DecodeError, NewerFormatError
 from huffleraft.driver.frames import (
     HEADER_SIZE,
@@ -24,10 +28,14 @@ from huffleraft.driver.frames import (
 from huffleraft.driver.values import decode, encode
 
 _Writes = tuple[Persist, ...]
+_ImageAndFile = tuple[DiskImage, SnapshotFile]
+_NAMES_FILE: Final = 2
 
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
+    if image.snapshot_file is not None:
+        return frame(encode(_ImageAndFile, (image, image.snapshot_file)), _NAMES_FILE)
     return frame(encode(DiskImage, image))
 
 
@@ -60,7 +68,7 @@ def decode_journal(data: bytes) -> DiskImage:
     """
     try:
         records = _records(data)
-        image: DiskImage = _decode_record(DiskImage, next(records))
+        image = _decode_image(next(records), version=data[len(MAGIC)])
         return image.after(*chain.from_iterable(_decode_record(_Writes, one) for one in records))
     except NewerFormatError as error:
         raise NewerFormatError(
@@ -68,6 +76,15 @@ def decode_journal(data: bytes) -> DiskImage:
         ) from None
     except ValueError as error:
         raise DecodeError(f"the journal is damaged, or is not a journal: {error}") from None
+
+
+def _decode_image(record: bytes, version: int) -> DiskImage:
+    image: DiskImage
+    if version == _NAMES_FILE:
+        image, file = decode(_ImageAndFile, record)
+        return replace(image, snapshot_file=file)
+    image = _decode_record(DiskImage, record)
+    return image
 
 
 def _decode_record(kind: object, record: bytes) -> Any:
@@ -90,8 +107,9 @@ def _records(data: bytes) -> Iterator[bytes]:
     start = 0
     while start == 0 or start < len(data):
         try:
-            end = start + frame_size(data, start)
-            yield unframe(data[start:end])
+            newest = _NAMES_FILE if start == 0 else 1
+            end = start + frame_size(data, start, newest)
+            yield unframe(memoryview(data)[start:end], newest)
         except NewerFormatError:
             raise
         except DecodeError as error:

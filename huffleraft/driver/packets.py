@@ -92,8 +92,6 @@ def decode_packet(data: bytes) -> Packet:
     body = packet.body
     if isinstance(body, SnapshotChunk):
         _check_message(body.request)
-        if body.size > SNAPSHOT_BYTES_MAX:
-            raise DecodeError(f"a snapshot has {body.size} bytes, and the limit is 1 GiB")
         if body.offset + len(body.data) > body.size:
             raise DecodeError("a chunk extends past the end of its snapshot")
     elif isinstance(body, InstallSnapshotRequest):

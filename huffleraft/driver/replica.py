@@ -5,16 +5,18 @@ from __future__ import annotations
 import itertools
 import random
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import TypeAlias, assert_never
 
 from huffleraft import core
 from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server, WriteNumber
 from huffleraft.driver.addresses import Addresses
-from huffleraft.driver.disk import DiskImage, check_text
+from huffleraft.driver.disk import DiskImage, SnapshotFile, check_text
+from huffleraft.driver.drafts import close
 from huffleraft.driver.driver import Batch, Driver, Observer, drain
 from huffleraft.driver.errors import DecodeError, ObligationError
+from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.journal import decode_journal, encode_image, encode_writes
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
@@ -25,6 +27,7 @@ from huffleraft.driver.packets import (
     decode_packet,
     encode_packet,
 )
+from huffleraft.driver.snapshot_tasks import RestoreSnapshot, SnapshotFailed, SnapshotTask
 from huffleraft.driver.snapshots import Snapshots
 from huffleraft.driver.timers import NEVER, Timing, Uniform, seconds_until
 
@@ -58,7 +61,15 @@ class RestoreState:
     index: LogIndex
 
 
-Result: TypeAlias = ApplyCommand | RestoreState | core.Reply | core.ReadReady | core.Halt
+Result: TypeAlias = (
+    ApplyCommand
+    | RestoreState
+    | RestoreSnapshot
+    | SnapshotFailed
+    | core.Reply
+    | core.ReadReady
+    | core.Halt
+)
 
 
 class Replica:
@@ -73,6 +84,9 @@ class Replica:
     - *cluster* names the cluster. Packets and journals with another name are refused.
     - *address* is where this server listens. Its packets ask for replies there, so that its peers
       find it after a move. By default it is the server's address in the configuration.
+    - *snapshot_files* keeps snapshots in files beside the journal, instead of in memory and inside
+      it. The host must then also take the work from `snapshot_tasks`, and it gets `RestoreSnapshot`
+      instead of `RestoreState`.
 
     The other arguments are those of `Driver`. Raises DecodeError if the journal is damaged. A
     replica is not thread-safe, so call it from one thread, or hold one lock around every call.
@@ -92,6 +106,7 @@ class Replica:
         limits: Limits | None = None,
         uniform: Uniform = random.uniform,
         observer: Observer | None = None,
+        snapshot_files: bool = False,
     ) -> None:
         check_text(address)
         if journal:
@@ -102,6 +117,8 @@ class Replica:
             raise ObligationError(
                 "O6", f"this journal belongs to node {disk.node_id!r} of cluster {disk.cluster!r}"
             )
+        if disk.snapshot_file and not snapshot_files:
+            raise ValueError("this journal's snapshot is in a file, so pass snapshot_files=True")
         self._driver = Driver(
             disk.next_boot(),
             now,
@@ -114,7 +131,6 @@ class Replica:
         self.applied = last_applied
         """The state machine's index, which is the last index that `results` yielded or skipped."""
         self._cluster = cluster
-        self._snapshots = Snapshots(self._driver, disk.snapshot_data, self._send)
         self._is_boot_durable = False
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._refs = itertools.count(1)
@@ -122,6 +138,9 @@ class Replica:
         self._outgoing: deque[tuple[str, bytes]] = deque()
         self._results: deque[Result | LogIndex] = deque()
         self._has_yielded_halt = False
+        self._store = FileStore(self.server.boot, self._results.append) if snapshot_files else None
+        self._snapshots = Snapshots(self._driver, disk, self._store, self._send, is_new=not journal)
+        self._restore: RestoreSnapshot | None = None  # yielded, and not reported as finished
         # A conformance Recorder also needs to see the calls that might not cause a step.
         self._note_call: Callable[[str], None] = getattr(observer, "replica_called", lambda _: None)
         self._note_call("__init__")
@@ -187,9 +206,11 @@ class Replica:
                 f"the packet is for node {packet.to!r} of cluster {packet.cluster!r}, "
                 f"but this is node {self.server.id!r} of cluster {self._cluster!r}"
             )
+        body = packet.body
+        if isinstance(body, SnapshotChunk):
+            self._check_size(body.size, DecodeError)
         if not self._begin(now):
             return
-        body = packet.body
         self._addresses.heard(body.source, packet.reply_address)
         if isinstance(body, SnapshotChunk):
             self._snapshots.receive_chunk(body, now)
@@ -212,6 +233,8 @@ class Replica:
         self._tick(now)
         if (batch := self._in_flight[1]) is not None:
             self._driver.written(batch)
+        if write.replaces:
+            self._snapshots.image_written()
         self._in_flight, self._is_boot_durable = None, True
         self._tick(now)
 
@@ -229,22 +252,92 @@ class Replica:
         """
         self.write_failed("stopped", now)
 
-    def take_snapshot(self, data: bytes, now: float, *, index: LogIndex | None = None) -> None:
+    # Snapshots.
+
+    def take_snapshot(
+        self, data: bytes | Iterable[bytes], now: float, *, index: LogIndex | None = None
+    ) -> None:
         """Replace a prefix of the log with *data*, which is the state machine's serialized state.
 
         *data* must reflect exactly the commands up to *index*. *index* defaults to `applied`, which
         is correct if you have carried out every result that you have taken from `results`.
+
+        With *snapshot_files*, *data* may also be an iterable of bytes or a binary file. A task
+        reads it later, so later commands must not change what it yields. Unless this call raises,
+        its `close` method is called in the end, even if the snapshot is not needed.
         """
         index = self.applied if index is None else index
         if index > self.applied:
             raise ObligationError("O1", f"entry {index} has not been applied yet")
-        if type(data) is not bytes:
-            raise TypeError(f"a snapshot must be bytes, not {type(data).__name__}")
-        if len(data) > SNAPSHOT_BYTES_MAX:
-            raise ValueError(f"the snapshot has {len(data)} bytes; above 1 GiB, use Driver")
+        if type(data) is bytes:
+            self._check_size(len(data), ValueError)
+        elif self._store is None:
+            raise TypeError(
+                f"a snapshot must be bytes, not {type(data).__name__}, unless snapshot_files is set"
+            )
+        elif isinstance(data, str | bytearray | memoryview) or not isinstance(data, Iterable):
+            raise TypeError(
+                f"a snapshot must be bytes or an iterable of bytes, not {type(data).__name__}"
+            )
         if self._begin(now):
-            self._snapshots.deliver(core.SnapshotTaken(index), data, now)
+            self._snapshots.take(data, index, now)
             self._collect(now)
+        else:
+            close(data)
+
+    @property
+    def is_saving_snapshot(self) -> bool:
+        """Whether a snapshot from `take_snapshot` is still being written to its file."""
+        return self._snapshots.saving is not None
+
+    def snapshot_tasks(self) -> Iterator[SnapshotTask]:
+        """Yield the work on snapshot files. Report each task with `task_done` or `task_failed`."""
+        return self._store.tasks() if self._store else iter(())
+
+    def task_done(self, task: SnapshotTask, data: bytes, now: float) -> None:
+        """Report that *task* succeeded. *data* is what a `ReadSnapshot` read, or else ``b""``."""
+        if type(data) is not bytes:
+            raise TypeError(f"the data of a task must be bytes, not {type(data).__name__}")
+        self._finish_task(task, data, None, now)
+
+    def task_failed(self, task: SnapshotTask, error: object, now: float) -> None:
+        """Report that *task* failed.
+
+        The server halts if it cannot store the leader's snapshot, or move its own out of the
+        journal. Otherwise `results` yields `SnapshotFailed`, unless the task no longer matters.
+        """
+        self._finish_task(task, b"", str(error) or repr(error), now)
+
+    def restored(self, now: float) -> None:
+        """Report that the state machine now has the state of the last `RestoreSnapshot`."""
+        restore = self._restore_in_flight()
+        self._tick(now)
+        if self._driver.halted is None:
+            self.applied, self._restore = restore.index, None
+            self._snapshots.restoring.remove(restore.file)
+            self._collect(now)
+
+    def restore_failed(self, error: object, now: float) -> None:
+        """Report that the last `RestoreSnapshot` could not be carried out. The server halts."""
+        index = self._restore_in_flight().index
+        self.write_failed(f"the snapshot at index {index} could not be restored: {error}", now)
+
+    def _restore_in_flight(self) -> RestoreSnapshot:
+        if self._restore is None:
+            raise ObligationError("O1", "no restore is in flight; report each one exactly once")
+        return self._restore
+
+    def _finish_task(self, task: SnapshotTask, data: bytes, error: str | None, now: float) -> None:
+        if self._store is None:
+            raise ObligationError("O2", "there are no tasks unless snapshot_files is set")
+        self._store.check(task, is_done=error is None)
+        self._tick(now)
+        self._store.finish(task, data, error, now)
+        self._collect(now)
+
+    def _check_size(self, size: int, error: type[ValueError]) -> None:
+        if size > SNAPSHOT_BYTES_MAX and self._store is None:
+            raise error(f"a snapshot has {size} bytes; above 1 GiB, pass snapshot_files=True")
 
     # Output.
 
@@ -263,17 +356,17 @@ class Replica:
         """Return the next write, or None if there is none or the previous one is in flight (O2).
 
         A write replaces the journal if it is the first write of a boot or if it includes a
-        snapshot.
+        snapshot. With *snapshot_files*, the first write of a restart waits for `snapshot_tasks`.
         """
         if self._in_flight is not None or self._driver.halted is not None:
+            return None
+        if not self._is_boot_durable and self._store and not self._store.is_ready:
             return None
         batch = self._driver.next_batch()
         writes = batch.writes if batch else ()
         number = writes[-1].write if writes else 0
         if not self._is_boot_durable or any(one.snapshot for one in writes):
-            server = self.server
-            image = DiskImage(server.id, server.boot, server.vote, server.snapshot, server.log)
-            image = replace(image, snapshot_data=self._snapshots.data, cluster=self._cluster)
+            image = self._snapshots.image(self._cluster)
             write = Write(encode_image(image), replaces=True, number=number)
         elif writes:
             write = Write(encode_writes(writes), replaces=False, number=number)
@@ -295,14 +388,37 @@ class Replica:
         Each result is removed as it is yielded, so it is safe to call the replica while iterating.
         """
         self._collect_results()  # if a step raised, its Halt is still queued in the driver
-        for result in drain(self._results):
+        while self._results:
+            if self._store and self._awaits_restore(self._store):
+                if self._driver.halted is None:
+                    return
+                self._drop_results_that_need_state()
+            result = self._results.popleft()
             if isinstance(result, int):  # the index of a no-op or a configuration
                 self.applied = result
                 continue
             if isinstance(result, ApplyCommand | RestoreState):
                 self.applied = result.index
+            elif isinstance(result, RestoreSnapshot):
+                self._restore = result
             self._has_yielded_halt = isinstance(result, core.Halt)
             yield result
+
+    def _awaits_restore(self, store: FileStore) -> bool:
+        """Return whether a restore is in flight, or the next one waits for its file."""
+        is_next = isinstance(self._results[0], RestoreSnapshot)
+        return self._restore is not None or (is_next and not store.is_ready)
+
+    def _drop_results_that_need_state(self) -> None:
+        """Answer every request without the state machine, whose restore will never finish."""
+        for _ in range(len(self._results)):
+            match result := self._results.popleft():
+                case core.ReadReady(ref):
+                    self._results.append(core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
+                case core.Reply(ref, core.Committed()):
+                    self._results.append(core.Reply(ref, core.Unknown(None)))
+                case core.Reply() | core.Halt() | SnapshotFailed():
+                    self._results.append(result)
 
     # Delivering events to the driver.
 
@@ -361,8 +477,15 @@ class Replica:
                 )
             elif isinstance(result, core.Restore):
                 assert result.snapshot == self.server.snapshot, "results are collected every step"
-                self._results.append(RestoreState(self._snapshots.data, result.snapshot.id.index))
+                data, index = self._snapshots.data, result.snapshot.id.index
+                if isinstance(data, SnapshotFile):
+                    self._snapshots.restoring.append(data)
+                    self._results.append(RestoreSnapshot(data, index))
+                else:
+                    self._results.append(RestoreState(data, index))
             else:
+                if isinstance(result, core.Halt):
+                    self._snapshots.close()
                 self._results.append(result)
 
     def _send(self, to: NodeId, body: Body) -> None:

@@ -147,7 +147,8 @@ def _product(kinds: tuple[Any, ...]) -> _Format:
 
 def _dataclass(kind: Any) -> _Format:
     hints = get_type_hints(kind)
-    formats = {field.name: _format(hints[field.name]) for field in fields(kind)}
+    encoded = [field for field in fields(kind) if field.metadata.get("encoded", True)]
+    formats = {field.name: _format(hints[field.name]) for field in encoded}
 
     def write(value: object, output: bytearray) -> None:
         for name, item in formats.items():

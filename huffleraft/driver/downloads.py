@@ -1,0 +1,49 @@
+"""The receiver's side of a snapshot transfer: putting the chunks in order.  IS.2 to IS.4"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from huffleraft.driver.drafts import Draft
+from huffleraft.driver.packets import SnapshotChunk
+
+BACKLOG_BYTES: Final = 8 << 20
+"""How many bytes may wait for the disk before the receiver slows the leader down."""
+
+_EARLY_CHUNKS_MAX: Final = 64
+
+
+class Download:
+    """The snapshot that *chunk* is a part of. It goes to *draft*, or to memory if that is None."""
+
+    def __init__(self, chunk: SnapshotChunk, draft: Draft | None) -> None:
+        self.request, self.size, self.draft = chunk.request, chunk.size, draft
+        self.received = 0
+        """How many bytes have arrived without a gap."""
+        self.stored = 0
+        """How many bytes are durable in the file."""
+        self.parts: list[bytes] = []
+        """The received bytes that have not been handed to the host."""
+        self.is_writing = False
+        self.unanswered: int | None = None
+        """The offset of the latest chunk whose answer waits for the disk."""
+        self._early: dict[int, bytes] = {}
+
+    @property
+    def backlog(self) -> int:
+        """How many bytes are waiting for the disk."""
+        return self.received - self.stored if self.draft else 0
+
+    def add(self, chunk: SnapshotChunk) -> None:
+        """Keep the new bytes of *chunk*, if there is room for them."""
+        if not chunk.data or self.backlog >= 2 * BACKLOG_BYTES:
+            return
+        early = self._early
+        is_near = chunk.offset < self.received + BACKLOG_BYTES and len(early) < _EARLY_CHUNKS_MAX
+        if is_near or chunk.offset <= self.received:
+            early[chunk.offset] = chunk.data
+        # A resent chunk may have another size than before, so chunks can overlap.
+        while early and (offset := min(early)) <= self.received:
+            if part := early.pop(offset)[self.received - offset :]:
+                self.parts.append(part)
+                self.received += len(part)

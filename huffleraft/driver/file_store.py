@@ -1,0 +1,141 @@
+"""Keeps track of a `Replica`'s snapshot files, and of the tasks that its host performs on them.
+
+A crash at any moment leaves a journal whose snapshot file is whole, because of three rules:
+
+- A file is written once, under a name that is never used again.
+- The journal names a file only after the file is durable.
+- A file is deleted only after a journal that does not name it is durable.
+
+A crash can leave other files behind. The next start deletes them before it writes anything.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import TypeAlias
+
+from huffleraft.core import LogIndex
+from huffleraft.driver.disk import DiskImage, SnapshotFile
+from huffleraft.driver.drafts import Chunks, Draft
+from huffleraft.driver.errors import ObligationError
+from huffleraft.driver.snapshot_tasks import (
+    DeleteSnapshot,
+    SnapshotFailed,
+    SnapshotTask,
+    SweepSnapshots,
+    WriteSnapshot,
+)
+
+Then: TypeAlias = Callable[[bytes, str | None, float], None]
+"""Takes the outcome of a task: the data that was read, the error or None, and the time."""
+
+
+class FileStore:
+    """The snapshot files of the server that starts as boot number *boot*."""
+
+    def __init__(self, boot: int, report: Callable[[SnapshotFailed], None]) -> None:
+        self.report = report
+        self.files: dict[str, LogIndex] = {}
+        """The files that may exist, and the index of the snapshot in each."""
+        self._boot, self._numbers = boot, itertools.count(1)
+        self._preparations: deque[SnapshotTask] = deque()  # these run first, one at a time
+        self._queued: deque[SnapshotTask] = deque()
+        self._in_flight: set[SnapshotTask] = set()
+        self._then: dict[SnapshotTask, Then] = {}
+        self._is_closed = False
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the leftovers of earlier runs are gone, and the first snapshot is in a file."""
+        return not self._preparations
+
+    def prepare(self, disk: DiskImage, *, is_new: bool, migrated: Then) -> SnapshotFile | None:
+        """Start with the files that *disk* needs, and return the file of its snapshot.
+
+        A snapshot that is inside the journal moves to a file, and then *migrated* is called.
+        """
+        file, index = disk.snapshot_file, disk.snapshot.last_included_index if disk.snapshot else 0
+        # Files without a journal are not ours to delete. They may be all that is left of the data.
+        if not is_new:
+            sweep = SweepSnapshots(file.name if file else None)
+            self.start(sweep, self._reporting(index, "old snapshot files could not be deleted"))
+        if file is not None:
+            self.files[file.name] = index
+        elif disk.snapshot is not None:
+            draft = self.create(index)
+            self.write(draft, (disk.snapshot_data,), migrated)
+            preview = Draft(draft.name)
+            deque(preview.add(disk.snapshot_data), maxlen=0)
+            file = preview.finished()
+        self._preparations, self._queued = self._queued, deque()
+        return file
+
+    def create(self, index: LogIndex) -> Draft:
+        """Choose a file for a new snapshot at *index*."""
+        name = f"{index}-{self._boot}-{next(self._numbers)}"
+        self.files[name] = index
+        return Draft(name)
+
+    def write(self, draft: Draft, source: Iterable[bytes], then: Then) -> None:
+        """Append *source* to *draft*, which must have no other write in flight."""
+        self.start(WriteSnapshot(draft.name, draft.size, Chunks(draft, source)), then)
+
+    def start(self, task: SnapshotTask, then: Then) -> None:
+        """Queue *task* for the host."""
+        self._queued.append(task)
+        self._then[task] = then
+
+    def keep_only(self, needed: Collection[str]) -> None:
+        """Delete each file that is not *needed*, unless a task still uses it."""
+        busy = {getattr(task, "name", None) for task in self._then}
+        for name in [one for one in self.files if one not in needed and one not in busy]:
+            then = self._reporting(self.files.pop(name), "an old snapshot could not be deleted")
+            self.start(DeleteSnapshot(name), then)
+
+    def tasks(self) -> Iterator[SnapshotTask]:
+        """Yield the tasks that the host may start now."""
+        while self._queued if self.is_ready else not self._in_flight and self._then:
+            task = self._queued.popleft() if self.is_ready else self._preparations[0]
+            self._in_flight.add(task)
+            yield task
+
+    def check(self, task: SnapshotTask, *, is_done: bool) -> None:
+        """Raise ObligationError unless the host may report *task* as done, or as failed."""
+        if task not in self._in_flight:
+            raise ObligationError("O2", "this task is not in flight; report each one exactly once")
+        if is_done and (chunks := _chunks(task)) and not chunks.is_exhausted:
+            raise ObligationError("O2", "a WriteSnapshot is done only after all of its chunks")
+
+    def finish(self, task: SnapshotTask, data: bytes, error: str | None, now: float) -> None:
+        """Act on the outcome of *task*."""
+        self._in_flight.remove(task)
+        if chunks := _chunks(task):
+            chunks.close()
+        if then := self._then.pop(task, None):
+            then(data, error, now)
+        # After a halt the store never becomes ready, because the snapshot may not be in its file.
+        if self._preparations and not self._is_closed:
+            self._preparations.popleft()
+
+    def close(self) -> None:
+        """Drop the tasks that have not started, and ignore the outcomes of the others."""
+        for task in self._then.keys() - self._in_flight:
+            if chunks := _chunks(task):
+                chunks.close()
+        self._is_closed = True
+        self._queued.clear()
+        self._then.clear()
+
+    def _reporting(self, index: LogIndex, what: str) -> Then:
+        def then(_data: bytes, error: str | None, _now: float) -> None:
+            if error is not None:
+                self.report(SnapshotFailed(index, f"{what}: {error}"))
+
+        return then
+
+
+def _chunks(task: SnapshotTask) -> Chunks | None:
+    chunks = getattr(task, "chunks", None)
+    return chunks if isinstance(chunks, Chunks) else None
