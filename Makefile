@@ -163,7 +163,7 @@ worlds: with-test ## explore every reachable state of small clusters of cores an
 spec: with-spec ## model-check the TLA+ specification, and check that removing a rule makes it fail (QUICK=1)
 	$(BIN)/huffleraft spec check --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
 	$(BIN)/huffleraft spec mutants --checked --jobs 2 $(if $(QUICK),--quick) $(ARGS)
-	$(BIN)/huffleraft spec simulate everything --depth 1000 --seed 2 --behaviours $(if $(QUICK),10,30) $(ARGS)
+	$(BIN)/huffleraft spec simulate everything --depth 1000 --seed 2 --behaviours $(if $(QUICK),10,30) --up-to 300 $(ARGS)
 
 spec-deep: with-spec ## model-check the deep tier, which has millions of states and is not part of CI
 	$(BIN)/huffleraft spec check --deep --jobs 2 $(ARGS)
