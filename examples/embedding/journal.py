@@ -1,4 +1,8 @@
-"""The file in which a member keeps its durable state. All the examples here share this module."""
+"""The system calls that store a journal, for readers who want to write their own storage.
+
+In production, use `huffleraft.journal_file.JournalFile`, as run.py does. It has the same methods,
+and it also takes a lock, syncs the folders above the file, and detects more damage.
+"""
 
 import os
 from pathlib import Path
@@ -15,6 +19,9 @@ class Journal:
         try:
             return self.path.read_bytes()
         except FileNotFoundError:
+            parts = (self.path, *self.path.parents)
+            if any(part.is_symlink() and not part.exists() for part in parts):
+                raise  # the journal may be on a disk that is not mounted
             return b""
 
     def write(self, data: bytes, replaces: bool) -> None:

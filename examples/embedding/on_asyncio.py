@@ -9,10 +9,11 @@ import asyncio
 from collections.abc import Callable
 from contextlib import closing, suppress
 
-from journal import Journal
+from addresses import send
 
 from huffleraft import conformance, core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.journal_file import JournalFile as Journal
 
 
 class Member(asyncio.DatagramProtocol):
@@ -48,9 +49,8 @@ class Member(asyncio.DatagramProtocol):
                 self.wakeup.clear()
                 self.replica.tick(now())
                 for address, packet in self.replica.outgoing():
-                    host, port = address.split(":")
                     self.recorder.sent(packet)
-                    udp.sendto(packet, (host, int(port)))
+                    send(udp.sendto, packet, address)
                 for result in self.replica.results():
                     self.recorder.carried_out(result)
                     if isinstance(result, ApplyCommand):

@@ -8,11 +8,12 @@ and membership changes, see over_tcp.py.
 from collections.abc import Callable
 from contextlib import suppress
 
+from addresses import send
 from gevent import event, get_hub, socket, spawn
-from journal import Journal
 
 from huffleraft import conformance, core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.journal_file import JournalFile as Journal
 
 
 class Member:
@@ -41,10 +42,8 @@ class Member:
             self.wakeup.clear()
             self.replica.tick(now())
             for address, packet in self.replica.outgoing():
-                host, port = address.split(":")
                 self.recorder.sent(packet)
-                with suppress(OSError):  # Raft tolerates lost packets
-                    udp.sendto(packet, (host, int(port)))
+                send(udp.sendto, packet, address)
             for result in self.replica.results():
                 self.recorder.carried_out(result)
                 if isinstance(result, ApplyCommand):

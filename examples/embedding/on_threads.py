@@ -13,16 +13,17 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 
-from journal import Journal
+from addresses import send
 
 from huffleraft import conformance, core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.journal_file import JournalFile
 
 
 class Member:
     """Connects a `Replica` to a journal and to *udp*, which is a bound, non-blocking socket."""
 
-    def __init__(self, replica: Replica, journal: Journal, udp: socket.socket) -> None:
+    def __init__(self, replica: Replica, journal: JournalFile, udp: socket.socket) -> None:
         self.replica, self.journal, self.udp = replica, journal, udp
         self.replies: dict[core.Ref, Future[core.Outcome]] = {}
         self.lock = threading.Lock()  # only one thread at a time may use the replica (O1)
@@ -55,10 +56,8 @@ class Member:
                     except OSError as error:
                         self.replica.write_failed(error, now())
                 for address, packet in self.replica.outgoing():
-                    host, port = address.split(":")
                     recorder.sent(packet)
-                    with suppress(OSError):  # Raft tolerates lost packets
-                        self.udp.sendto(packet, (host, int(port)))
+                    send(self.udp.sendto, packet, address)
                 for result in self.replica.results():
                     recorder.carried_out(result)
                     if isinstance(result, ApplyCommand):

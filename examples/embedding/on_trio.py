@@ -9,10 +9,11 @@ from collections.abc import Callable
 from contextlib import suppress
 
 import trio
-from journal import Journal
+from addresses import resolve
 
 from huffleraft import conformance, core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, Write, now
+from huffleraft.journal_file import JournalFile as Journal
 
 
 class Member:
@@ -44,10 +45,9 @@ class Member:
                 if write := self.replica.next_write():
                     nursery.start_soon(self._write, write)
                 for address, packet in self.replica.outgoing():
-                    host, port = address.split(":")
                     self.recorder.sent(packet)
                     with suppress(OSError):  # Raft tolerates lost packets
-                        await udp.sendto(packet, (host, int(port)))
+                        await udp.sendto(packet, resolve(address))
                 for result in self.replica.results():
                     self.recorder.carried_out(result)
                     if isinstance(result, ApplyCommand):

@@ -12,11 +12,12 @@ and membership changes, see over_tcp.py.
 from collections.abc import Callable
 from contextlib import suppress
 
-from journal import Journal
-from twisted.internet import defer, protocol, task, threads
+from addresses import send
+from twisted.internet import defer, error, protocol, task, threads
 
 from huffleraft import conformance, core
 from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.journal_file import JournalFile as Journal
 
 
 class Member(protocol.DatagramProtocol):
@@ -59,10 +60,9 @@ class Member(protocol.DatagramProtocol):
             writing.addErrback(lambda failure: self.replica.write_failed(failure.value, now()))
             writing.addCallback(lambda _: self._work())
         for address, packet in self.replica.outgoing():
-            host, port = address.split(":")
             self.recorder.sent(packet)
-            with suppress(OSError):  # Raft tolerates lost packets
-                self.transport.write(packet, (host, int(port)))
+            with suppress(error.MessageLengthError):
+                send(self.transport.write, packet, address)
         for result in self.replica.results():
             self.recorder.carried_out(result)
             if isinstance(result, ApplyCommand):

@@ -11,7 +11,7 @@ import logging
 from collections.abc import Callable
 from contextlib import closing, suppress
 
-from journal import Journal
+from addresses import resolve
 
 from huffleraft import conformance, core
 from huffleraft.driver import (
@@ -23,6 +23,7 @@ from huffleraft.driver import (
     Write,
     now,
 )
+from huffleraft.journal_file import JournalFile
 
 # These are tiny, so that you can watch snapshots being sent. Use thousands in production.
 SNAPSHOT_EVERY = 10
@@ -42,7 +43,7 @@ class Member:
     def __init__(
         self,
         replica: Replica,
-        journal: Journal,
+        journal: JournalFile,
         recorder: conformance.Recorder,
         notes: list[str],
         show: Callable[[list[str]], object],
@@ -146,7 +147,7 @@ class Member:
             self.recorder.carried_out(result)
             match result:
                 case ApplyCommand(command, index):
-                    self.notes.append(command.decode())
+                    self.notes.append(command.decode(errors="replace"))
                     self.show(self.notes)
                     if index >= self.snapshot_index + SNAPSHOT_EVERY:
                         self.replica.take_snapshot(json.dumps(self.notes).encode(), now())
@@ -175,13 +176,12 @@ class Member:
 
     async def _send(self, address: str) -> None:
         """Send the packets for *address*. If the connection fails, the next packet reopens it."""
-        host, port = address.split(":")
         outbox = self.outboxes[address]
         while True:
             packet = await outbox.get()
             with suppress(OSError):  # this includes TimeoutError
                 async with asyncio.timeout(1):
-                    _, writer = await asyncio.open_connection(host, int(port))
+                    _, writer = await asyncio.open_connection(*resolve(address))
                 with closing(writer):
                     while True:
                         self.recorder.sent(packet)

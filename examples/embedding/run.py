@@ -26,13 +26,37 @@ from pathlib import Path
 from threading import Thread
 from typing import Any
 
-from journal import Journal
+from addresses import parse
 
 from huffleraft.conformance import Recorder
 from huffleraft.core import Limits
-from huffleraft.driver import DATAGRAM_LIMITS, ObligationError, Replica, now
+from huffleraft.driver import DATAGRAM_LIMITS, DecodeError, ObligationError, Replica, now
+from huffleraft.journal_file import JournalFile
 
 STDIN = FileIO(0, closefd=False)  # unbuffered, so a thread that waits here does not block the exit
+
+
+class MemberJournal(JournalFile):
+    """A member's journal in DIRECTORY/ID, which is created only on the member's first start.
+
+    The command line does not say which start is the first, so the file DIRECTORY/ID.started does.
+    It is outside the member's folder, and reveals the loss of that folder.
+    """
+
+    def __init__(self, directory: Path, node_id: str) -> None:
+        self.started = directory / f"{node_id}.started"
+        super().__init__(directory / node_id / "journal", create=not self.started.exists())
+
+    def write(self, data: bytes, replaces: bool) -> None:
+        """Write to the journal, and note durably that it exists."""
+        super().write(data, replaces)
+        if replaces and not self.started.exists():
+            self.started.touch()
+            directory = os.open(self.started.parent, os.O_RDONLY)
+            try:
+                os.fsync(directory)
+            finally:
+                os.close(directory)
 
 
 @dataclass
@@ -42,8 +66,13 @@ class Setup:
     node_id: str
     members: dict[str, str] | None
     address: tuple[str, int]
-    journal: Journal
+    journal: JournalFile
     recorder: Recorder
+
+    @property
+    def family(self) -> socket.AddressFamily:
+        """The version of IP that this member listens on."""
+        return socket.AF_INET6 if ":" in self.address[0] else socket.AF_INET
 
     def replica(self, limits: Limits = DATAGRAM_LIMITS) -> Replica:
         """Start the replica from its journal."""
@@ -130,7 +159,7 @@ def run_trio(setup: Setup) -> str:
             lambda line: trio.from_thread.run(member.propose, line, trio_token=token),
             lambda: token.run_sync_soon(member.stop),
         )
-        with trio.socket.socket(type=socket.SOCK_DGRAM) as udp:
+        with trio.socket.socket(setup.family, socket.SOCK_DGRAM) as udp:
             await udp.bind(setup.address)
             return await member.run(udp, apply)
 
@@ -141,7 +170,7 @@ def run_threads(setup: Setup) -> str:
     """Run on_threads.py."""
     from on_threads import Member
 
-    with socket.socket(type=socket.SOCK_DGRAM) as udp:
+    with socket.socket(setup.family, socket.SOCK_DGRAM) as udp:
         udp.bind(setup.address)
         udp.setblocking(False)
         member = Member(setup.replica(), setup.journal, udp)
@@ -152,13 +181,17 @@ def run_threads(setup: Setup) -> str:
 def run_twisted(setup: Setup) -> str:
     """Run on_twisted.py."""
     from on_twisted import Member
-    from twisted.internet import defer, threads
+    from twisted.internet import defer, error, threads
     from twisted.internet import reactor as default_reactor
 
     reactor: Any = default_reactor
     member = Member(setup.replica(), setup.journal, setup.recorder)
     host, port = setup.address
-    reactor.listenUDP(port, member, host, maxPacketSize=65536)
+    interface = str(socket.getaddrinfo(host, port, setup.family)[0][4][0])
+    try:
+        reactor.listenUDP(port, member, interface, maxPacketSize=65536)
+    except error.CannotListenError as failure:
+        raise failure.socketError from None
     call_from_thread: Any = threads.blockingCallFromThread
     reasons = ["interrupted"]
 
@@ -186,7 +219,7 @@ def run_gevent(setup: Setup) -> str:
         gevent.socket.wait_read(STDIN.fileno())
         return STDIN.readline()
 
-    with gevent.socket.socket(type=socket.SOCK_DGRAM) as udp:
+    with gevent.socket.socket(setup.family, socket.SOCK_DGRAM) as udp:
         udp.bind(setup.address)
         member = Member(setup.replica(), setup.journal, setup.recorder)
         gevent.spawn(console, member.propose, member.stop, readline)
@@ -197,7 +230,7 @@ def run_step(setup: Setup) -> str:
     """Run with_step.py."""
     from with_step import Member
 
-    with socket.socket(type=socket.SOCK_DGRAM) as udp:
+    with socket.socket(setup.family, socket.SOCK_DGRAM) as udp:
         udp.bind(setup.address)
         udp.setblocking(False)
         member = Member(setup.node_id, setup.members, setup.journal, udp, apply, setup.recorder)
@@ -206,9 +239,12 @@ def run_step(setup: Setup) -> str:
 
 
 def is_address(text: str) -> bool:
-    """Return whether *text* has the form HOST:PORT. The core does not check addresses."""
-    host, _, port = text.partition(":")
-    return bool(host) and port.isdecimal() and int(port) < 65536
+    """Return whether *text* is HOST:PORT or [IPV6]:PORT. The core does not check addresses."""
+    try:
+        parse(text)
+    except ValueError:
+        return False
+    return True
 
 
 async def run_tcp(setup: Setup) -> str:
@@ -217,7 +253,8 @@ async def run_tcp(setup: Setup) -> str:
 
     member = Member(setup.replica(LIMITS), setup.journal, setup.recorder, NOTES, show)
 
-    async def request(line: str) -> object:
+    async def request(typed: bytes) -> object:
+        line = typed.decode(errors="replace")
         match line.split():
             case ["/read"]:
                 return await member.read()
@@ -234,7 +271,7 @@ async def run_tcp(setup: Setup) -> str:
 
     loop = asyncio.get_running_loop()
     start_console(
-        lambda line: asyncio.run_coroutine_threadsafe(request(line.decode()), loop).result(),
+        lambda line: asyncio.run_coroutine_threadsafe(request(line), loop).result(),
         lambda: loop.call_soon_threadsafe(member.stop),
     )
     return await member.run(setup.address)
@@ -267,17 +304,25 @@ def main() -> int:
     parser.add_argument("--join", metavar="HOST:PORT", help="listen here, and wait to be added")
     arguments = parser.parse_args()
 
-    members = dict(member.split("=") for member in arguments.members.split(","))
+    members = dict(member.partition("=")[::2] for member in arguments.members.split(","))
     if not arguments.join and arguments.id not in members:
         parser.error(f"{arguments.id} is not an initial member, so it needs --join")
-    host, port = (arguments.join or members[arguments.id]).split(":")
-    directory = arguments.directory / arguments.id
-    directory.mkdir(parents=True, exist_ok=True)
-    journal, recordings = Journal(directory / "journal"), arguments.directory / "recordings"
-    with Recorder(recordings, arguments.id, state=state, journal=journal.path) as recorder:
-        initial = None if arguments.join else members
-        setup = Setup(arguments.id, initial, (host, int(port)), journal, recorder)
-        reason = EXAMPLES[arguments.example](setup)
+    try:
+        address = parse(arguments.join or members[arguments.id])
+        for other in members.values():
+            parse(other)
+    except ValueError as error:
+        parser.error(str(error))
+    recordings, initial = arguments.directory / "recordings", None if arguments.join else members
+    try:
+        with (
+            MemberJournal(arguments.directory, arguments.id) as journal,
+            Recorder(recordings, arguments.id, state=state, journal=journal.path) as recorder,
+        ):
+            setup = Setup(arguments.id, initial, address, journal, recorder)
+            reason = EXAMPLES[arguments.example](setup)
+    except (OSError, DecodeError) as error:  # an unusable journal, or an address that is not ours
+        reason = str(error)
     say(f"halted: {reason}")
     return int(reason != "stopped")
 

@@ -14,9 +14,10 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 
-from journal import Journal
+from addresses import send
 
 from huffleraft import conformance, core, driver
+from huffleraft.journal_file import JournalFile
 
 TIMING = driver.Timing()  # the same on every member (O5)
 
@@ -31,7 +32,7 @@ class Member:
         self,
         node_id: core.NodeId,
         members: Mapping[core.NodeId, str] | None,
-        journal: Journal,
+        journal: JournalFile,
         udp: socket.socket,
         apply: Callable[[bytes], object],
         recorder: conformance.Recorder,
@@ -109,10 +110,8 @@ class Member:
                 case core.Persist():  # synced before any message that depends on it (O3)
                     events.append(self._write(effect))
                 case core.Send(to, message) if to in self.addresses and self.disk_error is None:
-                    host, port = self.addresses[to].split(":")
                     self.recorder.sent(message)
-                    with suppress(OSError):  # Raft tolerates lost packets
-                        self.udp.sendto(driver.encode_message(message), (host, int(port)))
+                    send(self.udp.sendto, driver.encode_message(message), self.addresses[to])
                 case core.Apply(entries):
                     for entry in entries:
                         if isinstance(entry.payload, bytes):

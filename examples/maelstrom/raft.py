@@ -11,11 +11,9 @@ import sys
 from base64 import b64decode, b64encode
 from pathlib import Path
 
-# Find examples/embedding/journal.py, and find huffleraft even if it is not installed.
-EXAMPLES = Path(__file__).resolve().parents[1]
-sys.path += [str(EXAMPLES / "embedding"), str(EXAMPLES.parent)]
+# Find huffleraft even if it is not installed.
+sys.path.append(str(Path(__file__).resolve().parents[2]))
 
-from journal import Journal
 from node import (
     KEY_DOES_NOT_EXIST,
     PRECONDITION_FAILED,
@@ -28,9 +26,10 @@ from node import (
 
 from huffleraft.core import Halt, ReadReady, Rejected, Reply, Unknown
 from huffleraft.driver import ApplyCommand, Replica, now
+from huffleraft.journal_file import JournalFile
 
 node = Node()
-journal = Journal(Path("journal"))
+journal = JournalFile("journal")
 replica: Replica
 store: dict[int, int] = {}
 pending: dict[int, asyncio.Future[RequestError | None]] = {}

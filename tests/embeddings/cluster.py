@@ -5,13 +5,14 @@ import itertools
 import subprocess
 import sys
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Condition, Thread
 
 from tests.cli.nodes import founded
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "embedding"
+NAMES = ["asyncio", "trio", "threads", "twisted", "gevent", "step", "tcp"]
 TIMEOUT = 60
 
 
@@ -81,7 +82,19 @@ class Cluster:
         members = ",".join(f"{one}={self.addresses[one]}" for one in ("n1", "n2", "n3"))
         options = ["--join", self.addresses[node]] if node == "n4" else ["--members", members]
         command = [sys.executable, self._source / "run.py", self._examples[node], node]
-        self.running[node] = Process([*command, self.directory, *options], self._changed)
+        self._launch(node, [*command, self.directory, *options])
+
+    @contextmanager
+    def alone(self, command):
+        """Run only n1, with the given command. Use this instead of entering the cluster."""
+        self._launch("n1", command)
+        try:
+            yield
+        finally:
+            self.__exit__()
+
+    def _launch(self, node, command):
+        self.running[node] = Process(command, self._changed)
         self._started.append((node, self.running[node]))
 
     def kill(self, node):

@@ -1,12 +1,13 @@
 """Each example keeps a cluster of real processes in agreement, and passes the conformance check."""
 
+import shutil
 import socket
 from itertools import repeat
 
 import pytest
 
 from huffleraft import conformance
-from tests.embeddings.cluster import Cluster
+from tests.embeddings.cluster import NAMES, Cluster
 
 
 def finish(cluster, *situations):
@@ -33,9 +34,7 @@ def test_three_processes_agree(tmp_path):
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize(
-    "example", ["asyncio", "trio", "threads", "twisted", "gevent", "step", "tcp"]
-)
+@pytest.mark.parametrize("example", NAMES)
 def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, tmp_path):
     if example in {"twisted", "gevent"}:
         pytest.importorskip(example)
@@ -66,6 +65,19 @@ def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, t
         cluster.start(leader)
         cluster.commit()
         finish(cluster, "restart", "leader change", "halt")
+
+
+@pytest.mark.deep
+def test_a_member_whose_journal_or_folder_is_lost_does_not_start_as_a_new_one(tmp_path):
+    with Cluster(tmp_path, "threads") as cluster:
+        cluster.commit()
+        cluster.agree()
+        cluster.kill("n1")
+        for lose in ((tmp_path / "n1/journal").unlink, lambda: shutil.rmtree(tmp_path / "n1")):
+            lose()
+            cluster.start("n1")
+            assert cluster.running["n1"].wait() == 1
+            assert "add one with a new id" in cluster.running["n1"].printed("halted")[0]
 
 
 @pytest.mark.deep

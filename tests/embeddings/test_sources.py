@@ -9,7 +9,7 @@ import pytest
 from tests.embeddings.cluster import EXAMPLES
 
 SHORT = ["on_asyncio", "on_trio", "on_threads", "on_twisted", "on_gevent"]
-PACKAGES = {"huffleraft.conformance", "huffleraft.core", "huffleraft.driver"}
+PACKAGES = {f"huffleraft.{name}" for name in ("conformance", "core", "driver", "journal_file")}
 
 
 def read(name):
@@ -47,9 +47,9 @@ def test_a_member_has_at_most_50_lines_of_code(name):
 
 
 @pytest.mark.parametrize("name", [*SHORT, "over_tcp", "with_step"])
-def test_a_member_uses_only_the_public_api_its_runtime_and_the_journal(name):
+def test_a_member_uses_only_the_public_api_its_runtime_and_the_addresses(name):
     public = {f"{one}.{name}" for one in PACKAGES for name in import_module(one).__all__}
-    allowed = {*sys.stdlib_module_names, "journal", name.removeprefix("on_")}
+    allowed = {*sys.stdlib_module_names, "addresses", name.removeprefix("on_")}
 
     used = set(used_names(read(name))) - public - PACKAGES
 

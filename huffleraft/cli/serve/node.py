@@ -20,14 +20,13 @@ from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 import anyio
-import uvloop
 
 from huffleraft.classes.loading import class_named
 from huffleraft.cli.serve import log_lines
+from huffleraft.cli.serve.event_loop import new_event_loop
 from huffleraft.cli.serve.trace import tracing
 from huffleraft.cli.serve.validation import build_settings, build_tls_files, check_options
 from huffleraft.http.limits import raise_limit
-from huffleraft.system.asyncio_loop import DaemonLookupMixin
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -68,10 +67,6 @@ def open_node(
     return RaftMachine.open(class_named(options.machine), disk, **arguments)
 
 
-class _NodeLoop(DaemonLookupMixin, uvloop.Loop):  # type: ignore[misc]  # its stubs leave methods abstract
-    """The uvloop event loop that `serve` uses on asyncio (see decision 20 in docs/decisions)."""
-
-
 def serve(options: ServeOptions) -> None:
     """Run a node until a signal stops it.
 
@@ -94,7 +89,7 @@ def serve(options: ServeOptions) -> None:
     with ExitStack() as stack:
         observe = stack.enter_context(tracing(options.trace)).observe if options.trace else None
         backend = options.backend.value
-        loop = {"loop_factory": _NodeLoop} if backend == "asyncio" else {}
+        loop = {"loop_factory": new_event_loop} if backend == "asyncio" else {}
         anyio.run(_run, options, formatter, observe, backend=backend, backend_options=loop)
 
 
