@@ -28,6 +28,8 @@ class Attempts:
 
     def __init__(self) -> None:
         self._known: dict[int, _Attempt] = {}
+        self.are_encoded = False
+        """Whether the network encodes commands, so that a forwarded one cannot be recognized."""
 
     def begin(self, command: bytes) -> bytes:
         """Register a new attempt, and return its own copy of *command*."""
@@ -43,6 +45,8 @@ class Attempts:
 
     def appended(self, entry: Entry) -> None:
         """Record that a leader has appended a client's command to its log."""
+        if self.are_encoded and id(entry.payload) not in self._known:
+            return
         require(id(entry.payload) in self._known, "OnlyWhatWasAsked", "{}", entry)
         attempt = self._known[id(entry.payload)]
         require(not attempt.is_appended, "AppendedOnce", "{}", entry)

@@ -25,6 +25,7 @@ from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
 from huffleraft.notation import render_server
 from huffleraft.raftstore.lifecycle import bootstrap as founders
+from huffleraft.raftstore.lifecycle.opening import OpenOptions
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.settings import NodeSettings
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
@@ -128,20 +129,33 @@ class NodeCluster:
             settings, lambda name: self.nodes[name].clock.local_time(loop.now), self._restored
         )
         self.moments = Moments()
-        self.hub = DelayingHub(loop, chance, self.records.sent)
-        self.nodes = {
-            name: SimulatedNode(name, folder, Disk(chance, partial(self._die, name)))
-            for name in names
-        }
+        self._chance, self._outside, self._folder = chance, copy_context(), folder
+        self.hub = self._connect()
+        self.nodes: dict[str, SimulatedNode] = {}
+        for name in names:
+            self._create(name)
         self.failure: InvariantViolation | None = None
         """The first violation that any node has hit."""
         self.dies_of_rare_writes = False
         """Whether to kill the next node that writes a vote, a snapshot or a truncation."""
-        self._chance, self._outside = chance, copy_context()
         self._kept: list[object] = []
         """References to the nodes' tasks, so that the cleanup code of killed nodes never runs."""
         self.oracle.listen()
         listen(self.records, self.moments)
+
+    def _connect(self) -> DelayingHub:
+        return DelayingHub(self.loop, self._chance, self.records.sent)
+
+    def _create(self, name: str) -> None:
+        disk = Disk(self._chance, partial(self._die, name))
+        self.nodes[name] = SimulatedNode(name, self._folder, disk)
+
+    def _options(self, _name: str) -> OpenOptions:
+        """Return the options with which a node finds the others."""
+        return {"listen": None, "bootstrap": self._addresses, "hub": self.hub}
+
+    def _may_exit(self, node: SimulatedNode, error: Exception) -> bool:
+        return node.disk.is_broken and isinstance(error, HuffleraftError)
 
     def _report(self, found: InvariantViolation) -> None:
         self.failure = self.failure or found
@@ -175,18 +189,16 @@ class NodeCluster:
             async with RaftStore.open(
                 node.data_dir,
                 node_id=node.name,
-                listen=None,
-                bootstrap=self._addresses,
                 settings=self._settings,
-                hub=self.hub,
                 observe=self._observe,
+                **self._options(node.name),
             ) as store:
                 node.store = store
                 node.asked.pop(begun)
                 begun.set_result(None)
                 await node.stop.wait()
         except Exception as error:  # noqa: BLE001  # any error is checked below
-            if not (node.disk.is_broken and isinstance(error, HuffleraftError)):
+            if not self._may_exit(node, error):
                 self.failure = self.failure or InvariantViolation(
                     "NodesGoOn", f"{node.name}: {type(error).__name__}: {error}"
                 )

@@ -189,7 +189,8 @@ class Records:
 
     def woke(self, node: NodeId) -> None:
         """Record that *node* has resumed after a pause."""
-        self.nodes[node].awake_since = self._now(node)
+        if node in self.nodes:
+            self.nodes[node].awake_since = self._now(node)
 
     def ended(self, node: NodeId) -> None:
         """Record that *node* has stopped."""
@@ -257,9 +258,10 @@ class Records:
         if timer is Timer.LEASE:
             return settings.lease, settings.lease
         alone = server.configuration.is_quorum({server.id})
-        if timer is Timer.STICKINESS:
-            return (0.0 if alone else settings.stickiness), settings.stickiness
-        return (0.0 if alone else settings.election_min), settings.election_max
+        # Without leases, a lost connection to the leader shortens both timers.
+        least = settings.election_min if settings.lease_reads else 2 * settings.heartbeat
+        most = settings.stickiness if timer is Timer.STICKINESS else settings.election_max
+        return (0.0 if alone else least), most
 
 
 def _matches_never_fall(old: Server, new: Server) -> None:

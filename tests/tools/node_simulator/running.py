@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
-from typing import Any
+from typing import Any, TypeVar
 
 from huffleraft.codec.levels import NEWEST
 from huffleraft.core.invariants import InvariantViolation, require
@@ -32,6 +32,8 @@ from tests.tools.node_simulator.quiet import check_counters, check_quiet
 from tests.tools.node_simulator.random_clients import RandomClients
 from tests.tools.node_simulator.tally import Tally
 
+T = TypeVar("T")
+
 FAULTS_SECONDS = 5.0
 HEALED_SECONDS = 12.0
 """The time within which every node must serve again after healing."""
@@ -47,19 +49,19 @@ def run(seed: int, clock: system.Clock, *, alone: bool = False) -> Tally:
     """
     gc.disable()  # it would let killed nodes clean up
     with small_limits({**SMALL, **SMALL_STORE}):
-        return _simulate(run_alone if alone else _run, seed, clock)
+        return simulate(run_alone if alone else _run, seed, clock)
 
 
-def _simulate(
-    play: Callable[[Path, Random], Coroutine[Any, Any, Tally]], seed: int, clock: system.Clock
-) -> Tally:
+def simulate(
+    play: Callable[[Path, Random], Coroutine[Any, Any, T]], seed: int, clock: system.Clock
+) -> T:
     """Run *play* on a new simulated loop, starting at time 0, and return its result."""
     chance = Random(f"nodes {seed}")
     clock.seconds = 0.0
     loop = SimulatedLoop(clock)
     loop.set_exception_handler(lambda _loop, _context: None)  # errors of killed nodes
     asyncio.set_event_loop(loop)
-    _ENDED.append(loop)
+    ENDED.append(loop)
     with _folder() as folder:
         # Seed only now: depending on the order of imports, `mkdtemp` draws a simulated number.
         system.reseed(chance.getrandbits(32))
@@ -77,7 +79,7 @@ def _first(error: BaseException) -> BaseException:
     return error
 
 
-_ENDED: list[object] = []
+ENDED: list[object] = []
 """References to finished runs, so that the cleanup code of killed nodes never runs."""
 
 
@@ -100,7 +102,7 @@ async def _run(folder: Path, chance: Random) -> Tally:
     clients = Clients(cluster, keys=6, chance=chance)
     loop = cluster.loop
     async with asyncio.TaskGroup() as tasks:
-        watching = tasks.create_task(_watch(cluster))
+        watching = tasks.create_task(watch(cluster))
         for name in names:
             tasks.create_task(cluster.start(name))
         until = loop.now + FAULTS_SECONDS
@@ -135,21 +137,22 @@ async def _run(folder: Path, chance: Random) -> Tally:
         except TimeoutError:
             require(False, "EveryNodeServes", "not after a restart: {}", cluster)
         watching.cancel()
-    _ENDED.append(cluster)
+    ENDED.append(cluster)
     return Tally(cluster.records.steps, clients.written, clients.read)
 
 
-async def _watch(cluster: NodeCluster) -> None:
+async def watch(cluster: NodeCluster) -> None:
     """Raise the first violation on any node, and keep checking timers and counters."""
     while True:
         await asyncio.sleep(0.1)
         if cluster.failure is not None:
             raise cluster.failure
         for name, node in cluster.nodes.items():
+            if node.store is None or node.store._node.failure is not None:
+                continue
             if node.runs and not node.stop.is_set() and not node.disk.is_broken:
                 cluster.records.look_at_timers(name)
-                if node.store is not None:
-                    check_counters(node.store)
+                check_counters(node.store)
 
 
 async def _upgrade(cluster: NodeCluster, chance: Random) -> None:

@@ -12,3 +12,13 @@ class Tally:
     steps: int
     written: int
     read: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Progressed:
+    """The result of a progress run."""
+
+    steps: int
+    seconds: float
+    """The simulated time from the last healing until all requirements were met."""
+    situations: tuple[str, ...]
