@@ -4,12 +4,24 @@ The checks use only what a host can see: the bytes in its journal and packets, a
 """
 
 from collections import Counter
-from functools import lru_cache
+from functools import lru_cache, partial
 from math import inf
 from random import Random
 
 from huffleraft import core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, RestoreState, decode_journal
+from huffleraft.driver import (
+    ApplyCommand,
+    DecodeError,
+    DeleteSnapshot,
+    ReadSnapshot,
+    Replica,
+    RestoreSnapshot,
+    RestoreState,
+    SnapshotFailed,
+    SweepSnapshots,
+    WriteSnapshot,
+    decode_journal,
+)
 from huffleraft.driver.packets import decode_packet
 from tests.tools.timeline import Network
 
@@ -29,6 +41,8 @@ class Host:
         self.boots_seen = set()
         self.address, self.knows_address = f"{name}.example", False
         self.has_lost_data = False
+        self.has_files, self.files = False, {}
+        self.unsynced = {}  # for each snapshot file that is being written, its durable size
         self.sync_time, self.disk_speed, self.latency = 0, inf, 0
 
     def start(self):
@@ -39,6 +53,9 @@ class Host:
                 read_disk(self.journal)
         except DecodeError as error:
             raise AssertionError(f"O2: a crash left a journal that is refused: {error}") from error
+        # A host may start to keep its snapshots in files at any restart.
+        self.has_files = self.has_files or (world.is_faulty and world.rng.random() < 0.5)
+        self.is_restoring = self.may_have_leftovers = False
         self.replica = Replica(
             self.name,
             self.journal,
@@ -47,6 +64,7 @@ class Host:
             address=self.address if self.knows_address else "",
             limits=world.limits,
             uniform=world.rng.uniform,
+            snapshot_files=self.has_files,
         )
         self.alarm, self.snapshot_at, self.restores = None, 0, 0
         self.pump()
@@ -59,7 +77,10 @@ class Host:
             part = write.data[: rng.choice([len(write.data), rng.randrange(len(write.data))])]
             self.journal += rng.choice([part, part.ljust(len(write.data), b"\0")])
             self.world.reached["a torn write"] += 1
-        self.replica = self.write = None
+        for name, offset in self.unsynced.items():
+            self.files[name] = self.files[name][: rng.randint(offset, len(self.files[name]))]
+            self.world.reached["a torn snapshot file"] += 1
+        self.replica, self.write, self.unsynced = None, None, {}
 
     def move(self, *, knows_address):
         """Restart at a new address, which the host may or may not pass to its replica."""
@@ -87,9 +108,63 @@ class Host:
             return
         self.journal = write.data if write.replaces else self.journal + write.data
         self.write = None
+        if write.replaces and (file := read_disk(self.journal).snapshot_file):
+            size = self.unsynced.get(file.name, len(self.files.get(file.name, b"")))
+            assert size == file.size, "the journal names a snapshot file that is not durable"
         self.replica.written(write, world.now)
 
+    def perform(self, task):
+        """Carry out a task on the snapshot files, and report it once the disk has finished."""
+        world, data, size = self.world, b"", 0
+        if world.has_faults(self.name) and world.rng.random() < 0.02:
+            self.fail_task(task, "the disk failed")
+            return
+        try:
+            match task:
+                case WriteSnapshot(name, offset, chunks):
+                    before = self.files[name] if offset else b""
+                    assert len(before) == offset, "a snapshot file has a hole, or is overwritten"
+                    self.files[name], self.unsynced[name] = before + b"".join(chunks), offset
+                    size = len(self.files[name]) - offset
+                case ReadSnapshot(name, offset, size):
+                    data = self.files[name][offset : offset + size]
+                case DeleteSnapshot(name):
+                    self.files.pop(name, None)
+                case SweepSnapshots(keep):
+                    self.files = {name: one for name, one in self.files.items() if name == keep}
+        except InterruptedError as error:  # the replica has abandoned the write
+            self.fail_task(task, error)
+        else:
+            self.later(self.disk_time(size), lambda: self.finish_task(task, data))
+
+    def fail_task(self, task, error):
+        if isinstance(task, WriteSnapshot):
+            self.files.pop(task.name, None)
+        self.may_have_leftovers |= isinstance(task, DeleteSnapshot | SweepSnapshots)
+        self.replica.task_failed(task, error, self.world.now)
+
+    def finish_task(self, task, data):
+        if isinstance(task, WriteSnapshot):
+            del self.unsynced[task.name]
+        self.replica.task_done(task, data, self.world.now)
+
+    def restore(self, data, index):
+        world = self.world
+        self.state, self.snapshot_at = data.split(), index
+        self.restores += 1
+        included = [one for one in world.history if world.indexes[one] <= index]
+        assert self.state == included, "a snapshot has the wrong data"
+        world.check_state(self.state)
+
+    def finish_restore(self, file, index):
+        assert file.name in self.files, "a snapshot file was deleted before it was restored"
+        self.restore(self.files[file.name], index)
+        self.is_restoring = False
+        self.replica.restored(self.world.now)
+
     def take_snapshot(self):
+        if self.is_restoring:
+            return
         # The separator varies, so that a mix of the chunks of two snapshots is noticed.
         separator = b" " * (int(self.name[1:]) + len(self.state) % 3)
         data = separator.join(self.state).ljust(self.world.snapshot_size)
@@ -118,6 +193,8 @@ class Host:
                 world.send(self.name, world.listeners[address], data)
         for result in replica.results():
             self.carry_out(result)
+        for task in replica.snapshot_tasks() if self.replica else ():
+            self.later(world.delay_of(self.name), partial(self.perform, task))
         if self.replica and replica.deadline != self.alarm:
             self.alarm = replica.deadline
             self.later(max(0, self.alarm - world.now) + 1e-9, lambda: replica.tick(world.now))
@@ -149,11 +226,12 @@ class Host:
                 assert ref is None or self.pending[ref] == command
                 world.check_state(self.state)
             case RestoreState(data, index):
-                self.state, self.snapshot_at = data.split(), index
-                self.restores += 1
-                included = [one for one in world.history if world.indexes[one] <= index]
-                assert self.state == included, "a snapshot has the wrong data"
-                world.check_state(self.state)
+                self.restore(data, index)
+            case RestoreSnapshot(file, index):
+                self.is_restoring = True
+                self.later(self.disk_time(file.size), lambda: self.finish_restore(file, index))
+            case SnapshotFailed(_, reason):
+                assert "the disk failed" in reason, f"{self.name}: {reason}"
             case core.ReadReady(ref):
                 assert len(self.state) >= self.pending.pop(ref), "a stale read"
                 self.answers[ref] = world.now, result
@@ -167,7 +245,7 @@ class Host:
                     world.rejected.add(command)
             case core.Halt(reason):
                 is_loss = self.has_lost_data and "lost entries" in reason
-                assert is_loss or reason == "the disk failed", f"{self.name} halted: {reason}"
+                assert is_loss or "the disk failed" in reason, f"{self.name} halted: {reason}"
                 assert not self.pending, "a request was never answered"
                 self.crash()
 
@@ -301,6 +379,7 @@ class World(Network):
             assert not self.hosts[name].pending
         for host in self.hosts.values():
             assert not host.replica.server.streams, "a snapshot transfer never ended"
+            assert len(host.files) <= 1 or host.may_have_leftovers, "an unused file was kept"
 
 
 def simulate(seed, actions=200):

@@ -32,6 +32,7 @@ DISK_SPEED = 1_000_000
 SNAPSHOT_SIZE = 2 * BANDWIDTH  # so the leader takes the next snapshot while it sends this one
 LARGE_SNAPSHOT_SIZE = 3 * DISK_SPEED
 SNAPSHOT_EVERY = 12  # entries
+KEPT_MAX = 100  # entries that a snapshot covers, but that stay in the log
 STEP = 0.1  # seconds between two writes
 LIMITS = core.Limits(
     trailing_entries=8,
@@ -51,7 +52,8 @@ class Run:
         self.world = World(seed, limits=replace(LIMITS, lease=rng.random() < 0.5), initial=initial)
         self.rng, self.hosts = rng, self.world.hosts
         self.reached, self.takes_snapshots = set(), True
-        self.requests = deque()  # (deadline, host, ref, what) of the requests that must succeed
+        self.requests = deque()  # the requests that must succeed; see `require`
+        self.spare = None  # a healed follower that the quorum does not need
 
     # Faults.
 
@@ -170,8 +172,11 @@ class Run:
         self.world.run(seconds)
         for host in self.hosts.values():
             is_due = host.replica and host.replica.applied >= host.snapshot_at + SNAPSHOT_EVERY
-            if is_due and self.takes_snapshots:
+            if is_due and self.takes_snapshots and not host.replica.is_saving_snapshot:
                 host.take_snapshot()
+            if host.replica and (snapshot := host.replica.server.snapshot):
+                kept = snapshot.last_included_index - host.replica.server.log.base.index
+                assert kept <= KEPT_MAX, f"{host.name} keeps {kept} entries that a snapshot covers"
 
     def members(self):
         """Return the healed hosts that are running and are members of the latest configuration."""
@@ -282,7 +287,7 @@ class Run:
         spare = [name for name in self.hosts if members.is_quorum(world.healed - {name})]
         spare = [name for name in spare if name != leader.name]
         if not spare:
-            return None
+            return
         host = self.hosts[self.rng.choice(spare)]
         host.crash()
         self.forward(host)
@@ -292,10 +297,12 @@ class Run:
         self.requests.clear()
         self.heal(host)
         self.recover(f"the return of {host.name}")
-        return host
+        self.spare = None if host is world.leader() else host
 
-    def lose_a_read_request(self, host):
+    def lose_a_read_request(self):
         """Drop a distant follower's ReadIndex request, while most heartbeats announce commits."""
+        if not (host := self.spare):
+            return
         world, link = self.world, (host.name, self.world.leader().name)
         host.latency, self.takes_snapshots = self.rng.uniform(0.03, 0.045), False
         self.serve(0.2, "with a distant follower", step=STEP / 10, readers=[])
@@ -309,13 +316,17 @@ class Run:
         self.takes_snapshots = True
         self.reached.add("lost read request")
 
-    def lose_entries(self, host):
-        """Restart *host* with an empty or an older disk. It must halt or catch up."""
-        world, journal = self.world, self.rng.choice([b"", host.journal])
+    def lose_entries(self):
+        """Restart a follower with an empty or an older disk. It must halt or catch up."""
+        if not (host := self.spare):
+            return
+        world = self.world
+        disk = self.rng.choice([(b"", {}), (host.journal, dict(host.files))])
         others = [one for one in self.members() if one is not host]
         self.serve(RESPONSE, "before a member lost entries", readers=others)
         host.crash()
-        host.journal, host.has_lost_data, acknowledged = journal, True, world.acknowledged
+        host.journal, host.files = disk
+        host.has_lost_data, acknowledged = True, world.acknowledged
         host.start()
         deadline = world.now + RECOVERY
         while host.replica and len(host.state) <= acknowledged:
@@ -329,20 +340,23 @@ class Run:
         """Take snapshots that occupy the disks for longer than any timeout."""
         self.world.snapshot_size, self.takes_snapshots = LARGE_SNAPSHOT_SIZE, False
         for host in self.members():
-            host.take_snapshot()
-            self.reached.add("large snapshot")
+            if host.has_files:
+                host.take_snapshot()
+                self.reached.add("large snapshot")
         self.serve(LARGE_SNAPSHOT_SIZE / DISK_SPEED + RESPONSE, "during a large snapshot")
+        for host in self.members():
+            assert not host.replica.is_saving_snapshot, f"{host.name} never finished its snapshot"
 
 
-def run_progress(seed):
+STAGES = (Run.return_a_member, Run.lose_a_read_request, Run.lose_entries, Run.take_large_snapshots)
+
+
+def run_progress(seed, stages=STAGES):
     """Return the situations that the run reached. Raise AssertionError if it missed a bound."""
     run = Run(seed)
     run.cause_faults()
     run.heal_a_quorum()
     run.recover("healing a quorum")
-    spare = run.return_a_member()
-    if spare and spare is not run.world.leader():
-        run.lose_a_read_request(spare)
-        run.lose_entries(spare)
-    run.take_large_snapshots()
+    for stage in stages:
+        stage(run)
     return run.reached

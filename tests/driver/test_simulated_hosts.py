@@ -10,6 +10,7 @@ from tests.seed import SEED, seed_on_failure
 REACHED = {
     *("Committed", "Rejected", "Unknown", "HandedOver", "ReadReady", "Halt"),
     *("RestoreState", "SnapshotChunk", "ReadIndexResponse", "TimeoutNow", "a torn write"),
+    *("RestoreSnapshot", "SnapshotFailed", "a torn snapshot file", "a move"),
 }
 
 
