@@ -70,6 +70,18 @@ class History(Check):
 
 
 @dataclass(frozen=True)
+class Progress(Check):
+    """The progress check of *simulator* must fail with a first line that contains *message*.
+
+    Seeds are tried in order, starting at *seed*. The one that fails must pass without the bug.
+    """
+
+    simulator: str
+    message: str
+    seed: int = 1
+
+
+@dataclass(frozen=True)
 class Spec(Check):
     """The bug breaks *rule*, and the comparison with the TLA+ specification must detect it."""
 

@@ -9,8 +9,11 @@ from __future__ import annotations
 import argparse
 import secrets
 import sys
+from functools import partial
 from importlib import import_module
 
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from tests.tools.known_bugs.catalogue import BUGS
 from tests.tools.progress.runs import check_seeds
 
 SIMULATORS = {
@@ -28,16 +31,23 @@ def main() -> int:
     add("--simulator", choices=SIMULATORS, required=True, help="what to simulate")
     add("--seed", type=int, default=secrets.randbits(32), help="the first seed; random by default")
     add("--count", type=int, default=100, help="the number of runs; 100 by default")
+    add("--bug", default="", help="plant this bug of tests/tools/known_bugs/catalogue")
     add("--verbose", action="store_true", help="print each run, and the traceback of each failure")
     arguments = parser.parse_args()
     if arguments.count < 1:
         parser.error(f"--count is {arguments.count}; it must be at least 1")
+    if bug := arguments.bug:
+        if bug not in BUGS:
+            parser.error(f"tests/tools/known_bugs/catalogue has no bug called {bug!r}")
+        install(bug, BUGS[bug].patches)
     module = import_module(SIMULATORS[arguments.simulator])
+    run = module.run_progress
     return check_seeds(
         arguments.simulator,
-        module.run_progress,
+        partial(run, bug=bug) if arguments.simulator == "nodes" else run,  # they run in a child
         module.SITUATIONS,
         range(arguments.seed, arguments.seed + arguments.count),
+        bug=bug,
         verbose=arguments.verbose,
     )
 

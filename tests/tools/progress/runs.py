@@ -19,12 +19,14 @@ def check_seeds(
     situations: Collection[str],
     seeds: range,
     *,
+    bug: str = "",
     verbose: bool = False,
 ) -> int:
     """Call *run* with each seed, print the failures and a summary, and return the exit code.
 
-    Only the runs that pass count towards the *situations*.
+    Only the runs that pass count towards the *situations*. *bug* names the planted bug, if any.
     """
+    options = f"--simulator {simulator} --bug {bug}" if bug else f"--simulator {simulator}"
     reached, done, failed = Counter[str](), 0, 0
     try:
         for seed in seeds:
@@ -33,7 +35,7 @@ def check_seeds(
                 found = set(run(seed)).intersection(situations)
             except Exception as error:  # noqa: BLE001  # a crash fails this run, but not the next
                 failed += 1
-                _print_failure(simulator, seed, error, verbose=verbose)
+                _print_failure(options, seed, error, verbose=verbose)
             else:
                 reached.update(found)
                 if verbose:
@@ -52,11 +54,10 @@ def check_seeds(
     return 1 if failed or missed else 0
 
 
-def _print_failure(simulator: str, seed: int, error: Exception, *, verbose: bool) -> None:
+def _print_failure(options: str, seed: int, error: Exception, *, verbose: bool) -> None:
     lines = traceback.format_exception(error) if verbose else traceback.format_exception_only(error)
     _print(f"seed {seed} FAILED: {''.join(lines).rstrip()}")
-    command = f"python -m tests.tools.progress --simulator {simulator} --seed {seed} --count 1"
-    _print(f"  again: {command} --verbose")
+    _print(f"  again: python -m tests.tools.progress {options} --seed {seed} --count 1 --verbose")
 
 
 def _print(line: str) -> None:
