@@ -150,6 +150,11 @@ def test_an_embedding_is_checked_as_the_page_says(reader: Reader) -> None:
 
 
 @pytest.mark.deep
+def test_snapshots_are_kept_in_files_as_the_page_says(reader: Reader) -> None:
+    reader.reads("docs/embed/snapshots.md")
+
+
+@pytest.mark.deep
 def test_the_examples_of_the_pages_on_workloads_and_histories_run(reader: Reader) -> None:
     reader.reads("docs/jepsen-lite/workloads.md", "docs/jepsen-lite/checking-histories.md")
 
@@ -213,6 +218,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embed/core-reference.md",
         "embed/node.md",
         "embed/replicated-class.md",
+        "embed/snapshots.md",
         "store/etcd-api.md",
         "jepsen-lite/checking-histories.md",
         "store/locks.md",

@@ -83,7 +83,8 @@ class Recorder:
             case Write():
                 stored = self._journal.inspect(write) if self._journal else None
                 self._append(records.Synced(write.number, stored))
-                if self._state and write.replaces and (disk := decode_journal(write.data)).snapshot:
+                disk = decode_journal(write.data) if self._state and write.replaces else None
+                if disk and disk.snapshot and not disk.snapshot_file:
                     digest = records.digest(disk.snapshot_data)
                     self._append(records.SnapshotStored(disk.snapshot.last_included_index, digest))
             case core.Persist(write=number) | int(number):

@@ -17,7 +17,14 @@ from urllib.parse import quote
 
 from huffleraft import core
 from huffleraft.conformance.journals import Stored
-from huffleraft.driver import ApplyCommand, DecodeError, DiskImage, RestoreState
+from huffleraft.driver import (
+    ApplyCommand,
+    DecodeError,
+    DiskImage,
+    RestoreSnapshot,
+    RestoreState,
+    SnapshotFailed,
+)
 from huffleraft.driver.frames import HEADER_SIZE, frame, frame_size, unframe
 from huffleraft.driver.values import decode, encode
 
@@ -195,9 +202,11 @@ def summarize(result: object) -> tuple[Result, ...] | None:
             return tuple([one for entry in entries for one in summarize(entry) or ()])
         case core.Entry(_, index, bytes(command)) | ApplyCommand(command, index):
             return (Result(Action.APPLY, index, digest(command)),)
-        case core.Entry():
+        case core.Entry() | SnapshotFailed():
             return ()
-        case core.Restore(core.Snapshot(index)) | RestoreState(_, index):
+        case (
+            core.Restore(core.Snapshot(index)) | RestoreState(_, index) | RestoreSnapshot(_, index)
+        ):
             return (Result(Action.RESTORE, index),)
         case core.Reply(ref, outcome):
             return (Result(Action.REPLY, ref, digest(encode(core.Outcome, outcome))),)

@@ -30,6 +30,7 @@ class Results:
         self._shutdown: tuple[Result, Moment] | None = None
         self._has_stopped = False
         self._is_in_order = True
+        self._may_be_restoring = False
 
     def produced(self, effect: core.Effect, moment: Moment) -> None:
         """Expect the host to carry out the results in *effect*."""
@@ -76,6 +77,9 @@ class Results:
     def carried_out(self, report: CarriedOut, moment: Moment) -> None:
         """Check the reported results, and note the state that the host had before them."""
         index, lineage = self._applied, self._lineage
+        if self._abandons_restore(report):
+            self._has_stopped = report.results[-1].action is Action.HALT
+            return
         for result in report.results:
             self._check_order(result, moment)
         # A host may report all the entries of an Apply before it applies the first.
@@ -83,6 +87,16 @@ class Results:
             return
         if report.state and self._is_in_order and not self._has_stopped and not self._shutdown:
             self._states.seen(index, report.state, lineage, moment)
+
+    def _abandons_restore(self, report: CarriedOut) -> bool:
+        """Return whether *report* is a last answer of a server that halted during a restore.
+
+        A `Replica` then skips the commands, and the state machine may hold anything.
+        """
+        if self._has_stopped or not self._due or self._due[-1].action is not Action.HALT:
+            return False
+        is_restoring = self._may_be_restoring or self._due[0].action is Action.RESTORE
+        return is_restoring and report.results[0].action in (Action.REPLY, Action.HALT)
 
     def _check_order(self, result: Result, moment: Moment) -> None:
         """Check that *result* is the next one that is due."""
@@ -95,6 +109,7 @@ class Results:
         elif self._due and self._due[0] == result:
             self._due.popleft()
             self._has_stopped = result.action is Action.HALT
+            self._may_be_restoring = result.action is Action.RESTORE
             if result.action in _CHANGES_STATE:
                 self._applied = self._unapplied.popleft().number
             if result.action is Action.RESTORE:

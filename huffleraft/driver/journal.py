@@ -79,11 +79,10 @@ def decode_journal(data: bytes) -> DiskImage:
 
 
 def _decode_image(record: bytes, version: int) -> DiskImage:
-    image: DiskImage
     if version == _NAMES_FILE:
-        image, file = decode(_ImageAndFile, record)
-        return replace(image, snapshot_file=file)
-    image = _decode_record(DiskImage, record)
+        pair: _ImageAndFile = decode(_ImageAndFile, record)
+        return replace(pair[0], snapshot_file=pair[1])
+    image: DiskImage = _decode_record(DiskImage, record)
     return image
 
 

@@ -417,7 +417,9 @@ class Replica:
                     self._results.append(core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
                 case core.Reply(ref, core.Committed()):
                     self._results.append(core.Reply(ref, core.Unknown(None)))
-                case core.Reply() | core.Halt() | SnapshotFailed():
+                case ApplyCommand() | RestoreState() | RestoreSnapshot() | int():
+                    pass
+                case _:
                     self._results.append(result)
 
     # Delivering events to the driver.

@@ -44,7 +44,8 @@ class Upload:
         """How many bytes may be in flight."""
         self._chunks_allowed = 1
         self._sent = 0
-        self._in_flight: dict[int, float] = {}  # when the chunk at each offset was sent
+        # For the chunk at each offset: when it was sent, and how many bytes were then in flight.
+        self._in_flight: dict[int, tuple[float, int]] = {}
         self._last_answer = now
         self._round_trip = 0.0
         self._fastest_round_trip = NEVER
@@ -62,7 +63,7 @@ class Upload:
         size = max(self.window // limits.appends_in_flight, self._smallest)
         while self._has_room() and (data := read(self._sent, size)):
             yield SnapshotChunk(self.request, self.size, self._sent, data)
-            self._in_flight[self._sent] = now
+            self._in_flight[self._sent] = now, self._sent + len(data) - self.received
             self._sent += len(data)
             self.deadline = now + max(heartbeat, 2 * self._round_trip)
         if self.deadline <= now:
@@ -91,23 +92,25 @@ class Upload:
 
     def _advance(self, ack: ChunkReceived, now: float) -> None:
         if ack.offset < ack.received and ack.offset in self._in_flight:
-            self._resize_window(now - self._in_flight[ack.offset], ack.received - self.received)
+            time, load = self._in_flight[ack.offset]
+            self._resize_window(now - time, load, ack.received - self.received)
         self.received, self._sent = ack.received, max(self._sent, ack.received)
-        self._in_flight = {at: time for at, time in self._in_flight.items() if at >= ack.received}
+        self._in_flight = {at: sent for at, sent in self._in_flight.items() if at >= ack.received}
         self._chunks_allowed = min(self._chunks_allowed + 1, self._limits.appends_in_flight)
         self.is_probing = False
         self.deadline = now + max(self._timing.heartbeat, 2 * self._round_trip)
 
-    def _resize_window(self, round_trip: float, delivered: int) -> None:
-        """Aim for chunks that wait in queues for a quarter to a half of an election timeout."""
-        limits, longest_wait = self._limits, self._timing.election_min / 2
+    def _resize_window(self, round_trip: float, load: int, delivered: int) -> None:
+        """Move towards the window whose chunks wait in queues for a third of an election timeout.
+
+        The link has just carried *load* bytes in *round_trip* seconds.
+        """
+        limits, self._round_trip = self._limits, round_trip
         # With the smallest window, a delay is not caused by our own chunks.
-        if round_trip < self._fastest_round_trip or self.window == self._smallest:
+        if round_trip < self._fastest_round_trip or max(self.window, load) <= self._smallest:
             self._fastest_round_trip = round_trip
-        self._round_trip, wait = round_trip, round_trip - self._fastest_round_trip
-        if wait < longest_wait / 2:
-            self.window += delivered
-        elif wait > longest_wait:
-            self.window -= delivered // 2
+        longest = self._fastest_round_trip + self._timing.election_min / 3
+        best = int(load * longest / max(round_trip, 1e-6))
         largest = min(limits.bytes_in_flight, limits.appends_in_flight * limits.bytes_per_append)
-        self.window = max(min(self.window, largest), self._smallest)
+        growing = min(best, self.window + delivered, largest)
+        self.window = max(growing, self.window - delivered // 2, self._smallest)
