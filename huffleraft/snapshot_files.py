@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import io
+import itertools
 import os
 import re
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final, assert_never
@@ -18,6 +19,7 @@ from huffleraft.driver import (
     SweepSnapshots,
     WriteSnapshot,
 )
+from huffleraft.driver.drafts import Chunks, Draft
 from huffleraft.system.file_sync import sync, sync_file
 
 if TYPE_CHECKING:
@@ -66,6 +68,13 @@ class SnapshotFiles:
             case _:
                 assert_never(task)
         return b""
+
+    def add(self, data: Iterable[bytes]) -> SnapshotFile:
+        """Write *data*, which may be a binary file, to a new file for `journal_from_state`."""
+        names = (f"0-0-{number}" for number in itertools.count(1))  # no replica has boot number 0
+        draft = Draft(next(name for name in names if not self.path(name).exists()))
+        self._write(WriteSnapshot(draft.name, 0, Chunks(draft, data)))
+        return draft.finished()
 
     def read(self, file: SnapshotFile) -> Generator[bytes, None, None]:
         """Yield the contents of *file* in blocks of up to 1 MiB.

@@ -15,7 +15,15 @@ from huffleraft.conformance import records
 from huffleraft.conformance.journals import JournalFile
 from huffleraft.conformance.records import Action, Origin
 from huffleraft.core import Effect, Event, Server
-from huffleraft.driver import Batch, DecodeError, DiskImage, Write, decode_journal, decode_message
+from huffleraft.driver import (
+    Batch,
+    DecodeError,
+    DiskImage,
+    LeaderChanged,
+    Write,
+    decode_journal,
+    decode_message,
+)
 from huffleraft.driver.packets import ChunkReceived, SnapshotChunk, decode_packet
 
 
@@ -116,7 +124,7 @@ class Recorder:
         a time. Other effects are ignored.
         """
         results = records.summarize(result)
-        if results is None and not isinstance(result, Effect):
+        if results is None and not isinstance(result, Effect | LeaderChanged):
             raise TypeError(f"expected a result or an effect, but got {result!r}")
         if results:
             # The state does not matter if it is about to be replaced or abandoned.

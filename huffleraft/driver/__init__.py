@@ -20,6 +20,7 @@ and raise `ObligationError` when they are misused. The remaining duties belong t
 - Never reuse the id of a server whose disk was lost.
 """
 
+from huffleraft.driver.bootstrap import journal_from_state, replay_journal
 from huffleraft.driver.disk import DiskImage, SnapshotFile
 from huffleraft.driver.driver import Batch, Driver, Observer
 from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationError
@@ -32,7 +33,7 @@ from huffleraft.driver.journal import (
     encode_writes,
 )
 from huffleraft.driver.packets import DATAGRAM_LIMITS, decode_message, encode_message
-from huffleraft.driver.replica import ApplyCommand, Replica, RestoreState, Write
+from huffleraft.driver.replica import ApplyCommand, LeaderChanged, Replica, RestoreState, Write
 from huffleraft.driver.snapshot_tasks import (
     DeleteSnapshot,
     ReadSnapshot,
@@ -53,6 +54,7 @@ __all__ = [
     "DiskImage",
     "Driver",
     "FrameReader",
+    "LeaderChanged",
     "NewerFormatError",
     "ObligationError",
     "Observer",
@@ -74,5 +76,7 @@ __all__ = [
     "encode_image",
     "encode_message",
     "encode_writes",
+    "journal_from_state",
     "now",
+    "replay_journal",
 ]

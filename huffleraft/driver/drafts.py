@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -23,6 +24,13 @@ class Draft:
         """Set this to make a write that is in flight fail at its next block."""
         self._block_size = BLOCK_SIZE
         self._checksums: list[int] = []
+
+    @classmethod
+    def describing(cls, name: str, data: bytes) -> SnapshotFile:
+        """Return the description that the file *name* has once it holds *data*."""
+        draft = cls(name)
+        deque(draft.add(data), maxlen=0)
+        return draft.finished()
 
     def add(self, data: bytes) -> Iterator[bytes]:
         """Count *data* as written, and yield it in parts of at most one block."""

@@ -66,9 +66,7 @@ class FileStore:
         elif disk.snapshot is not None:
             draft = self.create(index)
             self.write(draft, (disk.snapshot_data,), migrated)
-            preview = Draft(draft.name)
-            deque(preview.add(disk.snapshot_data), maxlen=0)
-            file = preview.finished()
+            file = Draft.describing(draft.name, disk.snapshot_data)
         self._preparations, self._queued = self._queued, deque()
         return file
 

@@ -29,13 +29,14 @@ from huffleraft.driver.values import decode, encode
 
 _Writes = tuple[Persist, ...]
 _ImageAndFile = tuple[DiskImage, SnapshotFile]
-_NAMES_FILE: Final = 2
+NAMES_FILE: Final = 2
+"""The frame version of an image that names a snapshot file."""
 
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
     if image.snapshot_file is not None:
-        return frame(encode(_ImageAndFile, (image, image.snapshot_file)), _NAMES_FILE)
+        return frame(encode(_ImageAndFile, (image, image.snapshot_file)), NAMES_FILE)
     return frame(encode(DiskImage, image))
 
 
@@ -79,10 +80,18 @@ def decode_journal(data: bytes) -> DiskImage:
 
 
 def _decode_image(record: bytes, version: int) -> DiskImage:
+<<<<<<< HEAD
     if version == _NAMES_FILE:
         pair: _ImageAndFile = decode(_ImageAndFile, record)
         return replace(pair[0], snapshot_file=pair[1])
     image: DiskImage = _decode_record(DiskImage, record)
+=======
+    image: DiskImage
+    if version == NAMES_FILE:
+        image, file = decode(_ImageAndFile, record)
+        return replace(image, snapshot_file=file)
+    image = _decode_record(DiskImage, record)
+>>>>>>> 059bfe5d (Detect members that started differently, and add batches and starting from data)
     return image
 
 
@@ -106,7 +115,7 @@ def _records(data: bytes) -> Iterator[bytes]:
     start = 0
     while start == 0 or start < len(data):
         try:
-            newest = _NAMES_FILE if start == 0 else 1
+            newest = NAMES_FILE if start == 0 else 1
             end = start + frame_size(data, start, newest)
             yield unframe(memoryview(data)[start:end], newest)
         except NewerFormatError:

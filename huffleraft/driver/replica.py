@@ -5,19 +5,21 @@ from __future__ import annotations
 import itertools
 import random
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeAlias, assert_never
 
 from huffleraft import core
-from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server, WriteNumber
+from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server, Term, WriteNumber
 from huffleraft.driver.addresses import Addresses
 from huffleraft.driver.disk import DiskImage, SnapshotFile, check_text
 from huffleraft.driver.drafts import close
 from huffleraft.driver.driver import Batch, Driver, Observer, drain
+from huffleraft.driver.driver import Result as DriverResult
 from huffleraft.driver.errors import DecodeError, ObligationError
 from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.journal import decode_journal, encode_image, encode_writes
+from huffleraft.driver.origins import Origins, encode_origin, find_origin
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
     Body,
@@ -61,11 +63,20 @@ class RestoreState:
     index: LogIndex
 
 
+@dataclass(frozen=True, slots=True)
+class LeaderChanged:
+    """This member now takes *leader* for the leader of *term*. None means that it knows of none."""
+
+    leader: NodeId | None
+    term: Term
+
+
 Result: TypeAlias = (
     ApplyCommand
     | RestoreState
     | RestoreSnapshot
     | SnapshotFailed
+    | LeaderChanged
     | core.Reply
     | core.ReadReady
     | core.Halt
@@ -87,6 +98,7 @@ class Replica:
     - *snapshot_files* keeps snapshots in files beside the journal, instead of in memory and inside
       it. The host must then also take the work from `snapshot_tasks`, and it gets `RestoreSnapshot`
       instead of `RestoreState`.
+    - If *leader_changes* is true, `results` also yields `LeaderChanged`.
 
     The other arguments are those of `Driver`. Raises DecodeError if the journal is damaged. A
     replica is not thread-safe, so call it from one thread, or hold one lock around every call.
@@ -107,6 +119,7 @@ class Replica:
         uniform: Uniform = random.uniform,
         observer: Observer | None = None,
         snapshot_files: bool = False,
+        leader_changes: bool = False,
     ) -> None:
         check_text(address)
         if journal:
@@ -131,6 +144,8 @@ class Replica:
         self.applied = last_applied
         """The state machine's index, which is the last index that `results` yielded or skipped."""
         self._cluster = cluster
+        self._origins = Origins(self._driver, find_origin(journal, disk), self._send)
+        self._reported_leader = LeaderChanged(None, 0) if leader_changes else None
         self._is_boot_durable = False
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._refs = itertools.count(1)
@@ -158,12 +173,26 @@ class Replica:
         if type(command) is not bytes:
             raise TypeError(f"a command must be bytes, not {type(command).__name__}")
         ref = next(self._refs)
-        return self._request(ref, core.ClientRequested(((ref, command),)), now)
+        return self._request((ref,), core.ClientRequested(((ref, command),)), now)
+
+    def propose_batch(self, commands: Iterable[bytes], now: float) -> list[Ref]:
+        """Propose *commands* in order, and return their refs. This is much faster than `propose`.
+
+        A batch is not atomic. Each command gets its own `Reply`, and the outcomes may differ.
+        """
+        commands = list(commands)
+        for command in commands:
+            if type(command) is not bytes:
+                raise TypeError(f"a command must be bytes, not {type(command).__name__}")
+        refs = list(itertools.islice(self._refs, len(commands)))
+        if refs:
+            self._request(refs, core.ClientRequested(tuple(zip(refs, commands, strict=True))), now)
+        return refs
 
     def read(self, now: float, *, lease: bool = False) -> Ref:
         """Request a linearizable read on any member. Serve it when `ReadReady` arrives."""
         ref = next(self._refs)
-        return self._request(ref, core.ReadRequested((ref,), lease), now)
+        return self._request((ref,), core.ReadRequested((ref,), lease), now)
 
     def change_members(
         self,
@@ -186,19 +215,20 @@ class Replica:
                 )
         check_text(*voters, *voters.values(), *learners, *learners.values())
         ref, pairs = next(self._refs), (tuple(voters.items()), tuple(learners.items()))
-        return self._request(ref, core.ConfigurationRequested(ref, *pairs, force), now)
+        return self._request((ref,), core.ConfigurationRequested(ref, *pairs, force), now)
 
     def transfer_leadership(self, to: NodeId | None, now: float) -> Ref:
         """Request a leadership transfer to the voter *to*. None means the most up-to-date voter."""
         ref = next(self._refs)
-        return self._request(ref, core.TransferRequested(ref, to), now)
+        return self._request((ref,), core.TransferRequested(ref, to), now)
 
     # Other input.
 
     def receive(self, data: bytes, now: float) -> None:
         """Handle one packet from a peer.
 
-        Raises DecodeError, and changes nothing, if it is malformed or meant for another server.
+        Raises DecodeError, and changes nothing, if it is malformed, is meant for another server, or
+        comes from a member that was started with other initial members.
         """
         packet = decode_packet(data)
         if (packet.to, packet.cluster) != (self.server.id, self._cluster):
@@ -212,7 +242,9 @@ class Replica:
         if not self._begin(now):
             return
         self._addresses.heard(body.source, packet.reply_address)
-        if isinstance(body, SnapshotChunk):
+        if not self._origins.admit(body, now):
+            pass
+        elif isinstance(body, SnapshotChunk):
             self._snapshots.receive_chunk(body, now)
         elif isinstance(body, ChunkReceived):
             self._snapshots.receive_ack(body, now)
@@ -235,8 +267,12 @@ class Replica:
             self._driver.written(batch)
         if write.replaces:
             self._snapshots.image_written()
-        self._in_flight, self._is_boot_durable = None, True
-        self._tick(now)
+        self._in_flight = None
+        if not self._is_boot_durable:
+            self._is_boot_durable = True
+            self._origins.introduce(now)
+        self._driver.tick(now)
+        self._collect(now)
 
     def write_failed(self, error: object, now: float) -> None:
         """Report that a write failed or that its outcome is unknown. The server halts (W13)."""
@@ -366,8 +402,8 @@ class Replica:
         writes = batch.writes if batch else ()
         number = writes[-1].write if writes else 0
         if not self._is_boot_durable or any(one.snapshot for one in writes):
-            image = self._snapshots.image(self._cluster)
-            write = Write(encode_image(image), replaces=True, number=number)
+            data = encode_image(self._snapshots.image(self._cluster))
+            write = Write(data + encode_origin(self._origins.own), replaces=True, number=number)
         elif writes:
             write = Write(encode_writes(writes), replaces=False, number=number)
         else:
@@ -417,16 +453,24 @@ class Replica:
                     self._results.append(core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
                 case core.Reply(ref, core.Committed()):
                     self._results.append(core.Reply(ref, core.Unknown(None)))
+<<<<<<< HEAD
                 case ApplyCommand() | RestoreState() | RestoreSnapshot() | int():
                     pass
                 case _:
+=======
+                case core.Reply() | core.Halt() | SnapshotFailed() | LeaderChanged():
+>>>>>>> 059bfe5d (Detect members that started differently, and add batches and starting from data)
                     self._results.append(result)
+                case _:
+                    pass
 
     # Delivering events to the driver.
 
     def _tick(self, now: float) -> None:
+        is_due = self._driver.deadline <= now or self._snapshots.deadline <= now
         self._driver.tick(now)
-        self._collect(now)
+        if is_due:
+            self._collect(now)
 
     def _begin(self, now: float) -> bool:
         """Handle expired timers before an event. Return whether the server is still running."""
@@ -436,13 +480,15 @@ class Replica:
         self._tick(now)
         return self._driver.halted is None
 
-    def _request(self, ref: Ref, event: core.Event, now: float) -> Ref:
+    def _request(self, refs: Sequence[Ref], event: core.Event, now: float) -> Ref:
+        """Deliver the request *event*, which carries *refs*. Return the first of them."""
         if self._begin(now):
             self._driver.handle(event, now)
             self._collect(now)
         else:  # Halt stays the last result
-            self._results.insert(-1, core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
-        return ref
+            for ref in refs:
+                self._results.insert(-1, core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
+        return refs[0]
 
     # Translating the driver's output.
 
@@ -451,20 +497,34 @@ class Replica:
         if is_running:
             self._snapshots.tick(now)
         for effect in self._driver.outgoing():
-            match effect:
-                case core.Send():
-                    self._send(effect.to, effect.message)
-                case core.SendSnapshot():
-                    if is_running:
-                        self._snapshots.start_upload(effect.to, effect.message, now)
-                case core.ConfigurationChanged():
-                    self._addresses.configure(effect, self.server.membership.index)
-                case _:
-                    assert_never(effect)
+            if isinstance(effect, core.Send):
+                if effect.to not in self._origins.agreed:
+                    self._origins.greet(effect.to, now)
+                self._send(effect.to, effect.message)
+            elif isinstance(effect, core.SendSnapshot):
+                if is_running:
+                    self._snapshots.start_upload(effect.to, effect.message, now)
+            elif isinstance(effect, core.ConfigurationChanged):
+                self._addresses.configure(effect, self.server.membership.index)
+            else:
+                assert_never(effect)
         self._collect_results()
 
     def _collect_results(self) -> None:
-        results = list(self._driver.results())
+        if results := list(self._driver.results()):
+            self._translate(results)
+        if self._reported_leader is not None:
+            self._report_leader(self._reported_leader)
+
+    def _report_leader(self, reported: LeaderChanged) -> None:
+        is_running = self._driver.halted is None
+        leader, term = self.server.leader if is_running else None, self.server.current_term
+        if leader != reported.leader or (leader is not None and term != reported.term):
+            self._reported_leader = LeaderChanged(leader, term)
+            # Halt stays the last result.
+            self._results.insert(len(self._results) - (not is_running), self._reported_leader)
+
+    def _translate(self, results: list[DriverResult]) -> None:
         refs: dict[LogIndex, Ref] = {}
         for result in results:
             if isinstance(result, core.Reply) and isinstance(result.outcome, core.Committed):

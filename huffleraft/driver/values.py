@@ -13,154 +13,229 @@
 
 Each value has exactly one encoding, and decoding creates only the annotated types. Journals are
 stored in this format, so fields and the members of unions must keep their order.
+
+For speed, this module generates one function that writes a type and one that reads it, much as
+`dataclasses` generates ``__init__``. Only the annotations go into their source, never any data.
 """
 
 from __future__ import annotations
 
+import itertools
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache
 from types import NoneType, UnionType
-from typing import Any, NamedTuple, get_args, get_origin, get_type_hints
+from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from huffleraft.core import Configuration, Entry, EntryId, Log
 from huffleraft.driver.errors import DecodeError
 
 _INT, _FLOAT, _LENGTH = struct.Struct(">q"), struct.Struct(">d"), struct.Struct(">I")
+_LOG: Final = tuple[EntryId, tuple[Entry, ...]]
+_TRUNCATED: Final = "the data ends in the middle of a value"
 
 
 def encode(kind: Any, value: object) -> bytes:
     """Encode *value*, which has the type *kind*. Raises TypeError if it does not."""
-    output = bytearray()
+    parts: list[bytes] = []
     try:
-        _format(kind).write(value, output)
+        _writer(kind)(value, parts.append)
     except (AttributeError, KeyError, ValueError, struct.error) as error:
         raise TypeError(f"cannot encode this {type(value).__name__}: {error!r}") from error
-    return bytes(output)
+    return b"".join(parts)
 
 
-def decode(kind: Any, data: bytes) -> Any:
+def decode(kind: Any, data: bytes | memoryview) -> Any:
     """Decode *data*, which must be exactly one value of the type *kind*, or raise DecodeError."""
-    source = _Source(data)
     try:
-        value = _format(kind).read(source)
+        value, end = _reader(kind)(data)
+    except (IndexError, struct.error):
+        raise DecodeError(_TRUNCATED) from None
     # This also catches invalid UTF-8 and failed checks in the core's constructors.
     except ValueError as error:
         raise DecodeError(str(error)) from None
-    if source.remaining:
-        raise DecodeError(f"{source.remaining} unexpected bytes follow the value")
+    if end < len(data):
+        raise DecodeError(f"{len(data) - end} unexpected bytes follow the value")
     return value
 
 
-class _Source:
-    """The bytes that remain to be decoded."""
+class _Function:
+    """The source of a generated function, and the constants that it refers to."""
 
-    def __init__(self, data: bytes) -> None:
-        self._data = data
-        self.remaining = len(data)
+    def __init__(self, parameters: str) -> None:
+        self._lines = [f"def function({parameters}):"]
+        self._depth = 1
+        self._numbers = itertools.count()
+        self._constants: dict[str, Any] = {}
 
-    def take(self, size: int) -> bytes:
-        if size > self.remaining:
-            raise DecodeError("the data ends in the middle of a value")
-        start = len(self._data) - self.remaining
-        self.remaining -= size
-        return self._data[start : start + size]
+    def variable(self) -> str:
+        """Return a name that is not in use yet."""
+        return f"v{next(self._numbers)}"
 
-    def length(self) -> int:
-        return int.from_bytes(self.take(_LENGTH.size))
+    def constant(self, value: object) -> str:
+        """Return a name for *value*."""
+        self._constants[name := self.variable()] = value
+        return name
 
-    def choice(self, count: int) -> int:
-        (position,) = self.take(1)
-        if position >= count:
-            raise DecodeError(f"expected a tag below {count}, but got {position}")
-        return position
+    def add(self, *lines: str) -> None:
+        self._lines += [" " * self._depth + line for line in lines]
+
+    @contextmanager
+    def block(self, header: str) -> Iterator[None]:
+        self.add(f"{header}:", " pass")
+        self._depth += 1
+        yield
+        self._depth -= 1
+
+    def compile(self) -> Any:
+        exec("\n".join(self._lines), self._constants)  # noqa: S102 - as dataclasses do
+        return self._constants["function"]
 
 
-class _Format(NamedTuple):
-    write: Callable[[Any, bytearray], None]
-    read: Callable[[_Source], Any]
+# Writing.
 
 
 @cache
-def _format(kind: Any) -> _Format:
-    arguments = get_args(kind)
+def _writer(kind: Any) -> Callable[[Any, Callable[[bytes], None]], None]:
+    code = _Function("value, put")
+    _write(code, kind, "value")
+    return code.compile()  # type: ignore[no-any-return]
+
+
+def _write(code: _Function, kind: Any, expression: str) -> None:
+    """Add the lines that pass the bytes of *expression*, a value of type *kind*, to ``put``."""
+    value, arguments = code.variable(), get_args(kind)
+    code.add(f"{value} = {expression}")
     if isinstance(kind, UnionType):
-        return _union(arguments)
-    if get_origin(kind) is tuple:
-        return _sequence(arguments[0]) if arguments[-1] is ... else _product(arguments)
-    if kind in _PRIMITIVES:
-        return _PRIMITIVES[kind]
-    if kind is bool or issubclass(kind, Enum):
-        return _choice((False, True) if kind is bool else tuple(kind))
-    if kind is Log:
-        parts = _format(tuple[EntryId, tuple[Entry, ...]])
-        return _Format(
-            lambda log, output: parts.write((log.base, log.between(1, log.last_index)), output),
-            lambda source: Log(*parts.read(source)),
-        )
-    assert is_dataclass(kind), f"there is no format for {kind}"
-    return _dataclass(kind)
+        for position, member in enumerate(arguments):
+            keyword, class_ = "elif" if position else "if", get_origin(member) or member
+            with code.block(f"{keyword} type({value}) is {code.constant(class_)}"):
+                code.add(f"put({bytes([position])!r})")
+                _write(code, member, value)
+        code.add(f"else: raise KeyError(type({value}))")
+    elif get_origin(kind) is tuple and arguments[-1] is ...:
+        code.add(f"put({code.constant(_LENGTH.pack)}(len({value})))")
+        with code.block(f"for {(item := code.variable())} in {value}"):
+            _write(code, arguments[0], item)
+    elif get_origin(kind) is tuple:
+        items = [code.variable() for _ in arguments]
+        code.add(f"[{', '.join(items)}] = {value}")
+        for member, item in zip(arguments, items, strict=True):
+            _write(code, member, item)
+    elif kind is Log:
+        _write(code, _LOG, f"{value}.base, {value}.between(1, {value}.last_index)")
+    elif is_dataclass(kind):
+        for name, member in _fields(kind):
+            _write(code, member, f"{value}.{name}")
+    elif kind is not NoneType:
+        _write_primitive(code, kind, value)
 
 
-def _union(kinds: tuple[Any, ...]) -> _Format:
-    formats = [_format(kind) for kind in kinds]
-    positions = {get_origin(kind) or kind: position for position, kind in enumerate(kinds)}
-
-    def write(value: object, output: bytearray) -> None:
-        output.append(position := positions[type(value)])
-        formats[position].write(value, output)
-
-    return _Format(write, lambda source: formats[source.choice(len(kinds))].read(source))
-
-
-def _choice(values: tuple[object, ...]) -> _Format:
-    return _Format(
-        lambda value, output: output.append(values.index(value)),
-        lambda source: values[source.choice(len(values))],
-    )
+def _write_primitive(code: _Function, kind: Any, value: str) -> None:
+    if kind is int:
+        code.add(f"if {value} < 0: raise ValueError(f'{{{value}}} is negative')")
+        code.add(f"put({code.constant(_INT.pack)}({value}))")
+    elif kind is float:
+        code.add(f"put({code.constant(_FLOAT.pack)}({value}))")
+    elif kind is str:
+        _write(code, bytes, f"{value}.encode()")
+    elif kind is bytes:
+        code.add(f"put({code.constant(_LENGTH.pack)}(len({value})))", f"put({value})")
+    else:
+        tags = {choice: bytes([position]) for position, choice in enumerate(_choices(kind))}
+        code.add(f"put({code.constant(tags)}[{value}])")
 
 
-def _sequence(kind: Any) -> _Format:
-    item = _format(kind)
-
-    def write(values: tuple[object, ...], output: bytearray) -> None:
-        output += _LENGTH.pack(len(values))
-        for value in values:
-            item.write(value, output)
-
-    # Every item takes at least one byte, so if the item count is too large, decoding runs out of
-    # data and fails.
-    return _Format(write, lambda source: tuple([item.read(source) for _ in range(source.length())]))
+# Reading.
 
 
-def _product(kinds: tuple[Any, ...]) -> _Format:
-    formats = [_format(kind) for kind in kinds]
-
-    def write(values: tuple[object, ...], output: bytearray) -> None:
-        for item, value in zip(formats, values, strict=True):
-            item.write(value, output)
-
-    return _Format(write, lambda source: tuple([item.read(source) for item in formats]))
+@cache
+def _reader(kind: Any) -> Callable[[bytes | memoryview], tuple[Any, int]]:
+    code = _Function("data")
+    code.add("at, size, is_bytes = 0, len(data), type(data) is bytes")
+    code.add(f"return {_read(code, kind)}, at")
+    return code.compile()  # type: ignore[no-any-return]
 
 
-def _dataclass(kind: Any) -> _Format:
-    hints = get_type_hints(kind)
-    encoded = [field for field in fields(kind) if field.metadata.get("encoded", True)]
-    formats = {field.name: _format(hints[field.name]) for field in encoded}
+def _read(code: _Function, kind: Any) -> str:
+    """Add the lines that read a *kind* at ``data[at]`` and advance ``at``. Return its variable."""
+    value, arguments = code.variable(), get_args(kind)
+    if isinstance(kind, UnionType):
+        tag = _read_tag(code, len(arguments))
+        for position, member in enumerate(arguments):
+            with code.block(f"{'elif' if position else 'if'} {tag} == {position}"):
+                code.add(f"{value} = {_read(code, member)}")
+    elif get_origin(kind) is tuple and arguments[-1] is ...:
+        # Every item takes at least one byte, so a count that is too large runs out of data.
+        code.add(f"{value} = []")
+        with code.block(f"for _ in range({_read_number(code, _LENGTH)})"):
+            code.add(f"{value}.append({_read(code, arguments[0])})")
+        code.add(f"{value} = tuple({value})")
+    elif get_origin(kind) is tuple:
+        code.add(f"{value} = {', '.join([_read(code, member) for member in arguments])},")
+    elif kind is Log:
+        code.add(f"{value} = {code.constant(Log)}(*{_read(code, _LOG)})")
+    elif is_dataclass(kind):
+        _construct(code, kind, value, {name: _read(code, member) for name, member in _fields(kind)})
+    else:
+        return _read_primitive(code, kind)
+    return value
 
-    def write(value: object, output: bytearray) -> None:
-        for name, item in formats.items():
-            item.write(getattr(value, name), output)
 
-    def read(source: _Source) -> object:
-        value = kind(**{name: item.read(source) for name, item in formats.items()})
-        if kind is Configuration:
-            _check_configuration(value)
-        return value
+def _read_primitive(code: _Function, kind: Any) -> str:
+    if kind is NoneType:
+        return "None"
+    if kind is float:
+        return _read_number(code, _FLOAT)
+    if kind is int:
+        value = _read_number(code, _INT)
+        code.add(f"if {value} < 0: raise ValueError(f'{{{value} + 2**64}} is too large')")
+    elif kind is str:
+        code.add(f"{(value := code.variable())} = {_read(code, bytes)}.decode()")
+    elif kind is bytes:
+        value = _read_number(code, _LENGTH)
+        code.add(f"start = at; at += {value}", f"if at > size: raise ValueError({_TRUNCATED!r})")
+        code.add(f"{value} = data[start:at] if is_bytes else bytes(data[start:at])")
+    else:
+        value = _read_tag(code, len(choices := _choices(kind)))
+        code.add(f"{value} = {code.constant(choices)}[{value}]")
+    return value
 
-    return _Format(write, read)
+
+def _read_number(code: _Function, layout: struct.Struct) -> str:
+    value = code.variable()
+    code.add(f"{value}, = {code.constant(layout.unpack_from)}(data, at); at += {layout.size}")
+    return value
+
+
+def _read_tag(code: _Function, count: int) -> str:
+    tag = code.variable()
+    error = f"ValueError(f'expected a tag below {count}, but got {{{tag}}}')"
+    code.add(f"{tag} = data[at]; at += 1", f"if {tag} >= {count}: raise {error}")
+    return tag
+
+
+def _construct(code: _Function, kind: Any, value: str, members: dict[str, str]) -> None:
+    """Add the lines that set *value* to an instance of the dataclass *kind*."""
+    is_plain = hasattr(kind, "__slots__") and not hasattr(kind, "__post_init__")
+    if not is_plain or len(members) < len(fields(kind)):
+        arguments = ", ".join(f"{name}={member}" for name, member in members.items())
+        code.add(f"{value} = {code.constant(kind)}({arguments})")
+    else:  # several times faster than the `__init__` of a frozen class
+        code.add(f"{value} = {code.constant(_mutable_subclass(kind))}()")
+        code.add(*(f"{value}.{name} = {member}" for name, member in members.items()))
+        code.add(f"{value}.__class__ = {code.constant(kind)}")
+    if kind is Configuration:
+        code.add(f"{code.constant(_check_configuration)}({value})")
+
+
+@cache
+def _mutable_subclass(frozen: Any) -> type:
+    plain = {name: getattr(object, name) for name in ("__init__", "__setattr__", "__delattr__")}
+    return type(frozen.__name__, (frozen,), {"__slots__": (), **plain})
 
 
 def _check_configuration(configuration: Configuration) -> None:
@@ -176,34 +251,15 @@ def _check_configuration(configuration: Configuration) -> None:
         raise DecodeError("a configuration that has members must have a voter")
 
 
-def _write_int(value: int, output: bytearray) -> None:
-    if value < 0:
-        raise ValueError(f"{value} is negative")
-    output += _INT.pack(value)
+# The parts of a type.
 
 
-def _read_int(source: _Source) -> int:
-    value = int.from_bytes(source.take(_INT.size))
-    if value >> 63:
-        raise DecodeError(f"{value} is too large")
-    return value
+def _fields(kind: Any) -> list[tuple[str, Any]]:
+    hints = get_type_hints(kind)
+    encoded = [field.name for field in fields(kind) if field.metadata.get("encoded", True)]
+    return [(name, hints[name]) for name in encoded]
 
 
-def _write_bytes(value: bytes, output: bytearray) -> None:
-    output += _LENGTH.pack(len(value))
-    output += value
-
-
-_PRIMITIVES: dict[type, _Format] = {
-    NoneType: _Format(lambda _value, _output: None, lambda _source: None),
-    int: _Format(_write_int, _read_int),
-    float: _Format(
-        lambda value, output: output.extend(_FLOAT.pack(value)),
-        lambda source: _FLOAT.unpack(source.take(_FLOAT.size))[0],
-    ),
-    bytes: _Format(_write_bytes, lambda source: source.take(source.length())),
-    str: _Format(
-        lambda value, output: _write_bytes(value.encode(), output),
-        lambda source: source.take(source.length()).decode(),
-    ),
-}
+def _choices(kind: Any) -> tuple[object, ...]:
+    assert kind is bool or issubclass(kind, Enum), f"there is no format for {kind}"
+    return (False, True) if kind is bool else tuple(kind)

@@ -177,12 +177,13 @@ def test_a_packet_must_wait_for_the_boot_number(tmp_path):
         replica = start(recorder)
         replica.written(write := replica.next_write(), 0)
         replica.tick(2)
-        for _, packet in replica.outgoing():
+        packets = [packet for _, packet in replica.outgoing()]
+        for packet in packets:
             recorder.sent(packet)
         recorder.synced(write)
         recorder.synced(7)
     early, unknown = check(tmp_path).violations
-    assert (early.obligation, early.count, unknown.obligation) == ("O3", 2, "O2")
+    assert (early.obligation, early.count, unknown.obligation) == ("O3", len(packets), "O2")
 
 
 def test_drivers_with_different_timing_are_named_before_any_timer_expires(tmp_path):

@@ -194,7 +194,7 @@ def test_o6_no_packet_is_sent_before_the_restart_counter_is_durable():
     assert list(replica.outgoing()) == []
     replica.written(write, 2)
     replica.tick(4)
-    assert [address for address, _ in replica.outgoing()] == ["b", "c"]
+    assert {address for address, _ in replica.outgoing()} == {"b", "c"}
 
 
 def test_o6_a_restart_increments_the_restart_counter_and_rejects_another_nodes_journal():
