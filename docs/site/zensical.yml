@@ -15,7 +15,7 @@ nav:
       - Using the store: [store/clients.md, store/transactions-and-leases.md, store/watches.md, store/locks.md, store/etcd-api.md, store/patroni.md]
       - Running a cluster:
           [operate/deploy.md, operate/cluster.md, operate/recovery.md, operate/upgrading.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
-      - Embedding: [embed/node.md, embed/replicated-class.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/core-reference.md, embed/conformance.md]
+      - Embedding: [embed/node.md, embed/replicated-class.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/journal.md, embed/snapshots.md, embed/core-reference.md, embed/conformance.md]
       - Learning: [learn/playground.md, learn/scripts.md]
       - public-api.md
       - limitations.md
@@ -32,7 +32,7 @@ nav:
       - learn/reading-the-code.md
       - generated/rules.md
       - How it is checked:
-          [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
+          [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, verification/progress.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
       - Decisions: [decisions/index.md, decisions/*]
       - benchmarks.md
       - contributing.md

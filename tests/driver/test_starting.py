@@ -38,7 +38,7 @@ class Cluster:
         self.up, self.journals, self.states = {}, defaultdict(bytes), {}
         self.halts, self.refusals, self.outcomes = {}, {}, {}
         self.changes = defaultdict(list)
-        self.passes = lambda _source, _target, body: True
+        self.passes = lambda *_: True
 
     def start(self, name, members=None, **options):
         self.states[name] = []
