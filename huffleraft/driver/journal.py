@@ -80,18 +80,10 @@ def decode_journal(data: bytes) -> DiskImage:
 
 
 def _decode_image(record: bytes, version: int) -> DiskImage:
-<<<<<<< HEAD
-    if version == _NAMES_FILE:
+    if version == NAMES_FILE:
         pair: _ImageAndFile = decode(_ImageAndFile, record)
         return replace(pair[0], snapshot_file=pair[1])
     image: DiskImage = _decode_record(DiskImage, record)
-=======
-    image: DiskImage
-    if version == NAMES_FILE:
-        image, file = decode(_ImageAndFile, record)
-        return replace(image, snapshot_file=file)
-    image = _decode_record(DiskImage, record)
->>>>>>> 059bfe5d (Detect members that started differently, and add batches and starting from data)
     return image
 
 

@@ -453,16 +453,10 @@ class Replica:
                     self._results.append(core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
                 case core.Reply(ref, core.Committed()):
                     self._results.append(core.Reply(ref, core.Unknown(None)))
-<<<<<<< HEAD
                 case ApplyCommand() | RestoreState() | RestoreSnapshot() | int():
                     pass
                 case _:
-=======
-                case core.Reply() | core.Halt() | SnapshotFailed() | LeaderChanged():
->>>>>>> 059bfe5d (Detect members that started differently, and add batches and starting from data)
                     self._results.append(result)
-                case _:
-                    pass
 
     # Delivering events to the driver.
 
