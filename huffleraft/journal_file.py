@@ -26,6 +26,7 @@ from zlib import crc32
 
 from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationError
 from huffleraft.driver.frames import HEADER_SIZE, frame, unframe
+from huffleraft.snapshot_files import SnapshotFiles
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.fork_safety import protect_from_forks
 
@@ -63,6 +64,8 @@ class JournalFile:
             raise _missing(self.path, "is missing, and this is not a first start")
         if target.exists() and not target.is_file():
             raise OSError(errno.EINVAL, f"the journal {self.path} must be a regular file")
+        self.snapshots = SnapshotFiles(target)
+        """The snapshot files beside the journal, for a `Replica` with ``snapshot_files=True``."""
         self._mutex = Lock()
         self._refusal: str | None = None
         self._may_append = False

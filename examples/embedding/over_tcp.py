@@ -121,8 +121,7 @@ class Member:
             async with asyncio.TaskGroup() as tasks:
                 try:
                     while (reason := self._carry_out_results()) is None:
-                        if write := self.replica.next_write():
-                            tasks.create_task(self._write(write))
+                        self._start_disk_work(tasks)
                         for address, packet in self.replica.outgoing():
                             if address not in self.outboxes:
                                 self.outboxes[address] = asyncio.Queue(64)
@@ -145,23 +144,32 @@ class Member:
         """Run the state machine and answer clients. Return the reason if the member has halted."""
         for result in self.replica.results():
             self.recorder.carried_out(result)
-            match result:
-                case ApplyCommand(command, index):
-                    self.notes.append(command.decode(errors="replace"))
-                    self.show(self.notes)
-                    if index >= self.snapshot_index + SNAPSHOT_EVERY:
-                        self.replica.take_snapshot(json.dumps(self.notes).encode(), now())
-                        self.snapshot_index = index
-                case RestoreState(data, index):
-                    self.notes[:], self.snapshot_index = json.loads(data), index
-                    self.show(self.notes)
-                case core.Reply(ref, outcome):
-                    self.replies.pop(ref).set_result(outcome)
-                case core.ReadReady(ref):
-                    self.replies.pop(ref).set_result(list(self.notes))
-                case core.Halt(reason):
-                    return reason
+            if (reason := self._carry_out(result)) is not None:
+                return reason
         return None
+
+    def _carry_out(self, result: object) -> str | None:
+        match result:
+            case ApplyCommand(command, index):
+                self.notes.append(command.decode(errors="replace"))
+                self.show(self.notes)
+                if index >= self.snapshot_index + SNAPSHOT_EVERY:
+                    self.replica.take_snapshot(json.dumps(self.notes).encode(), now())
+                    self.snapshot_index = index
+            case RestoreState(data, index):
+                self.notes[:], self.snapshot_index = json.loads(data), index
+                self.show(self.notes)
+            case core.Reply(ref, outcome):
+                self.replies.pop(ref).set_result(outcome)
+            case core.ReadReady(ref):
+                self.replies.pop(ref).set_result(list(self.notes))
+            case core.Halt(reason):
+                return reason
+        return None
+
+    def _start_disk_work(self, tasks: asyncio.TaskGroup) -> None:
+        if write := self.replica.next_write():
+            tasks.create_task(self._write(write))
 
     async def _write(self, write: Write) -> None:
         try:

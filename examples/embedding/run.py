@@ -4,9 +4,9 @@
     python examples/embedding/run.py trio n2 data
     python examples/embedding/run.py threads n3 data
 
-Type a line at the leader, and every member prints it. Ctrl-D stops a member. The tcp example also
-understands /read, /add ID HOST:PORT, /promote ID, /remove ID and /transfer ID. The five short
-examples can be mixed in one cluster, but tcp and step work only with their own kind.
+Type a line at the leader, and every member prints it. Ctrl-D stops a member. The tcp and sqlite
+examples also understand /read, /add ID HOST:PORT, /promote ID, /remove ID and /transfer ID. The
+five short examples can be mixed in one cluster, but the others work only with their own kind.
 """
 
 # Each runtime is imported only when it is used, so that the others need not be installed.
@@ -20,12 +20,14 @@ import socket
 import sys
 from collections.abc import Callable
 from concurrent.futures import CancelledError
+from contextlib import closing
 from dataclasses import dataclass
 from io import FileIO
 from pathlib import Path
 from threading import Thread
 from typing import Any
 
+import over_tcp
 from addresses import parse
 
 from huffleraft.conformance import Recorder
@@ -74,7 +76,7 @@ class Setup:
         """The version of IP that this member listens on."""
         return socket.AF_INET6 if ":" in self.address[0] else socket.AF_INET
 
-    def replica(self, limits: Limits = DATAGRAM_LIMITS) -> Replica:
+    def replica(self, limits: Limits = DATAGRAM_LIMITS, **options: Any) -> Replica:
         """Start the replica from its journal."""
         return Replica(
             self.node_id,
@@ -83,6 +85,7 @@ class Setup:
             members=self.members,
             limits=limits,
             observer=self.recorder,
+            **options,
         )
 
 
@@ -249,9 +252,29 @@ def is_address(text: str) -> bool:
 
 async def run_tcp(setup: Setup) -> str:
     """Run over_tcp.py."""
-    from over_tcp import LIMITS, Member
+    replica = setup.replica(over_tcp.LIMITS)
+    member = over_tcp.Member(replica, setup.journal, setup.recorder, NOTES, show)
+    return await serve_board(member, setup.address)
 
-    member = Member(setup.replica(LIMITS), setup.journal, setup.recorder, NOTES, show)
+
+async def run_sqlite(setup: Setup) -> str:
+    """Run with_sqlite.py."""
+    from with_sqlite import Board, Member
+
+    def changed(notes: list[str]) -> None:
+        NOTES[:] = notes
+        show(notes)
+
+    with closing(Board(setup.journal.path.with_name("board.sqlite"))) as board:
+        changed(board.notes())
+        applied = board.last_applied()
+        replica = setup.replica(over_tcp.LIMITS, last_applied=applied, snapshot_files=True)
+        member = Member(replica, setup.journal, setup.recorder, board, changed)
+        return await serve_board(member, setup.address)
+
+
+async def serve_board(member: over_tcp.Member, local: tuple[str, int]) -> str:
+    """Run *member* on the address *local*, with a console that also understands commands."""
 
     async def request(typed: bytes) -> object:
         line = typed.decode(errors="replace")
@@ -274,7 +297,7 @@ async def run_tcp(setup: Setup) -> str:
         lambda line: asyncio.run_coroutine_threadsafe(request(line), loop).result(),
         lambda: loop.call_soon_threadsafe(member.stop),
     )
-    return await member.run(setup.address)
+    return await member.run(local)
 
 
 EXAMPLES: dict[str, Callable[[Setup], str]] = {
@@ -285,6 +308,7 @@ EXAMPLES: dict[str, Callable[[Setup], str]] = {
     "gevent": run_gevent,
     "step": run_step,
     "tcp": lambda setup: asyncio.run(run_tcp(setup)),
+    "sqlite": lambda setup: asyncio.run(run_sqlite(setup)),
 }
 
 

@@ -12,7 +12,7 @@ from threading import Condition, Thread
 from tests.cli.nodes import founded
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "embedding"
-NAMES = ["asyncio", "trio", "threads", "twisted", "gevent", "step", "tcp"]
+NAMES = ["asyncio", "trio", "threads", "twisted", "gevent", "step", "tcp", "sqlite"]
 TIMEOUT = 60
 
 
@@ -78,11 +78,11 @@ class Cluster:
             process.kill()
             sys.stdout.write("".join(f"{node}: {line}\n" for line in process.lines[-30:]))
 
-    def start(self, node):
+    def start(self, node, *python_options):
         members = ",".join(f"{one}={self.addresses[one]}" for one in ("n1", "n2", "n3"))
         options = ["--join", self.addresses[node]] if node == "n4" else ["--members", members]
-        command = [sys.executable, self._source / "run.py", self._examples[node], node]
-        self._launch(node, [*command, self.directory, *options])
+        command = [sys.executable, *python_options, self._source / "run.py", self._examples[node]]
+        self._launch(node, [*command, node, self.directory, *options])
 
     @contextmanager
     def alone(self, command):

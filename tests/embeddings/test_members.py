@@ -42,7 +42,7 @@ def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, t
         cluster.commit(3)
         cluster.agree()
         for node in cluster.running:
-            kind = socket.SOCK_STREAM if example == "tcp" else socket.SOCK_DGRAM
+            kind = socket.SOCK_STREAM if example in {"tcp", "sqlite"} else socket.SOCK_DGRAM
             send_garbage(cluster.addresses[node], kind)
         leader = cluster.commit()
         cluster.agree()
