@@ -139,6 +139,7 @@ def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
         "docs/embed/node.md",
         "docs/embed/replicated-class.md",
         "docs/embed/core.md",
+        "docs/embed/journal.md",
         "docs/embed/core-reference.md",
         "docs/embed/changing-a-class.md",
     )
@@ -216,6 +217,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "store/transactions-and-leases.md",
         "embed/core.md",
         "embed/core-reference.md",
+        "embed/journal.md",
         "embed/node.md",
         "embed/replicated-class.md",
         "embed/snapshots.md",
