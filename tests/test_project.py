@@ -108,7 +108,8 @@ def test_the_core_needs_nothing_installed() -> None:
     program = (
         "import sys\n"
         f"sys.path[:] = [{str(ROOT)!r}] + [p for p in sys.path if 'site-packages' not in p]\n"
-        "import huffleraft.core, huffleraft.core.invariants\n"
+        "import huffleraft.core, huffleraft.core.invariants, huffleraft.driver\n"
+        "import huffleraft.conformance, huffleraft.journal_file, huffleraft.snapshot_files\n"
         "own = {n.partition('.')[0] for n in sys.modules} - {'huffleraft'}\n"
         "print(sorted(own - set(sys.stdlib_module_names) - set(sys.builtin_module_names)))"
     )
