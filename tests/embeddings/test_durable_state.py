@@ -35,6 +35,19 @@ def start_and_kill(cluster, node, *statements):
     assert cluster.running.pop(node).wait() == -signal.SIGKILL
 
 
+def start_with_failing_database(cluster, node):
+    """Start *node* with a database that refuses new notes, and return why the member halts."""
+    with closing(sqlite3.connect(cluster.directory / node / "board.sqlite")) as database:
+        database.execute(
+            "CREATE TRIGGER refuse BEFORE INSERT ON notes BEGIN SELECT RAISE(FAIL, 'no room'); END"
+        )
+        cluster.start(node)
+        process = cluster.running.pop(node)
+        assert process.wait() == 1
+        database.execute("DROP TRIGGER refuse")
+    return process.printed("halted")[0]
+
+
 def stored(cluster, node):
     with closing(sqlite3.connect(cluster.directory / node / "board.sqlite")) as database:
         notes = [note for (note,) in database.execute("SELECT note FROM notes ORDER BY position")]
@@ -50,6 +63,7 @@ def test_a_member_survives_kills_within_commands_and_within_a_restore(tmp_path):
         before = stored(cluster, node)
         cluster.commit(2)
 
+        assert "the database failed: no room" in start_with_failing_database(cluster, node)
         for statements in (["INSERT", "UPDATE"], ["INSERT", "COMMIT"]):
             start_and_kill(cluster, node, *statements)
             assert stored(cluster, node) == before
@@ -58,6 +72,7 @@ def test_a_member_survives_kills_within_commands_and_within_a_restore(tmp_path):
         assert notes == cluster.running[leader].notes[: len(notes)] != []
 
         cluster.commit(35)  # the others drop the entries that the member needs
+        assert "could not be restored: no room" in start_with_failing_database(cluster, node)
         for last in (["INSERT"] * 5, ["UPDATE"], ["COMMIT"]):
             start_and_kill(cluster, node, "DELETE", *last)
             assert stored(cluster, node) == before
