@@ -165,6 +165,8 @@ class Member:
                 self.replies.pop(ref).set_result(list(self.notes))
             case core.Halt(reason):
                 return reason
+            case _:
+                pass  # the other results occur only with options that this member does not use
         return None
 
     def _start_disk_work(self, tasks: asyncio.TaskGroup) -> None:
