@@ -352,6 +352,9 @@ class Status(Struct, frozen=True, kw_only=True):
     disk: Annotated[
         dict[str, int] | None, Meta(description="Bytes on disk by purpose, or null if unknown.")
     ] = None
+    disk_full: Annotated[
+        str | None, Meta(description="Why the node cannot write to its disk, or null if it can.")
+    ] = None
     hash: str | UnsetType = UNSET
     hash_index: Whole | UnsetType = UNSET
 

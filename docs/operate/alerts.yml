@@ -20,6 +20,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "members of {{ $labels.job }} hold different states; run huffleraft cluster status"
+      - alert: HuffleraftDiskFull
+        # A nearly full disk accepts a write now and then, which must not reset the alert.
+        expr: max_over_time(huffleraft_disk_full[2m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its disk; free space or inodes, or raise its quota"
       - alert: HuffleraftNodeCutOff
         expr: huffleraft_leader_known == 0
         for: 5m

@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 from huffleraft.consistency import Staleness
-from huffleraft.errors import HuffleraftError
+from huffleraft.errors import DiskFull, HuffleraftError
+from huffleraft.errors.requests import CANNOT_WRITE
 from huffleraft.kv.transactions import Done
 from huffleraft.service.values import Member
 
@@ -251,7 +252,8 @@ class Transacted(Outcome):
 class OperationFailed(HuffleraftError):  # noqa: N818  # our style omits the Error suffix
     """Raised when a client gives up on an operation.
 
-    - `code` is the error code of the operation's last request.
+    - `code` is the error code of the operation's last request. It is `disk-full` instead if that
+      request failed temporarily, and some node's latest response reported a full disk.
     - `definite` is true if the operation had no effect and never will, which is always so for a
       read. If it is false, a write may have taken effect, or may still do so.
     - `attempts` lists the operation's requests in order. It is empty if there was no time to send
@@ -262,13 +264,22 @@ class OperationFailed(HuffleraftError):  # noqa: N818  # our style omits the Err
         self.operation = operation
         self.attempts = attempts
         self.definite = definite
-        self.code = (attempts[-1].code if attempts else None) or "timed-out"
+        last = attempts[-1] if attempts else None
+        full = _find_full_disk(attempts) if last is not None and last.may_pass else None
+        self._cause = full or last
+        self.code = DiskFull.code if full else (last.code if last else None) or "timed-out"
         super().__init__(operation, attempts, definite)
 
     def __str__(self) -> str:
         effect = "it had no effect" if self.definite else "it may or may not have taken effect"
         requests = f"{len(self.attempts)} request" + ("s" if len(self.attempts) != 1 else "")
-        detail = self.attempts[-1].detail if self.attempts else ""
+        detail = self._cause.detail if self._cause else ""
         return f"{self.operation} failed after {requests} ({self.code}); {effect}" + (
             f": {detail}" if detail else ""
         )
+
+
+def _find_full_disk(attempts: tuple[Attempt, ...]) -> Attempt | None:
+    """Return a response that names a full disk, unless its node has responded differently since."""
+    latest = {one.endpoint: one for one in attempts if one.status is not None}
+    return next((one for one in latest.values() if CANNOT_WRITE in one.detail), None)

@@ -33,6 +33,7 @@ from huffleraft.errors.cluster import (
 from huffleraft.errors.requests import (
     BadRequest,
     ConditionFailed,
+    DiskFull,
     Forbidden,
     Halted,
     HistoryGone,
@@ -86,6 +87,7 @@ __all__ = [
     "ConfigurationInvalid",
     "DataDirLocked",
     "DataDirUnwritable",
+    "DiskFull",
     "Forbidden",
     "FounderDiskGone",
     "FrameInvalid",

@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import ClassVar, Final
 
 from huffleraft.errors.base import StructuredError
+from huffleraft.errors.storage import StorageFull
+
+CANNOT_WRITE: Final = "cannot write to its disk"
+"""The words by which a client recognizes a full disk in the message of any error."""
 
 
 @dataclass(eq=False)
@@ -102,6 +107,32 @@ class ReadTimedOut(StructuredError):
     def __str__(self) -> str:
         limit = f" within {self.seconds:g} s" if self.seconds is not None else " in time"
         return f"no leader could be confirmed{limit}, so nothing was read; try again"
+
+
+@dataclass(eq=False)
+class DiskFull(ReadTimedOut, StorageFull, NoLeader, Overloaded):
+    """The request had no effect, because the node *node_id* is waiting for disk space.
+
+    *path* and *why* are those of StorageFull. A full disk can cost a node its leader, fill its
+    queues and hold up its reads. This error is therefore also a NoLeader, an Overloaded and a
+    ReadTimedOut, and code that retries after those errors retries after this one.
+    """
+
+    code = "disk-full"
+    exit_code = 1
+    seconds: ClassVar[None] = None  # type: ignore[misc]  # not a field, unlike in ReadTimedOut
+    node_id: str = "the node"
+
+    @property
+    def cause(self) -> str:
+        """A phrase that names the node, the file and the resource that has run out."""
+        if self.why is not None:
+            return f"{self.node_id} {CANNOT_WRITE} ({self.path}: {self.why})"
+        return f"{self.node_id} {CANNOT_WRITE}, which is full (no space or inodes for {self.path})"
+
+    def __str__(self) -> str:
+        remedy = "free some space" if self.why is None else "free some space or raise the limit"
+        return f"{self.cause}; {remedy}, and try again in {self.retry_after_ms} ms"
 
 
 @dataclass(eq=False)

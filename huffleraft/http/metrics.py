@@ -191,6 +191,11 @@ class _NodeCollector(Collector):
         for file, size in self._facts.disk_bytes.items():
             disk.add_metric((file,), size)
         yield disk
+        yield GaugeMetricFamily(
+            "huffleraft_disk_full",
+            "1 while the node is waiting for disk space, otherwise 0.",
+            int(self._facts.disk_full),
+        )
 
     def _requests(self) -> Iterator[Metric]:
         requests = CounterMetricFamily(

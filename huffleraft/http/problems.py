@@ -208,6 +208,8 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
                 more={"leader": leader, "leader_address": address},
                 headers={"Location": f"http://{address}{target.decode('ascii')}"},
             )
+        case errors.DiskFull():
+            return _retry_later(error.code, str(error), error.retry_after_ms)
         case (
             errors.NotLeader()
             | errors.ReadTimedOut()
@@ -216,9 +218,7 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.Halted()
             | errors.StateNotSaved()
             | errors.TooManyWatches()
-            # Only a read can fail with StorageFull. A write waits while the disk is full
-            # (docs/generated/rules.md, W13).
-            | errors.StorageFull()
+            | errors.StorageFull()  # from a backup, a snapshot or a hash
         ):
             return _retry_later(error.code, str(error), RETRY_MS)
         case (

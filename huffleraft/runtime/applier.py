@@ -48,7 +48,8 @@ class Applier:
 
     *without_flushes* returns a context manager that postpones flushes of the state machine. It is
     used while a snapshot is restored, because a flush would wait for the restore and hold up all
-    log writes.
+    log writes. *note_full* is called with the error each time the disk is too full for the restore,
+    and with None after the restore.
     """
 
     def __init__(
@@ -59,6 +60,7 @@ class Applier:
         answer: Callable[[Reply | ReadReady, bytes], None],
         notify: Callable[[], None],
         without_flushes: Callable[[], AbstractContextManager[None]],
+        note_full: Callable[[StorageFull | None], None] = lambda _: None,
     ) -> None:
         self._machine = machine
         self._prompt = machine if isinstance(machine, PromptStateMachine) else None
@@ -66,6 +68,7 @@ class Applier:
         self._answer = answer
         self._notify = notify
         self._without_flushes = without_flushes
+        self._note_full = note_full
         self._queue: deque[Queued] = deque()
         self._wakeup = Wakeup()
         self._waits = False
@@ -237,9 +240,11 @@ class Applier:
                             full,
                         )
                     complained = True
+                    self._note_full(full)
                     await anyio.sleep(self._settings.storage_retry)
                 else:
                     break
+        self._note_full(None)
         self.installs += 1
         self._call_if_reached()
         index, term = snapshot.last_included_index, snapshot.last_included_term

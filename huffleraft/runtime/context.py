@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from huffleraft.core import Server
 from huffleraft.ports import Clock, DurableStateMachine, Network
+from huffleraft.runtime.disk_space import DiskSpace
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 
@@ -21,3 +22,7 @@ class Context:
     clock: Clock
     settings: NodeSettings
     wakeup: Wakeup
+    space: DiskSpace = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.space = DiskSpace(self.server.id, self.settings)

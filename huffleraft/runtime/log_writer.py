@@ -31,7 +31,8 @@ class LogWriter:
     """Takes batches of writes from the Raft driver, and writes them to disk one after another.
 
     *notify* is called after each batch, after a flush of the state machine, and when `failure` is
-    set.
+    set. *note_full* is called with the error each time the disk is full, and with None once the
+    write has succeeded.
     """
 
     def __init__(
@@ -41,12 +42,14 @@ class LogWriter:
         machine: DurableStateMachine,
         settings: NodeSettings,
         notify: Callable[[], None],
+        note_full: Callable[[StorageFull | None], None] = lambda _: None,
     ) -> None:
         self._driver = driver
         self._storage = storage
         self._machine = machine
         self._settings = settings
         self._notify = notify
+        self._report_full = note_full
         self._flush_wanted = False
         self._flushes_held = 0
         self._flush_after = 0.0
@@ -139,13 +142,20 @@ class LogWriter:
                 self._fail(StorageFailed(f"{type(failure).__name__}: {failure}"))
                 return False
             else:
-                self._full = False
+                if self._full:
+                    self._note_room()
                 return True
 
     def _note_full(self, full: StorageFull) -> None:
+        self._report_full(full)
         if not self._full:
             self._full = True
             _log.error("%s", full)
+
+    def _note_room(self) -> None:
+        self._full = False
+        self._report_full(None)
+        _log.info("the disk has room again, and writes have resumed")
 
     def _fail(self, failure: HuffleraftError) -> None:
         self.failure = failure

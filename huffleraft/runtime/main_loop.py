@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from functools import partial
 
 from huffleraft.codec.peer_messages import (
     Forward,
@@ -59,9 +60,11 @@ class MainLoop:
         self._context = context
         self._driver = driver
         self.alarm = Alarm(context.clock, context.wakeup, self._next_due)
-        self.requests = PendingRequests(settings)
+        self.requests = PendingRequests(settings, context.space)
         self.forwarding = Forwarding(context, self.requests)
-        self.writer = LogWriter(driver, storage, machine, settings, self._written)
+        self.writer = LogWriter(
+            driver, storage, machine, settings, self._written, partial(context.space.note, "write")
+        )
         self.reads = Reads(context)
         self._member_changes = MemberChanges(context)
         answers = Answers(context, self.requests, self.forwarding, self._member_changes)
@@ -71,6 +74,7 @@ class MainLoop:
             answer=answers.give,
             notify=wake,
             without_flushes=self.writer.without_flushes,
+            note_full=partial(context.space.note, "install"),
         )
         self.transfers = Transfers(context, snapshots, self.writer.without_flushes)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)

@@ -30,7 +30,7 @@ from huffleraft.codec.peer_messages import Kind, PeerMessage
 from huffleraft.consistency import Consistency
 from huffleraft.core import Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
-from huffleraft.errors import Halted, HuffleraftError, MemberRemoved, Stopping
+from huffleraft.errors import DiskFull, Halted, HuffleraftError, MemberRemoved, Stopping
 from huffleraft.ports import (
     Clock,
     Dice,
@@ -158,6 +158,11 @@ class Node:
     def findings(self) -> Findings:
         """The results of comparing the members' state hashes since this node started."""
         return self._loop.state_check.findings
+
+    @property
+    def disk_full(self) -> DiskFull | None:
+        """The error that names the disk while the node is waiting for space, and otherwise None."""
+        return self._context.space.refusal()
 
     @property
     def closed(self) -> HuffleraftError | None:

@@ -64,8 +64,8 @@ class KeyOperations:
     Every operation takes a *timeout* in seconds; None means `NodeSettings.request_timeout`. Every
     operation may raise these errors:
 
-    - NoLeader, NotLeader, Overloaded, Stopping or Halted, if the operation definitely had no
-      effect;
+    - NoLeader, NotLeader, Overloaded, DiskFull, Stopping or Halted, if the operation definitely had
+      no effect;
     - OutcomeUnknown, if a write may or may not take effect;
     - ReadTimedOut, if a read could not be confirmed with a leader in time;
     - InvalidKey, ValueTooLarge, or ValueError for an invalid timeout or consistency. These are

@@ -65,6 +65,8 @@ class Facts:
     """How many times, since startup, this node has compared its whole state with a peer's."""
     disk_bytes: Mapping[str, int]
     """The size of each file in the data directory, by name. Empty for a `MemoryDisk`."""
+    disk_full: bool = False
+    """Whether the node is waiting for disk space."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -151,7 +151,7 @@ class Service(Coordination):
     async def ready(
         self, *, noleader: bool = False, max_staleness: float | None = None
     ) -> Readiness:
-        """Check whether the node is ready for requests: it has caught up, and its disk responds.
+        """Check whether the node is ready for requests: it has caught up, and its disk works.
 
         If *noleader* is true, the node can be ready even if it knows no leader. If *max_staleness*
         is given, the node is ready only if its state is at most that many seconds old.

@@ -17,7 +17,7 @@ from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Leader, Role, Server
 from huffleraft.core.state import Installing
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import HuffleraftError, ReadTimedOut, StorageFailed
+from huffleraft.errors import HuffleraftError, ReadTimedOut, StorageFailed, StorageFull
 from huffleraft.notation import role_name
 from huffleraft.runtime.node import Node
 from huffleraft.service.parts import OpenedNode
@@ -47,6 +47,7 @@ async def build_status(
     """
     server = opened.server
     configuration, findings = server.configuration, opened.node.findings
+    full = opened.node.disk_full
     status = wire.Status(
         id=server.id,
         cluster_id=opened.cluster_id,
@@ -77,6 +78,7 @@ async def build_status(
         ),
         ready=_has_caught_up(opened.node).ready,
         disk=await disk_bytes(opened),
+        disk_full=full.cause if full is not None else None,
     )
     if hash:
         digest, index = await _state_hash(opened, hash_index, timeout)
@@ -132,7 +134,7 @@ async def disk_bytes(opened: OpenedNode) -> dict[str, int] | None:
     try:
         with anyio.fail_after(_DISK_TIMEOUT):
             use = await opened.store.disk_use()
-    except (TimeoutError, StorageFailed):
+    except (TimeoutError, StorageFailed, StorageFull):
         return None
     return {**asdict(use), "total": use.total}
 
@@ -164,6 +166,7 @@ def collect_facts(opened: OpenedNode) -> Facts:
         diverged=node.findings.diverged,
         state_checks=node.findings.passes,
         disk_bytes=_file_sizes(opened),
+        disk_full=node.disk_full is not None,
     )
 
 
@@ -200,7 +203,7 @@ async def check_readiness(
 
 
 def _has_caught_up(node: Node, *, noleader: bool = False) -> Readiness:
-    """Check that a leader is known, and that the node has caught up since it started.
+    """Check that the disk has room, a leader is known, and the node has caught up since it started.
 
     A node that has just started knows only what is on its disk, and could serve only stale reads.
     It has caught up once it has applied the log up to the first commit index that it learned from a
@@ -210,6 +213,8 @@ def _has_caught_up(node: Node, *, noleader: bool = False) -> Readiness:
         return Readiness(False, f"the node has halted: {node.failure}", 0)
     if node.closed is not None:
         return Readiness(False, str(node.closed), 0)
+    if (full := node.disk_full) is not None:
+        return Readiness(False, full.cause, 0)
     if node.server.leader is None and not noleader:
         return Readiness(False, "no leader is known", 0)
     target = node.first_commit

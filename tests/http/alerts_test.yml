@@ -19,7 +19,16 @@ tests:
       - {series: 'huffleraft_http_requests_total{job="huffleraft-b", instance="n9", operation="get", status="200"}', values: "0+60x30"}
       - {series: 'huffleraft_diverged_members{job="huffleraft", instance="n1"}', values: "0x5 1x5 0x20"}
       - {series: 'huffleraft_diverged_members{job="huffleraft", instance="n3"}', values: "0x30"}
+      - {series: 'huffleraft_disk_full{job="huffleraft", instance="n1"}', values: "0x30"}
+      - {series: 'huffleraft_disk_full{job="huffleraft", instance="n3"}', values: "0x4 1 0 1 0 1 0x20"}
     alert_rule_test:
+      - {alertname: HuffleraftDiskFull, eval_time: 4m, exp_alerts: []}
+      - alertname: HuffleraftDiskFull
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: huffleraft, instance: n3}
+            exp_annotations: {summary: "n3 cannot write to its disk; free space or inodes, or raise its quota"}
+      - {alertname: HuffleraftDiskFull, eval_time: 13m, exp_alerts: []}
       - alertname: HuffleraftStateDiverged
         eval_time: 7m
         exp_alerts:

@@ -32,7 +32,7 @@ def sent_by(request: LocalRequest, clock: HandClock) -> Forward:
 
 def forwarding(hub: MemoryHub, node: str, clock: HandClock) -> Forwarding:
     around = context(follower(), network=hub.network(node), clock=clock)
-    return Forwarding(around, PendingRequests(SWIFT))
+    return Forwarding(around, PendingRequests(SWIFT, around.space))
 
 
 @pytest.mark.parametrize("seconds", [0.4, 20.0, 300.0])

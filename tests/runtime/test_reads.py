@@ -97,7 +97,8 @@ async def test_answers_are_counted_by_the_consistency_asked_for() -> None:
 async def test_a_read_that_any_node_could_serve_is_sent_to_no_other(
     kind: Kind, told: type[HuffleraftError]
 ) -> None:
-    around, requests = context(committed(1)), PendingRequests(SWIFT)
+    around = context(committed(1))
+    requests = PendingRequests(SWIFT, around.space)
     answers = Answers(around, requests, Forwarding(around, requests), MemberChanges(around))
     request = LocalRequest(b"", kind, deadline=1.0)
     assert requests.admit(request)

@@ -78,9 +78,10 @@ def status(
     STANDING is its member role: voter, learner (does not vote), or leaving (votes until the current
     membership change completes).
 
-    The exit code is 0 only if there is a leader and a quorum responds. A quorum is a majority of
-    the voters and, during a membership change, also a majority of the old voters. The exit code is
-    31 if the cluster has detected that a member's state differs from the others'.
+    The exit code is 0 only if there is a leader, and it and a quorum respond and can write. A
+    quorum is a majority of the voters and, during a membership change, also a majority of the old
+    voters. The exit code is 31 if the cluster has detected that a member's state differs from
+    the others'.
     """
     from huffleraft.cli.cluster.status import show_status
 

@@ -19,7 +19,7 @@ from huffleraft.errors import ConfigurationInvalid
 from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
 NOT_SERVING: Final = 30
-"""The exit code if there is no leader, or if no quorum responds."""
+"""The exit code if there is no leader, no quorum responds, or full disks stop all writes."""
 
 DIVERGED: Final = 31
 """The exit code if the cluster is available, but its members' states differ."""
@@ -87,13 +87,18 @@ class Cluster:
 
     @property
     def serves(self) -> bool:
-        """Whether there is a leader, and a quorum of its voters answered the status request."""
+        """Whether there is a leader, and it and a quorum of its voters respond and can write."""
         leader = self._leader
-        if leader is None:
+        if leader is None or leader.disk_full:
             return False
         voters, old_voters = leader.configuration.voters, leader.configuration.old_voters
         configuration = Configuration(tuple(voters), old_voters=tuple(old_voters))
-        return configuration.is_quorum(self._statuses.keys())
+        return configuration.is_quorum(self._statuses.keys() - self._full)
+
+    @property
+    def _full(self) -> list[str]:
+        """The ids of the nodes that are waiting for disk space."""
+        return sorted(one.id for one in self._statuses.values() if one.disk_full)
 
     @property
     def diverged(self) -> list[str]:
@@ -123,6 +128,9 @@ class Cluster:
             return (
                 "no member responds; check that the endpoints are correct and the nodes are running"
             )
+        full = f"the disk of {' and of '.join(self._full)} is full; free some space"
+        if self._full and not self.serves:
+            return f"nothing can be written, and {full}"
         if leader is None:
             return "no responding member is the leader; start the missing nodes, or try again"
         responding = _describe_responding(leader.configuration, self._statuses)
@@ -131,7 +139,8 @@ class Cluster:
                 f"{leader.id} is the leader, but {responding}, which is not a quorum; start the "
                 "missing nodes"
             )
-        return f"{leader.id} is the leader, and {responding}"
+        summary = f"{leader.id} is the leader, and {responding}"
+        return f"{summary}, but {full}" if self._full else summary
 
     def rows(self) -> list[dict[str, object]]:
         """Return a row for each member and each unresponsive address, sorted by id."""
@@ -142,10 +151,14 @@ class Cluster:
         }
         return [self._row(by_id[name]) for name in sorted(by_id)]
 
-    def _mark_diverged(self, row: dict[str, object]) -> dict[str, object]:
-        if row["why"] is None and row["id"] in self.diverged:
-            return {**row, "why": "its state differs from that of other members"}
-        return row
+    def _with_notes(self, row: dict[str, object]) -> dict[str, object]:
+        if row["why"] is not None:
+            return row
+        status = self._statuses.get(str(row["id"]))
+        notes = [status.disk_full] if status is not None and status.disk_full else []
+        if row["id"] in self.diverged:
+            notes.append("its state differs from that of other members")
+        return {**row, "why": "; ".join(notes) or None}
 
     def _standing(self, reply: Reply) -> str | None:
         """Return the member role of the node that sent *reply*, or None if it is not a member.
@@ -198,7 +211,7 @@ class Cluster:
             "serves": self.serves,
             "verdict": self.verdict,
             "diverged": self.diverged,
-            "members": [self._mark_diverged(row) for row in self.rows()],
+            "members": [self._with_notes(row) for row in self.rows()],
         }
 
 

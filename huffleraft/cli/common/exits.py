@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import typer
 
-from huffleraft.errors import HuffleraftError
+from huffleraft.errors import DiskFull, HuffleraftError, StorageFull
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -38,7 +38,7 @@ EXIT_CODES: dict[int, str] = {
     21: "the node could not join, because no member responded",
     22: "the cluster refused to add the node",
     23: "the node's state machine (--machine) differs from the cluster's",
-    30: "the cluster has no leader, or no quorum responds",
+    30: "the cluster has no leader, no quorum responds, or full disks stop all writes",
     31: "the members of the cluster hold different states",
     130: "stopped immediately by a second Ctrl-C (143: by a second SIGTERM)",
 }
@@ -150,6 +150,8 @@ def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> 
     """
     if failed.code == "tls-required":  # this message already includes advice
         return str(failed)
+    if failed.definite and failed.code in (DiskFull.code, StorageFull.code):
+        return f"{failed}; `huffleraft cluster status` shows which nodes are waiting for space"
     return f"{str(failed).rstrip('.')}; {_advice(failed, endpoints, if_unknown)}"
 
 

@@ -13,6 +13,7 @@ from typing import Final
 import msgspec
 
 from huffleraft import errors
+from huffleraft.errors.requests import CANNOT_WRITE
 from huffleraft.http.limits import is_for_etcd
 from huffleraft.http.messages import Response
 from huffleraft.http.problems import Problem
@@ -133,6 +134,11 @@ def to_refusal(error: errors.HuffleraftError) -> Refusal:
             return Refusal(Code.INVALID_ARGUMENT, TOO_LARGE, f"{why}; use smaller ranges")
         case errors.TransactionRefused(fault) if fault in _FAULTS:
             return Refusal(*_FAULTS[fault])
+        case errors.DiskFull():
+            # etcd's "database space exceeded" would make clients give up instead of moving on.
+            return Refusal(Code.UNAVAILABLE, str(error))
+        case errors.OutcomeUnknown(why) if CANNOT_WRITE in why:
+            return Refusal(Code.UNAVAILABLE, TIMED_OUT, why)
         case errors.NoLeader() | errors.NotLeader():
             return Refusal(Code.UNAVAILABLE, "etcdserver: no leader")
         case errors.OutcomeUnknown() | errors.ReadTimedOut():

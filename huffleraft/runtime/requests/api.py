@@ -50,8 +50,8 @@ class RequestApi:
         If *forward* is true, a follower forwards the command to the leader.
 
         Raises OutcomeUnknown if the command may have taken effect. The other errors mean that it
-        definitely had no effect: NotLeader, NoLeader, Overloaded, BadRequest (the command is too
-        large), Stopping and Halted.
+        definitely had no effect: NotLeader, NoLeader, Overloaded, DiskFull, BadRequest (the command
+        is too large), Stopping and Halted.
         """
         return self._ask(command, Kind.WRITE, self._deadline(timeout), forward)
 

@@ -2,22 +2,30 @@
 
 from __future__ import annotations
 
+import json
+
+import msgspec
+
+from huffleraft.codec.fields import UNREADABLE
 from huffleraft.codec.peer_messages import Forwarded
 from huffleraft.errors import (
     BadRequest,
     ChangePending,
+    DiskFull,
     Halted,
     HuffleraftError,
     LeaseDisabled,
     MemberRefused,
     MemberRemoved,
     NoSuchMember,
+    OutcomeUnknown,
     Overloaded,
     QuorumAtRisk,
     TransferPending,
     TransferRefused,
     TransferUndecided,
 )
+from huffleraft.errors.requests import CANNOT_WRITE
 from huffleraft.runtime.requests.pending import (
     Answer,
     Request,
@@ -41,6 +49,11 @@ def encode_outcome(number: int, outcome: Answer | HuffleraftError) -> Forwarded:
 
 def _encode_error(error: HuffleraftError) -> tuple[str, str]:
     match error:
+        # Older releases reject an outcome that they do not know, but ignore unknown details.
+        case DiskFull():
+            return "overloaded", json.dumps(error.args)
+        case OutcomeUnknown(why) if CANNOT_WRITE in why:
+            return "unknown", why
         case Overloaded(retry_after_ms):
             return "overloaded", str(retry_after_ms)
         case BadRequest():
@@ -79,8 +92,8 @@ def decode_outcome(
     match answer.outcome:
         case "ok":
             return Answer(rest, answer.index, answer.term)
-        case "overloaded":  # older releases send no retry delay
-            return overloaded(settings, int(rest) / 1000 if rest.isdigit() and len(rest) < 8 else 0)
+        case "overloaded":
+            return _decode_overloaded(rest, settings)
         case "too-large":
             return too_large(len(request.payload), settings)
         case "lease-disabled":
@@ -104,4 +117,16 @@ def decode_outcome(
         case "transfer-undecided":
             return TransferUndecided(rest.decode(errors="replace"))
         case _:
-            return given_up(request, settings, "the leader does not know the outcome")
+            why = rest.decode(errors="replace") or "the leader does not know the outcome"
+            return given_up(request, settings, why)
+
+
+def _decode_overloaded(details: bytes, settings: NodeSettings) -> Overloaded:
+    """Decode *details*: a retry delay, the fields of a DiskFull, or nothing from older releases."""
+    if details.isdigit() and len(details) < 8:
+        return overloaded(settings, int(details) / 1000)
+    try:
+        _, path, why, node_id = msgspec.json.decode(details, type=tuple[int, str, str | None, str])
+    except UNREADABLE:
+        return overloaded(settings)
+    return DiskFull(overloaded(settings).retry_after_ms, path, why, node_id=node_id)

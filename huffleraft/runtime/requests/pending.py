@@ -27,6 +27,7 @@ from huffleraft.errors import (
     ReadTimedOut,
     TransferPending,
 )
+from huffleraft.runtime.disk_space import DiskSpace
 from huffleraft.runtime.requests.deadlines import Deadlines
 from huffleraft.runtime.wakeup import Future, new_future
 from huffleraft.settings import NodeSettings
@@ -115,10 +116,14 @@ class LocalRequest(Request):
 
 
 class PendingRequests:
-    """All of a node's requests that have not finished yet."""
+    """All of a node's requests that have not finished yet.
 
-    def __init__(self, settings: NodeSettings) -> None:
+    While *space* reports a full disk, the errors that it causes name the disk.
+    """
+
+    def __init__(self, settings: NodeSettings, space: DiskSpace) -> None:
         self._settings = settings
+        self._space = space
         self._open: dict[Ref, Request] = {}
         self._deadlines: Deadlines[Request] = Deadlines()
         self._last_ref: Ref = 0
@@ -143,7 +148,7 @@ class PendingRequests:
             request.finish(copy(self.closed))
             return False
         if len(self._open) >= self._settings.requests_outstanding:
-            request.finish(overloaded(self._settings))
+            request.finish(self._space.refusal() or overloaded(self._settings))
             return False
         self._last_ref += 1
         request.ref = self._last_ref
@@ -165,6 +170,8 @@ class PendingRequests:
     def finish(self, request: Request, outcome: Answer | HuffleraftError) -> None:
         """Finish *request* with *outcome*, and stop tracking it."""
         self._forget(request)
+        if self._space.waiting and isinstance(outcome, HuffleraftError):
+            outcome = self._space.explain(outcome)
         request.finish(outcome)
 
     def serve(self, request: Request) -> None:

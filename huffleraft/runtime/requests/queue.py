@@ -13,7 +13,7 @@ from collections import deque
 
 from huffleraft.codec.peer_messages import Kind
 from huffleraft.core import ClientRequested, Leader, ReadRequested, Ref
-from huffleraft.errors import LeaseDisabled
+from huffleraft.errors import DiskFull, LeaseDisabled
 from huffleraft.ports import TimedStateMachine
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.requests.admission import ENTRY_BYTES, Admission
@@ -45,9 +45,11 @@ class RequestQueue:
     def offer(self, request: Request) -> None:
         """Queue *request*, or reject it immediately by finishing it with an error."""
         kind = request.kind
-        if kind is Kind.WRITE:
+        if self._context.space.waiting and (full := self._disk_refusal(kind)) is not None:
+            request.finish(full)
+        elif kind is Kind.WRITE:
             if (wait := self._retry_delay(request)) > 0:
-                request.finish(overloaded(self._settings, wait))
+                request.finish(self._context.space.explain(overloaded(self._settings, wait)))
             elif self._requests.admit(request):
                 size = len(request.payload) + ENTRY_BYTES
                 self._commands.append((request, size))
@@ -61,6 +63,16 @@ class RequestQueue:
             (self._lease_reads if kind.is_read else self._changes).append(request)
         if not request.finished:
             self._context.wakeup.set()
+
+    def _disk_refusal(self, kind: Kind) -> DiskFull | None:
+        """Return the error for a request of this *kind* if it would only wait for a full disk.
+
+        A follower needs no disk to redirect or forward a write, so only a leader refuses it.
+        """
+        leads = isinstance(self._context.server.role, Leader)
+        if leads and kind in (Kind.WRITE, Kind.CHANGE) and self._requests.closed is None:
+            return self._context.space.refusal()
+        return None
 
     def _retry_delay(self, command: Request) -> float:
         """Return 0 if *command* can be queued now, or else the seconds to wait before a retry."""

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from huffleraft.codec.peer_messages import SnapshotChunk, SnapshotOffer, SnapshotWanted, Standing
 from huffleraft.core.messages import InstallSnapshotRequest
-from huffleraft.core.types import NodeId
+from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.errors import HuffleraftError, SnapshotDamaged, StorageFailed, StorageFull
 from huffleraft.ports import SnapshotCopy, Snapshots
 from huffleraft.runtime.context import Context
@@ -74,7 +74,8 @@ class SnapshotReceiver:
         self._deliveries: deque[IncomingSnapshot] = deque()
         self._installing: list[IncomingSnapshot] = []
         self._unwanted = False  # the core rejected a staged snapshot, which must be discarded
-        self._full = False
+        self._full_at: LogIndex | None = None
+        """The commit index when a snapshot last did not fit on the disk, until it has advanced."""
         self.failure: HuffleraftError | None = None
         """The storage error that forces the node to halt, or None."""
 
@@ -145,6 +146,10 @@ class SnapshotReceiver:
         leader's core would see the transfer end without knowing that this follower has installed
         the snapshot.
         """
+        if self._full_at is not None and self._context.server.commit_index > self._full_at:
+            # Either a snapshot has fitted, or a leader has sent log entries instead.
+            self._full_at = None
+            self._context.space.note("receive", None)
         durable = self._context.server.disk.snapshot_index
         for delivery in self._installing[:]:
             if delivery.copy.index <= durable:
@@ -195,9 +200,10 @@ class SnapshotReceiver:
             _log.warning("%s sent a snapshot that cannot be used: %s", current.source, damaged)
             self._give_up(current, Standing.DAMAGED)
         except StorageFull as full:
-            if not self._full:
+            if self._full_at is None:
                 _log.error("no snapshot can be received: %s", full)
-            self._full = True
+            self._full_at = self._context.server.commit_index
+            self._context.space.note("receive", full)
             self._give_up(current, Standing.NO_ROOM)
 
     async def _advance(self, current: IncomingSnapshot) -> None:
@@ -212,7 +218,6 @@ class SnapshotReceiver:
             chunk = current.chunks.popleft()
             if has_valid_checksum(chunk):
                 current.wanted = await self._snapshots.stage_bytes(chunk.offset, chunk.data)
-                self._full = False
             if current.wanted < current.offer.size:
                 self._answer(current, Standing.MORE)
         if self._current is current and current.wanted == current.offer.size:
