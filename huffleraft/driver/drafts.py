@@ -55,12 +55,12 @@ class Chunks:
     def __init__(self, draft: Draft, source: Iterable[bytes]) -> None:
         self._draft = draft
         self._source: Iterable[bytes] | None = source
-        self.is_exhausted = False
+        self._has_begun = self.is_exhausted = False
 
     def __iter__(self) -> Iterator[bytes]:
-        if (source := self._source) is None:
+        if (source := self._source) is None or self._has_begun:
             raise ValueError("the chunks of a WriteSnapshot can be read only once")
-        self._source = None
+        self._has_begun = True
         try:
             # Iterating over a file yields its lines, which may be of any length.
             read = getattr(source, "read", None)
@@ -68,12 +68,12 @@ class Chunks:
                 yield from self._draft.add(data)
             self.is_exhausted = True
         finally:
-            close(source)
+            self.close()
 
     def close(self) -> None:
-        """Close the source, unless the host has begun to iterate, which closes it in the end."""
-        close(self._source)
-        self._source = None
+        """Close the source, unless that has been done. The host must not be iterating."""
+        source, self._source = self._source, None
+        close(source)
 
 
 def close(source: object) -> None:

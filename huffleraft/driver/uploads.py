@@ -112,5 +112,5 @@ class Upload:
         longest = self._fastest_round_trip + self._timing.election_min / 3
         best = int(load * longest / max(round_trip, 1e-6))
         largest = min(limits.bytes_in_flight, limits.appends_in_flight * limits.bytes_per_append)
-        growing = min(best, self.window + delivered, largest)
-        self.window = max(growing, self.window - delivered // 2, self._smallest)
+        lowest = self.window - delivered // 2 if round_trip > longest else self.window
+        self.window = max(min(best, self.window + delivered, largest), lowest, self._smallest)

@@ -2,6 +2,7 @@
 
 import errno
 import io
+import itertools
 import os
 import threading
 import tracemalloc
@@ -188,6 +189,18 @@ def test_every_source_is_closed_once_whether_or_not_it_is_used(sole):
     assert [source.closed for source in sources] == [1] * 8
 
 
+@pytest.mark.parametrize("parts_read", [0, 1])
+def test_a_source_is_closed_when_a_host_with_its_own_storage_gives_up(sole, parts_read):
+    sole.replica.take_snapshot(source := Source(b"a", b"b"), 0)
+    (task,) = sole.replica.snapshot_tasks()
+    chunks = iter(task.chunks)
+    assert len(list(itertools.islice(chunks, parts_read))) == parts_read
+    sole.replica.task_failed(task, "full", 0)
+    assert source.closed == 1
+    chunks.close()
+    assert source.closed == 1
+
+
 def test_a_halt_interrupts_a_save_in_another_thread(sole):
     begun, halted = threading.Event(), threading.Event()
 
@@ -216,6 +229,20 @@ def test_a_failed_save_leaves_no_file_and_the_member_keeps_running(sole, part):
     assert (sole.contents(), source.closed, sole.replica.server.snapshot) == ([], 1, None)
     sole.replica.take_snapshot(b"again", 0)
     assert (sole.settle(), sole.contents()) == ([], [b"again"])
+
+
+@pytest.mark.parametrize("failing", ["sync_file", "sync"])
+def test_a_disk_that_is_found_full_only_at_the_sync_keeps_the_old_file(sole, monkeypatch, failing):
+    def full(_):
+        raise OSError(errno.ENOSPC, "No space left")
+
+    sole.replica.take_snapshot(b"old", 0)
+    sole.settle()
+    sole.apply()
+    monkeypatch.setattr(snapshot_files, failing, full)
+    sole.replica.take_snapshot(b"new", 0)
+    (failure,) = sole.settle()
+    assert ("No space left" in failure.reason, sole.contents()) == (True, [b"old"])
 
 
 @pytest.mark.parametrize("data", ["text", bytearray(b"a"), None])
@@ -307,6 +334,28 @@ def test_a_snapshot_moves_out_of_the_journal_and_back(tmp_path):
     data = b"".join(member.files.read(restore.file))
     image = replace(decode_journal(member.journal), snapshot_file=None, snapshot_data=data)
     assert next(Replica("n1", encode_image(image), 0).results()) == RestoreState(b"inside", 2)
+
+
+@pytest.mark.parametrize("steps", range(5))
+def test_a_crash_at_any_step_of_the_move_loses_nothing_and_leaves_one_file(tmp_path, steps):
+    member = Sole(tmp_path, journal_with_snapshot_inside())
+
+    def move():
+        for task in member.replica.snapshot_tasks():
+            if isinstance(task, WriteSnapshot):
+                yield
+                member.files.path(task.name).write_bytes(b"ins")
+                yield
+                member.files.path(task.name).unlink()
+            member.perform(task)
+        yield
+        member.journal = member.replica.next_write().data
+        yield
+
+    assert len(list(itertools.islice(move(), steps))) == steps
+    again = Sole(tmp_path, member.journal)
+    (restore,) = again.settle()
+    assert list(again.files.read(restore.file)) == again.contents() == [b"inside"]
 
 
 def test_a_failed_move_leaves_the_journal_as_it_was(tmp_path):
