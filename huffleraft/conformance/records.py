@@ -8,7 +8,7 @@ because the checker only needs to compare them with the ones that the core produ
 from __future__ import annotations
 
 from collections.abc import Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from hashlib import blake2b
 from pathlib import Path
@@ -28,7 +28,8 @@ from huffleraft.driver import (
 from huffleraft.driver.frames import HEADER_SIZE, frame, frame_size, unframe
 from huffleraft.driver.values import decode, encode
 
-SIGNATURE: Final = b"huffleraft conformance recording, format 2\n"
+SIGNATURE: Final = b"huffleraft conformance recording, format 3\n"
+_EARLIER_SIGNATURE: Final = b"huffleraft conformance recording, format 2\n"
 SUFFIX: Final = ".rec"
 
 
@@ -52,6 +53,7 @@ class Started:
     last_applied: core.LogIndex
     now: float | None
     """The time on the host's clock, if the host gave it."""
+    is_earlier_format: bool = field(default=False, metadata={"encoded": False})
 
 
 class Origin(Enum):
@@ -236,7 +238,9 @@ def read_records(path: Path) -> Generator[tuple[int, Record], None, None]:
     offset = len(SIGNATURE)
     try:
         with path.open("rb") as file:
-            if not SIGNATURE.startswith(file.read(offset)):
+            signature = file.read(offset)
+            is_earlier = signature == _EARLIER_SIGNATURE
+            if not (is_earlier or SIGNATURE.startswith(signature)):
                 raise RecordingError(
                     f"{path} was not written by this release's Recorder; move it elsewhere"
                 )
@@ -245,7 +249,10 @@ def read_records(path: Path) -> Generator[tuple[int, Record], None, None]:
                 data += file.read(size - HEADER_SIZE)
                 if len(data) < size:
                     return
-                yield offset, _decode_record(data, is_first=offset == len(SIGNATURE))
+                if is_earlier and offset == len(SIGNATURE):
+                    yield offset, _decode_earlier_start(data)
+                else:
+                    yield offset, _decode_record(data, is_first=offset == len(SIGNATURE))
                 offset += size
     except DecodeError as error:
         raise RecordingError(
@@ -260,3 +267,26 @@ def _decode_record(data: bytes, *, is_first: bool) -> Record:
     if isinstance(record.body, Started) != is_first:
         raise DecodeError("a file must hold exactly one start, as its first record")
     return record
+
+
+_EARLIER_LIMITS: Final = (
+    "entries_per_append", "bytes_per_append", "appends_in_flight", "bytes_in_flight",
+    "catch_up_entries", "catch_up_bytes", "uncommitted_bytes", "command_bytes", "trailing_entries",
+    "trailing_bytes", "promotion_lag",
+)  # fmt: skip
+_EarlierLimits: TypeAlias = tuple[int, int, int, int, int, int, int, int, int, int, int]
+_EarlierStart: TypeAlias = tuple[int, int, DiskImage, _EarlierLimits, bool, int, float | None]
+
+
+def _decode_earlier_start(data: bytes) -> Record:
+    """Decode the first record of format 2, whose leaders retained no entries for their peers."""
+    time, kind, values = decode(tuple[float, bool, _EarlierStart], unframe(data))
+    start, size, disk, numbers, lease, applied, now = values
+    if kind:
+        raise DecodeError("a file must hold exactly one start, as its first record")
+    try:
+        named = dict(zip(_EARLIER_LIMITS, numbers, strict=True))
+        limits = core.Limits(**named, lease=lease, retained_bytes=0)
+    except ValueError as error:
+        raise DecodeError(str(error)) from None
+    return Record(time, Started(start, size, disk, limits, applied, now, is_earlier_format=True))

@@ -27,7 +27,7 @@ with the write's number, and must not be sent until that write is durable.  Thes
 
 *Snapshots.*  Entries that have been applied and are durable in the state machine can be dropped
 from the log, because a snapshot replaces them.  A peer that needs dropped entries is sent the
-snapshot instead.
+snapshot instead, and the leader keeps the entries after that snapshot until the peer has them.
 
 *Membership.*  The set of voters is changed by configuration entries in the log, each of which takes
 effect as soon as it is appended.  To move from one set of voters to another, the cluster goes
@@ -64,7 +64,7 @@ those it had already accepted.
 
 **Reading order.**  Read the modules in import order: `types`, `queue`, `quorum`, `configuration`,
 `log`, `messages`, `possible`, `events`, `effects`, `state`, then `roles`, `in_force`, `progress`,
-`replication`, `commit`, `follower`, `election`, `snapshot`, `membership`, `lease`,
+`retention`, `replication`, `commit`, `follower`, `election`, `snapshot`, `membership`, `lease`,
 `forwarded_reads`, `reads`, `transfer`, then `durability`, `recovery`, `step`, and finally
 `invariants`, which states what must always hold.
 
@@ -123,6 +123,7 @@ from huffleraft.core.messages import (
     TimeoutNow,
 )
 from huffleraft.core.recovery import recover
+from huffleraft.core.retention import explain_outrun, outrun_peers
 from huffleraft.core.state import (
     AskedReads,
     Candidate,
@@ -140,6 +141,7 @@ from huffleraft.core.state import (
     ReadRound,
     Reads,
     Replicate,
+    Retention,
     Role,
     Server,
     Transfer,
@@ -218,6 +220,7 @@ __all__ = [
     "RequestVoteResponse",
     "ResetTimer",
     "Restore",
+    "Retention",
     "Role",
     "Send",
     "SendSnapshot",
@@ -235,6 +238,8 @@ __all__ = [
     "Unknown",
     "Vote",
     "WriteNumber",
+    "explain_outrun",
+    "outrun_peers",
     "recover",
     "step",
 ]

@@ -18,6 +18,7 @@ from huffleraft.core.messages import (
 )
 from huffleraft.core.progress import reset_activity
 from huffleraft.core.replication import extended
+from huffleraft.core.retention import review_retention
 from huffleraft.core.roles import become_follower, reject_forwarded_reads
 from huffleraft.core.state import (
     Candidate,
@@ -225,7 +226,10 @@ def check_quorum(server: Server) -> Transition:
     if disk_is_stalled or not server.configuration.is_quorum({server.id, *active}):
         return become_follower(server, leader=None, sticky=False)
     server, role = drop_removed_peers(server, role)
-    progress = tuple((peer, reset_activity(progress)) for peer, progress in role.progress)
+    progress = tuple(
+        (peer, reset_activity(review_retention(server, progress)))
+        for peer, progress in role.progress
+    )
     role = replace(role, progress=progress, disk_witness=oldest)
     return replace(server, role=role), (ResetTimer(Timer.CHECK_QUORUM),)
 

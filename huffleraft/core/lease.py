@@ -9,7 +9,8 @@ The lease timer is never restarted while it is running. A lease ends when its ti
 next round of heartbeats starts the next lease. Any configuration change ends the lease early,
 because the servers that acknowledged the round may not be a quorum of the new configuration. Once a
 leader has sent TimeoutNow, it holds no lease for the rest of its term, because that message
-overrides stickiness and may arrive at any time.
+overrides stickiness and may arrive at any time. Nor does a leader hold a lease once another server
+is the only voter, because an only voter may campaign without waiting for its stickiness to end.
 """
 
 from __future__ import annotations
@@ -64,6 +65,9 @@ def _round_started_since(old: Server, role: Leader) -> bool:
 
 
 def _has_quorum(server: Server, role: Leader, lease: Lease) -> bool:
+    electors = server.configuration.electors
+    if len(electors) == 1 and server.id not in electors:
+        return False
     answered = {peer for peer, progress in role.progress if progress.read_round >= lease.round}
     return server.configuration.is_quorum({server.id, *answered})
 

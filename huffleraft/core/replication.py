@@ -38,6 +38,7 @@ from huffleraft.core.progress import (
     sent,
     stream_started,
 )
+from huffleraft.core.retention import start_retention
 from huffleraft.core.state import Leader, Probe, Progress, Replicate, Server, Transition
 from huffleraft.core.types import EntryId, LogIndex, NodeId, Ref, Timer, replace
 
@@ -185,7 +186,7 @@ def _replicate_snapshot(
     if may_send(progress, server.log, server.limits):
         install = InstallSnapshotRequest(server.id, server.current_term, snapshot, role.reads.begun)
         sends.append(SendSnapshot(peer, install))
-        progress = stream_started(progress, install)
+        progress = start_retention(stream_started(progress, install))
     if broadcast:
         request = _request(server, role, progress, ())
         sends.append(Send(peer, request))

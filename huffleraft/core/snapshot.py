@@ -24,6 +24,7 @@ from huffleraft.core.events import SnapshotSent, SnapshotTaken
 from huffleraft.core.log import Log, Snapshot
 from huffleraft.core.messages import InstallSnapshotRequest, InstallSnapshotResponse
 from huffleraft.core.progress import agreed, answered, stream_ended
+from huffleraft.core.retention import retain_entries
 from huffleraft.core.roles import acknowledge_leader, halt
 from huffleraft.core.state import Leader, Server, Transition
 from huffleraft.core.types import EntryId, LogIndex, replace
@@ -36,7 +37,7 @@ def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
 
     The event is ignored if a newer snapshot was taken or installed while this one was being
     written.  Some trailing entries are kept, so that a peer that lags slightly does not need a
-    snapshot.
+    snapshot.  A leader also keeps entries for the peers that are catching up (see `retention`).
 
     §5.1.  Spec: ``TakeSnapshot``.
     """
@@ -47,14 +48,17 @@ def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
     term = server.log.term_at(index)
     assert term is not None, "entries applied since the last snapshot must be in the log"
     configuration = server.log.configuration_at(index, server.snapshot)
+    server, base_index = retain_entries(server, _compaction_base(server, index))
+    base_term = server.log.term_at(base_index)
+    assert base_term is not None, "the new base must be in the log or be its old base"
     return replace(
         server,
         snapshot=Snapshot(index, term, configuration),
-        log=server.log.compacted(_compaction_base(server, index)),
+        log=server.log.compacted(EntryId(base_term, base_index)),
     )
 
 
-def _compaction_base(server: Server, index: LogIndex) -> EntryId:
+def _compaction_base(server: Server, index: LogIndex) -> LogIndex:
     """Choose the last entry to drop from the log, given a snapshot that ends at *index*.
 
     The log keeps the last few entries up to *index*, even though the snapshot covers them.
@@ -63,9 +67,7 @@ def _compaction_base(server: Server, index: LogIndex) -> EntryId:
     base_index = max(index - server.limits.trailing_entries, server.log.base.index)
     while server.log.bytes_between(base_index + 1, index) > server.limits.trailing_bytes:
         base_index += 1
-    base_term = server.log.term_at(base_index)
-    assert base_term is not None, "the new base must be in the log or be its old base"
-    return EntryId(base_term, base_index)
+    return base_index
 
 
 def _last_included(server: Server) -> LogIndex:

@@ -68,6 +68,18 @@ class Installing:
 
 
 @dataclass(frozen=True, slots=True)
+class Retention:
+    """The leader's record of a peer for which it keeps entries that a snapshot covers.  §5.1
+
+    - ``silent_checks``: the number of quorum checks in a row at which the peer had not responded.
+    - ``outrun``: whether the leader had to drop such entries, and the peer has not caught up since.
+    """
+
+    silent_checks: int = 0
+    outrun: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Progress:
     """The leader's view of one peer. Figure 3.1, volatile state on leaders
 
@@ -78,6 +90,7 @@ class Progress:
     - ``recently_active``: whether the peer has responded since the last quorum check.
     - ``active_before``: whether the peer responded between the last two quorum checks, or voted for
       this leader. None if the peer is too new for the leader to know.
+    - ``retention``: None until this leader sends the peer a snapshot.
     """
 
     next_index: LogIndex
@@ -87,6 +100,7 @@ class Progress:
     read_round: int = 0
     recently_active: bool = False
     active_before: bool | None = True
+    retention: Retention | None = field(default=None, repr=False)
 
     @property
     def is_heard(self) -> bool:

@@ -80,7 +80,7 @@ class Vote:
     voted_for: NodeId | None = None
 
 
-_MAY_BE_ZERO = ("trailing_entries", "trailing_bytes", "promotion_lag", "lease")
+_MAY_BE_ZERO = ("trailing_entries", "trailing_bytes", "promotion_lag", "lease", "retained_bytes")
 _AT_LEAST = (
     ("catch_up_entries", "entries_per_append"),
     ("catch_up_bytes", "bytes_per_append"),
@@ -121,6 +121,12 @@ class Limits:
     """A learner can be promoted only if it lacks at most this many committed entries. May be 0."""
     lease: bool = False
     """Whether leaders use leases.  This is safe only if the clocks satisfy O5 (W16)."""
+    retained_bytes: int = 256 << 20
+    """Maximum size of the entries that a leader keeps for a peer that was sent a snapshot.
+
+    The peer needs the entries that are appended while it catches up. They are kept in addition to
+    the `trailing_entries`, and each counts as 128 bytes more than its command. May be 0.
+    """
 
     def __post_init__(self) -> None:
         for name in self.__slots__:

@@ -319,8 +319,11 @@ class Driver:
         self._results.append(halt)
 
     def _duration(self, timer: Timer) -> float:
-        # A sole voter has no leader to wait for, so it campaigns at once.
-        if timer in _WAITS_FOR_LEADER and self.server.configuration.electors == (self.server.id,):
+        # A sole voter needs no other server, so it campaigns at once. With leases it first lets its
+        # leader retire, because a leader of an earlier release may hold a lease that relies on it.
+        server = self.server
+        is_sole = timer in _WAITS_FOR_LEADER and server.configuration.electors == (server.id,)
+        if is_sole and not (server.limits.lease and server.leader):
             return 0.0
         return self.timing.duration(timer, self._uniform)
 

@@ -11,6 +11,8 @@ contract for durability and reads. docs/generated/rules.md states each rule.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from huffleraft.core import (
@@ -428,7 +430,9 @@ def _elected(server: Server) -> Server:
 
 
 def test_5_1_a_leader_that_compacts_again_tries_an_append_before_a_second_snapshot() -> None:
-    server, _ = receive(compacted(), refused("4:1", "1:1", term=2))
+    server = compacted()
+    server = replace(server, limits=replace(server.limits, retained_bytes=0))
+    server, _ = receive(server, refused("4:1", "1:1", term=2))
     server, _ = take(server, ClientRequested(((1, b"x"), (2, b"y"))))
     server, _ = receive(durable(server), appended("5:2", 7, term=2, source="n3"))
     server, _ = take(server, SnapshotTaken(7))  # the store may send this newer snapshot instead

@@ -151,6 +151,19 @@ def test_w16_a_configuration_change_cancels_the_lease() -> None:
     assert ReadReady(2) not in effects
 
 
+def test_w16_a_leader_that_leaves_an_only_voter_holds_no_lease() -> None:
+    server, _ = take(holding(), ConfigurationRequested(1, addressed(["n2"]), ()))
+    server, _ = receive(durable(server), appended("2:2", 3, term=2, round_=1))
+    assert server.configuration.electors == ("n2",)
+
+    server, _ = take(server, reading(2))
+    server, effects = receive(server, appended("3:2", 4, term=2, round_=2))
+    assert ReadReady(2) in effects
+
+    _, effects = take(server, reading(3))
+    assert ReadReady(3) not in effects, "n2 may have elected itself by now"
+
+
 def test_w16_sending_timeout_now_disables_leases_for_the_rest_of_the_term() -> None:
     server, effects = take(holding(), TransferRequested(1, "n2"))
     assert TimeoutNow("n1", 2) in sent(effects)

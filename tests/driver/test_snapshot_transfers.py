@@ -199,7 +199,7 @@ def test_a_receiver_with_a_full_disk_halts_and_catches_up_after_a_restart(tmp_pa
 
 
 def test_a_member_acknowledges_entries_during_a_long_restore_whose_file_stays(tmp_path):
-    cluster = Cluster(tmp_path)
+    cluster = Cluster(tmp_path, limits=replace(LIMITS, retained_bytes=0))  # for a second snapshot
     follower = cluster.follower
     follower.restore_time = 3
     cluster.leave_follower_behind(1000)

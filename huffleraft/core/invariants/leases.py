@@ -25,6 +25,13 @@ def check_leases(old: Server, event: Event, new: Server, effects: tuple[Effect, 
         _check_lease_may_continue(old, event, new, effects)
     if lease.held:
         _check_quorum_confirmed_lease(new, lease)
+        electors = new.configuration.electors
+        require(
+            len(electors) > 1 or new.id in electors,
+            "LeaseByQuorum",
+            "{} relies on the only voter, which may campaign at any time",
+            lease,
+        )
 
 
 def _lease(server: Server) -> Lease | None:

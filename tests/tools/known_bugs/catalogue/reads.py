@@ -187,6 +187,8 @@ BUGS = (
         Schedules("reads", "NoLeaseAfterTimeoutNow"),
         core("transfer", "    server, cancel_timer = disable_lease(replace(server, role=role))",
              "    server, cancel_timer = replace(server, role=role), ()")),
+    bug("lease-relies-on-an-only-voter", RuleTest("W16", "leases", "w16_a_leader_that_leaves"),
+        core("lease", "if len(electors) == 1 and server.id not in electors:", "if False:")),
     bug("lease-returns-after-a-transfer", RuleTest("W16", "leases", "w16_sending_timeout_now"),
         core("lease", "lease=None, may_lease=False)", "lease=None)")),
     bug("lease-read-ignores-the-term-start", RuleTest("W16", "leases", "w16_no_lease_read"),

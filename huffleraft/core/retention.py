@@ -1,0 +1,123 @@
+"""Keeping the entries that a peer needs after a snapshot. §5.1
+
+While a snapshot is being sent, the leader appends entries and takes further snapshots. If it
+compacted its log as usual, the peer would need another snapshot as soon as it had installed the
+first, and might never catch up. So once a leader has sent a peer a snapshot, it keeps the entries
+that the peer lacks. Like all entries, they are dropped when a later snapshot is taken and nothing
+needs them any more.
+
+Two things limit what is kept. The leader keeps nothing for a peer that has stopped responding, and
+never more than `Limits.retained_bytes`. A peer that needs more has been *outrun* by the writes, and
+`outrun_peers` reports it.
+"""
+
+from __future__ import annotations
+
+from huffleraft.core.state import (
+    Installing,
+    Leader,
+    Probe,
+    Progress,
+    Retention,
+    Server,
+)
+from huffleraft.core.types import LogIndex, NodeId, replace
+
+ENTRY_OVERHEAD = 128
+"""Roughly the bytes of memory that an entry takes in addition to its command."""
+
+SILENT_CHECKS = 4
+"""After this many quorum checks without a response, no entries are kept for a peer."""
+
+SILENT_CHECKS_WHILE_STORING = 50
+"""The same for a peer that has a whole snapshot, and cannot respond until that is durable (W11)."""
+
+
+def start_retention(progress: Progress) -> Progress:
+    """Start keeping entries for a peer that is being sent a snapshot, if or when it responds."""
+    silent_checks = 0 if progress.is_heard else SILENT_CHECKS_WHILE_STORING
+    retention = replace(progress.retention or Retention(), silent_checks=silent_checks)
+    return replace(progress, retention=retention)
+
+
+def review_retention(server: Server, progress: Progress) -> Progress:
+    """At a quorum check, record whether the peer has responded, and whether it has caught up."""
+    retention = progress.retention
+    if retention is None:
+        return progress
+    assert server.snapshot is not None, "the peer was sent a snapshot"
+    silent_checks = 0 if progress.recently_active else retention.silent_checks + 1
+    is_behind = progress.match_index < server.snapshot.last_included_index
+    return replace(progress, retention=Retention(silent_checks, retention.outrun and is_behind))
+
+
+def retain_entries(server: Server, base: LogIndex) -> tuple[Server, LogIndex]:
+    """Lower *base*, the last index to drop from the log, so that peers can still catch up.
+
+    Return the new base, and the server with a record of each peer that has been outrun.
+    """
+    role = server.role
+    if not isinstance(role, Leader):
+        return server, base
+    table, bases = dict(role.progress), [base]
+    for peer, progress in role.progress:
+        if progress.retention is None or not _is_waited_for(progress, progress.retention):
+            continue
+        affordable = [one for one in _useful_bases(server, progress) if _fits(server, one, base)]
+        bases += affordable
+        if not affordable:
+            table[peer] = replace(progress, retention=replace(progress.retention, outrun=True))
+    return replace(server, role=replace(role, progress=tuple(table.items()))), min(bases)
+
+
+def _is_waited_for(progress: Progress, retention: Retention) -> bool:
+    # A peer is probed from the end of the stream until it acknowledges the snapshot.
+    limit = SILENT_CHECKS_WHILE_STORING if isinstance(progress.mode, Probe) else SILENT_CHECKS
+    return progress.recently_active or retention.silent_checks < limit
+
+
+def _useful_bases(server: Server, progress: Progress) -> list[LogIndex]:
+    """Return the indexes after which the peer may have to continue.
+
+    It is best to keep all that the peer has not acknowledged, because the embedder may be resuming
+    the transfer of an older snapshot. Otherwise it is enough to keep what follows the snapshot that
+    the peer is being sent, or has just been sent.
+    """
+    indexes = [progress.match_index]
+    if isinstance(progress.mode, Installing):
+        indexes.append(progress.mode.last_included_index)
+    elif isinstance(progress.mode, Probe):
+        indexes.append(progress.next_index - 1)
+    return [max(index, server.log.base.index) for index in indexes]
+
+
+def _fits(server: Server, after: LogIndex, last: LogIndex) -> bool:
+    size = server.log.bytes_between(after + 1, last) + ENTRY_OVERHEAD * (last - after)
+    return size <= server.limits.retained_bytes
+
+
+# Reporting.
+
+
+def outrun_peers(server: Server) -> tuple[NodeId, ...]:
+    """Return the peers that respond to this leader, but are too slow to catch up with the writes.
+
+    A peer is listed from the moment when the leader drops entries that it needs, because they
+    exceed `Limits.retained_bytes`, until it has caught up. The result is empty on other servers.
+    """
+    if not isinstance(server.role, Leader):
+        return ()
+    return tuple(
+        peer
+        for peer, progress in server.role.progress
+        if (kept := progress.retention) and kept.outrun and _is_waited_for(progress, kept)
+    )
+
+
+def explain_outrun(server: Server, peer: NodeId) -> str:
+    """Return a sentence that tells an operator why *peer*, one of the `outrun_peers`, is behind."""
+    return (
+        f"{peer} cannot catch up, because the entries that were written while it tried exceed "
+        f"retained_bytes ({server.limits.retained_bytes}); raise that limit, write less, "
+        f"or give {peer} a faster link or disk"
+    )
