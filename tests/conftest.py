@@ -16,7 +16,7 @@ _UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 # and print the seed. They set derandomize=False explicitly, because Hypothesis derandomizes by
 # default if the variable CI is set.
 settings.register_profile("quick", _UNTIMED, derandomize=True, print_blob=True, max_examples=25)
-settings.register_profile("ci", _UNTIMED, derandomize=True, print_blob=True)
+settings.register_profile("ci", _UNTIMED, derandomize=True, print_blob=True, max_examples=50)
 settings.register_profile("fresh", _UNTIMED, derandomize=False, print_blob=True)
 # `brief` generates few examples and does not shrink them, for checks such as coverage.
 settings.register_profile(

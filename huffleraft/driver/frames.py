@@ -24,13 +24,14 @@ from huffleraft.driver.errors import DecodeError, NewerFormatError
 MAGIC: Final = b"hr"
 _VERSION: Final = 1
 _HEADER: Final = struct.Struct(">2sBIII")
+_CHECKED: Final = struct.Struct(">2sBII")  # the header without its own checksum
 HEADER_SIZE: Final = _HEADER.size
 
 
 def frame(payload: bytes, version: int = _VERSION) -> bytes:
     """Return *payload* as one frame."""
-    checked = _HEADER.pack(MAGIC, version, len(payload), crc32(payload), 0)[:-4]
-    return b"".join((checked, crc32(checked).to_bytes(4), payload))
+    checked = _CHECKED.pack(MAGIC, version, len(payload), crc32(payload))
+    return checked + crc32(checked).to_bytes(4) + payload
 
 
 def frame_size(data: bytes | bytearray | memoryview, start: int = 0, newest: int = _VERSION) -> int:
@@ -43,7 +44,7 @@ def frame_size(data: bytes | bytearray | memoryview, start: int = 0, newest: int
     if not _VERSION <= version <= newest:
         error = NewerFormatError if version > newest else DecodeError
         raise error(f"the frame has format {version}, and this release reads {newest}")
-    return HEADER_SIZE + int(length)
+    return HEADER_SIZE + length  # type: ignore[no-any-return]
 
 
 def torn_frame_size_max(header: bytes) -> int:

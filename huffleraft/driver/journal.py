@@ -25,9 +25,10 @@ from huffleraft.driver.frames import (
     torn_frame_size_max,
     unframe,
 )
-from huffleraft.driver.values import decode, encode
+from huffleraft.driver.values import decode, encode, encoder
 
 _Writes = tuple[Persist, ...]
+_encode_writes: Final = encoder(_Writes)
 _ImageAndFile = tuple[DiskImage, SnapshotFile]
 NAMES_FILE: Final = 2
 """The frame version of an image that names a snapshot file."""
@@ -42,7 +43,7 @@ def encode_image(image: DiskImage) -> bytes:
 
 def encode_writes(writes: Iterable[Persist]) -> bytes:
     """Return the record to append to a journal for *writes*."""
-    return frame(encode(_Writes, tuple(writes)))
+    return frame(_encode_writes(tuple(writes)))
 
 
 def encode_entry(entry: Entry) -> bytes:

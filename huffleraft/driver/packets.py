@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Final
 
 from huffleraft.core import InstallSnapshotRequest, Limits, LogIndex, Message, NodeId, Term
 from huffleraft.core.possible import is_possible
 from huffleraft.driver.errors import DecodeError
 from huffleraft.driver.frames import frame, unframe
-from huffleraft.driver.values import decode, encode
+from huffleraft.driver.values import decode, encode, encoder
 
 SNAPSHOT_BYTES_MAX: Final = 1 << 30
 """The largest snapshot that a `Replica` keeps in memory."""
@@ -84,6 +85,32 @@ def decode_message(data: bytes) -> Message:
 def encode_packet(packet: Packet) -> bytes:
     """Return *packet* as one frame."""
     return frame(encode(Packet, packet))
+
+
+class PacketEncoder:
+    """Encodes a member's packets as `encode_packet` does, but a repeated body only once.
+
+    A leader sends the same request to each follower, and a follower repeats its response.
+    """
+
+    def __init__(self, cluster: str) -> None:
+        self._cluster = cluster
+        self._body: Body | None = None
+        self._encoded = b""
+
+    def encode(self, to: NodeId, reply_address: str, body: Body) -> bytes:
+        """Return the packet with these fields as one frame."""
+        if body != self._body:
+            self._encoded, self._body = _encode_body(body), body
+        return frame(_encode_route(self._cluster, to, reply_address) + self._encoded)
+
+
+_encode_body: Final = encoder(Body)
+
+
+@lru_cache(256)
+def _encode_route(cluster: str, to: NodeId, reply_address: str) -> bytes:
+    return encode(tuple[str, str, str], (cluster, to, reply_address))
 
 
 def decode_packet(data: bytes) -> Packet:

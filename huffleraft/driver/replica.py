@@ -7,7 +7,7 @@ import random
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypeAlias, assert_never
+from typing import Final, TypeAlias, assert_never
 
 from huffleraft import core
 from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server, Term, WriteNumber
@@ -24,10 +24,9 @@ from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
     Body,
     ChunkReceived,
-    Packet,
+    PacketEncoder,
     SnapshotChunk,
     decode_packet,
-    encode_packet,
 )
 from huffleraft.driver.snapshot_tasks import RestoreSnapshot, SnapshotFailed, SnapshotTask
 from huffleraft.driver.snapshots import Snapshots
@@ -81,6 +80,7 @@ Result: TypeAlias = (
     | core.ReadReady
     | core.Halt
 )
+_STATE_CHANGES: Final = (ApplyCommand, RestoreState)
 
 
 class Replica:
@@ -150,6 +150,7 @@ class Replica:
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._refs = itertools.count(1)
         self._addresses = Addresses(node_id, address)
+        self._encoder = PacketEncoder(cluster)
         self._outgoing: deque[tuple[str, bytes]] = deque()
         self._results: deque[Result | LogIndex] = deque()
         self._has_yielded_halt = False
@@ -423,7 +424,8 @@ class Replica:
 
         Each result is removed as it is yielded, so it is safe to call the replica while iterating.
         """
-        self._collect_results()  # if a step raised, its Halt is still queued in the driver
+        if self._driver.halted is not None:
+            self._collect_results()  # if a step raised, its Halt is still queued in the driver
         while self._results:
             if self._store and self._awaits_restore(self._store):
                 if self._driver.halted is None:
@@ -433,7 +435,7 @@ class Replica:
             if isinstance(result, int):  # the index of a no-op or a configuration
                 self.applied = result
                 continue
-            if isinstance(result, ApplyCommand | RestoreState):
+            if isinstance(result, _STATE_CHANGES):
                 self.applied = result.index
             elif isinstance(result, RestoreSnapshot):
                 self._restore = result
@@ -471,7 +473,8 @@ class Replica:
         if self._has_yielded_halt:
             halted = self._driver.halted
             raise ObligationError("O7", f"the server has halted ({halted}); stop using it")
-        self._tick(now)
+        if not (now < self._driver.deadline and now < self._snapshots.deadline):
+            self._tick(now)
         return self._driver.halted is None
 
     def _request(self, refs: Sequence[Ref], event: core.Event, now: float) -> Ref:
@@ -525,12 +528,12 @@ class Replica:
                 refs.setdefault(result.outcome.index, result.ref)
         for result in results:
             if isinstance(result, core.Apply):
-                self._results.extend(
+                self._results += [
                     ApplyCommand(entry.payload, entry.index, refs.get(entry.index))
                     if isinstance(entry.payload, bytes)
                     else entry.index
                     for entry in result.entries
-                )
+                ]
             elif isinstance(result, core.Restore):
                 assert result.snapshot == self.server.snapshot, "results are collected every step"
                 data, index = self._snapshots.data, result.snapshot.id.index
@@ -547,5 +550,6 @@ class Replica:
     def _send(self, to: NodeId, body: Body) -> None:
         # No peer may see a boot number before it is durable (O6).
         if self._is_boot_durable and (addresses := self._addresses.of(to)):
-            data = encode_packet(Packet(self._cluster, to, self._addresses.own, body))
-            self._outgoing.extend((address, data) for address in addresses)
+            data = self._encoder.encode(to, self._addresses.own, body)
+            for address in addresses:
+                self._outgoing.append((address, data))

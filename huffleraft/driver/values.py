@@ -35,17 +35,31 @@ from huffleraft.driver.errors import DecodeError
 
 _INT, _FLOAT, _LENGTH = struct.Struct(">q"), struct.Struct(">d"), struct.Struct(">I")
 _LOG: Final = tuple[EntryId, tuple[Entry, ...]]
+_Writer = Callable[[Any, Callable[[bytes], None]], None]
 _TRUNCATED: Final = "the data ends in the middle of a value"
 
 
 def encode(kind: Any, value: object) -> bytes:
     """Encode *value*, which has the type *kind*. Raises TypeError if it does not."""
-    parts: list[bytes] = []
-    try:
-        _writer(kind)(value, parts.append)
-    except (AttributeError, KeyError, ValueError, struct.error) as error:
-        raise TypeError(f"cannot encode this {type(value).__name__}: {error!r}") from error
-    return b"".join(parts)
+    return encoder(kind)(value)
+
+
+@cache
+def encoder(kind: Any) -> Callable[[object], bytes]:
+    """Return a function that does the same as `encode` for one *kind*, and starts faster."""
+    write: _Writer | None = None
+
+    def encode_value(value: object) -> bytes:
+        nonlocal write
+        write = write or _writer(kind)  # compiled on first use, to keep imports fast
+        parts: list[bytes] = []
+        try:
+            write(value, parts.append)
+        except (AttributeError, KeyError, ValueError, struct.error) as error:
+            raise TypeError(f"cannot encode this {type(value).__name__}: {error!r}") from error
+        return b"".join(parts)
+
+    return encode_value
 
 
 def decode(kind: Any, data: bytes | memoryview) -> Any:
@@ -98,8 +112,7 @@ class _Function:
 # Writing.
 
 
-@cache
-def _writer(kind: Any) -> Callable[[Any, Callable[[bytes], None]], None]:
+def _writer(kind: Any) -> _Writer:
     code = _Function("value, put")
     _write(code, kind, "value")
     return code.compile()  # type: ignore[no-any-return]

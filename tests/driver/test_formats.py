@@ -26,7 +26,7 @@ from huffleraft.driver import (
 )
 from huffleraft.driver.errors import NewerFormatError
 from huffleraft.driver.frames import frame, unframe
-from huffleraft.driver.packets import Packet, encode_packet
+from huffleraft.driver.packets import Packet, PacketEncoder, encode_packet
 from tests.codec import strategies
 
 # The node's own codec also accepts terms and indexes that are too large for the core.
@@ -58,6 +58,14 @@ def test_changed_contents_are_refused_or_are_the_encoding_of_another_message(mes
     changed = frame(bytes(payload))
     with suppress(DecodeError):
         assert encode_message(decode_message(changed)) == changed
+
+
+@given(messages, messages, st.lists(st.tuples(st.text(max_size=1), st.booleans())))
+def test_the_encoder_that_remembers_bodies_gives_the_same_packets(first, second, sends):
+    encoder = PacketEncoder("shop")
+    for to, is_first in sends:
+        fields = to, f"not {to}", first if is_first else second
+        assert encoder.encode(*fields) == encode_packet(Packet("shop", *fields))
 
 
 def test_every_flipped_bit_and_every_truncation_of_a_message_is_refused():
