@@ -140,6 +140,7 @@ def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
         "docs/embed/replicated-class.md",
         "docs/embed/core.md",
         "docs/embed/journal.md",
+        "docs/embed/existing-data.md",
         "docs/embed/core-reference.md",
         "docs/embed/changing-a-class.md",
     )
@@ -217,6 +218,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "store/transactions-and-leases.md",
         "embed/core.md",
         "embed/core-reference.md",
+        "embed/existing-data.md",
         "embed/journal.md",
         "embed/node.md",
         "embed/replicated-class.md",
