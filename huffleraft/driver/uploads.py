@@ -77,6 +77,8 @@ class Upload:
         self._last_answer, self.is_complete = now, ack.received == self.size
         if self.is_probing and ack.offset == self._sent:  # nothing else is in flight now
             if ack.received < self._sent:
+                if self._chunks_allowed == 1:  # a lone chunk was lost, perhaps because of its size
+                    self.window = max(self.window // 2, self._smallest)
                 self._chunks_allowed = 1
             self.received = self._sent = ack.received
             self.is_probing = False

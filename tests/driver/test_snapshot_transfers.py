@@ -142,6 +142,14 @@ def test_loss_and_reordering_cause_few_repeated_chunks(tmp_path, loss, jitter):
     assert cluster.bytes_sent < 2 * MIB * (1.2 + 3 * loss)
 
 
+def test_chunks_shrink_if_the_link_loses_every_large_packet(tmp_path):
+    cluster = Cluster(tmp_path)
+    send = cluster.send
+    cluster.send = lambda source, to, packet: len(packet) > 10_000 or send(source, to, packet)
+    cluster.leave_follower_behind(300_000)
+    cluster.catch_up()
+
+
 @pytest.mark.long
 def test_a_receiver_with_a_slow_disk_holds_a_bounded_backlog(tmp_path, monkeypatch):
     monkeypatch.setattr(drafts, "BLOCK_SIZE", MIB)
