@@ -327,6 +327,12 @@ class Replica:
         """Whether a snapshot from `take_snapshot` is still being written to its file."""
         return self._snapshots.saving is not None
 
+    @property
+    def outrun_peers(self) -> dict[NodeId, str]:
+        """The peers that cannot catch up with this leader's writes, each with the reason to log."""
+        peers = core.outrun_peers(self.server) if self._driver.halted is None else ()
+        return {peer: core.explain_outrun(self.server, peer) for peer in peers}
+
     def snapshot_tasks(self) -> Iterator[SnapshotTask]:
         """Yield the work on snapshot files. Report each task with `task_done` or `task_failed`."""
         return self._store.tasks() if self._store else iter(())

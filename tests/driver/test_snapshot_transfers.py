@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from huffleraft import conformance, core, snapshot_files
-from huffleraft.driver import DATAGRAM_LIMITS, ReadSnapshot, WriteSnapshot, drafts
+from huffleraft.driver import DATAGRAM_LIMITS, ReadSnapshot, WriteSnapshot, decode_journal, drafts
 from tests.driver.file_cluster import LIMITS, Cluster
 
 MIB = 1 << 20
@@ -108,6 +108,79 @@ def test_the_file_that_is_being_sent_outlives_a_newer_snapshot(tmp_path):
     cluster.catch_up()
     cluster.run(0.1)
     assert (cluster.follower.restores, leader.failures, len(leader.stored())) == ([sent], [], 1)
+
+
+def write_steadily(cluster, seconds):
+    """Write 10 commands a second, and take a snapshot of 200 kB after every 5."""
+    for _ in range(2 * seconds):
+        cluster.write(5, seconds=0.25)
+        cluster.leader.take_snapshot(200_000)
+        cluster.run(0.25)
+
+
+@pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
+def test_one_snapshot_is_enough_under_steady_writes(tmp_path, in_memory):  # openraft, Consul
+    cluster = Cluster(tmp_path, in_memory=in_memory)
+    cluster.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
+    cluster.leave_follower_behind(200_000)
+    write_steadily(cluster, 2)
+    assert (follower.restores, len(leader.stored())) == ([], 0 if in_memory else 2)
+    assert len(leader.replica.server.log) > 20
+    assert len(decode_journal(leader.journal).log) == LIMITS.trailing_entries
+    write_steadily(cluster, 2)
+    assert (follower.state, len(follower.restores)) == (leader.state, 1)
+    assert len(leader.replica.server.log) == LIMITS.trailing_entries
+    assert leader.replica.outrun_peers == {}
+
+
+@pytest.mark.parametrize("ending", ["a faster link", "a halt"])
+@pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
+def test_the_leader_names_a_member_that_the_writes_outrun(tmp_path, in_memory, ending):
+    cluster = Cluster(tmp_path, limits=replace(LIMITS, retained_bytes=1500), in_memory=in_memory)
+    cluster.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
+    cluster.leave_follower_behind(200_000)
+    write_steadily(cluster, 2)
+    for _ in range(3):
+        write_steadily(cluster, 1)
+        ((peer, reason),) = leader.replica.outrun_peers.items()
+        assert (peer, "exceed retained_bytes (1500)" in reason) == (follower.name, True)
+        assert len(leader.replica.server.log) < 15
+        assert max(len(leader.stored()), len(follower.stored())) <= 2
+    if ending == "a halt":
+        leader.replica.stop(cluster.now)
+    else:
+        cluster.bandwidth = 10 * MIB
+        write_steadily(cluster, 3)
+        assert follower.state == leader.state
+    assert leader.replica.outrun_peers == {}
+
+
+def test_a_leader_that_restarts_without_its_retained_entries_conforms(tmp_path):
+    cluster = Cluster(tmp_path, recordings=tmp_path / "recordings")
+    cluster.bandwidth, leader = 80_000, cluster.leader
+    cluster.leave_follower_behind(200_000)
+    write_steadily(cluster, 1)
+    expected, kept = leader.state, len(leader.replica.server.log)
+    leader.crash()
+    leader.start()
+    assert len(leader.replica.server.log) < kept
+    cluster.until(lambda: leader.state == cluster.follower.state == expected)
+    for member in cluster.members.values():
+        member.crash()
+    conformance.assert_conforms(cluster.recordings)
+
+
+@pytest.mark.parametrize("in_memory", [(), ("follower",)])
+def test_a_transfer_starts_again_if_the_receiver_restarts_at_once(tmp_path, in_memory):  # LogCabin
+    cluster = Cluster(tmp_path, in_memory=in_memory)
+    cluster.bandwidth, follower = 200_000, cluster.follower
+    cluster.leave_follower_behind(200_000)
+    cluster.until(lambda: cluster.bytes_sent > 150_000)
+    assert follower.restores == []
+    follower.crash()
+    follower.start()
+    cluster.catch_up(seconds=2)
+    assert len(follower.stored()) == (0 if in_memory else 1)
 
 
 @pytest.mark.parametrize(
