@@ -16,10 +16,12 @@ The version is 1, except in the first record of a journal that names a snapshot 
 from __future__ import annotations
 
 import struct
-from typing import Final
+from typing import Final, TypeVar
 from zlib import crc32
 
 from huffleraft.driver.errors import DecodeError, NewerFormatError
+
+_Bytes = TypeVar("_Bytes", bytes, memoryview)
 
 MAGIC: Final = b"hr"
 _VERSION: Final = 1
@@ -28,10 +30,19 @@ _CHECKED: Final = struct.Struct(">2sBII")  # the header without its own checksum
 HEADER_SIZE: Final = _HEADER.size
 
 
-def frame(payload: bytes, version: int = _VERSION) -> bytes:
+def frame(payload: bytes) -> bytes:
     """Return *payload* as one frame."""
-    checked = _CHECKED.pack(MAGIC, version, len(payload), crc32(payload))
+    checked = _CHECKED.pack(MAGIC, _VERSION, len(payload), crc32(payload))
     return checked + crc32(checked).to_bytes(4) + payload
+
+
+def frame_parts(parts: list[bytes], version: int = _VERSION) -> list[bytes]:
+    """Return the parts of the frame whose payload consists of *parts*, without copying them."""
+    checksum = 0
+    for part in parts:
+        checksum = crc32(part, checksum)
+    checked = _CHECKED.pack(MAGIC, version, sum(map(len, parts)), checksum)
+    return [checked, crc32(checked).to_bytes(4), *parts]
 
 
 def frame_size(data: bytes | bytearray | memoryview, start: int = 0, newest: int = _VERSION) -> int:
@@ -58,11 +69,11 @@ def torn_frame_size_max(header: bytes) -> int:
     return HEADER_SIZE + int.from_bytes(length.ljust(4, b"\xff"))
 
 
-def unframe(data: bytes | memoryview, newest: int = _VERSION) -> bytes:
+def unframe(data: _Bytes, newest: int = _VERSION) -> _Bytes:
     """Return the payload of *data*, which must be exactly one frame, or raise DecodeError."""
     if (size := frame_size(data, 0, newest)) != len(data):
         raise DecodeError(f"expected one frame of {size} bytes, but got {len(data)} bytes")
-    payload = bytes(data[HEADER_SIZE:])
+    payload = data[HEADER_SIZE:]
     if crc32(payload) != _HEADER.unpack_from(data)[3]:
         raise DecodeError("the frame's checksum does not match its contents")
     return payload

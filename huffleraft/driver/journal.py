@@ -21,11 +21,12 @@ from huffleraft.driver.frames import (
     HEADER_SIZE,
     MAGIC,
     frame,
+    frame_parts,
     frame_size,
     torn_frame_size_max,
     unframe,
 )
-from huffleraft.driver.values import decode, encode, encoder
+from huffleraft.driver.values import decode, encode, encode_parts, encoder
 
 _Writes = tuple[Persist, ...]
 _encode_writes: Final = encoder(_Writes)
@@ -36,9 +37,14 @@ NAMES_FILE: Final = 2
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
+    return b"".join(image_parts(image))
+
+
+def image_parts(image: DiskImage) -> list[bytes]:
+    """Return the result of `encode_image` in parts, so that a large snapshot is copied once."""
     if image.snapshot_file is not None:
-        return frame(encode(_ImageAndFile, (image, image.snapshot_file)), NAMES_FILE)
-    return frame(encode(DiskImage, image))
+        return frame_parts(encode_parts(_ImageAndFile, (image, image.snapshot_file)), NAMES_FILE)
+    return frame_parts(encode_parts(DiskImage, image))
 
 
 def encode_writes(writes: Iterable[Persist]) -> bytes:
@@ -80,7 +86,7 @@ def decode_journal(data: bytes) -> DiskImage:
         raise DecodeError(f"the journal is damaged, or is not a journal: {error}") from None
 
 
-def _decode_image(record: bytes, version: int) -> DiskImage:
+def _decode_image(record: memoryview, version: int) -> DiskImage:
     if version == NAMES_FILE:
         pair: _ImageAndFile = decode(_ImageAndFile, record)
         return replace(pair[0], snapshot_file=pair[1])
@@ -88,7 +94,7 @@ def _decode_image(record: bytes, version: int) -> DiskImage:
     return image
 
 
-def _decode_record(kind: object, record: bytes) -> Any:
+def _decode_record(kind: object, record: memoryview) -> Any:
     """Decode a record of type *kind*. Raise a specific error if images and writes are mixed up."""
     try:
         return decode(kind, record)
@@ -104,7 +110,7 @@ def _decode_record(kind: object, record: bytes) -> Any:
     )
 
 
-def _records(data: bytes) -> Iterator[bytes]:
+def _records(data: bytes) -> Iterator[memoryview]:
     start = 0
     while start == 0 or start < len(data):
         try:

@@ -18,7 +18,7 @@ from huffleraft.driver.driver import Batch, Driver, Observer, drain
 from huffleraft.driver.driver import Result as DriverResult
 from huffleraft.driver.errors import DecodeError, ObligationError
 from huffleraft.driver.file_store import FileStore
-from huffleraft.driver.journal import decode_journal, encode_image, encode_writes
+from huffleraft.driver.journal import decode_journal, encode_writes, image_parts
 from huffleraft.driver.origins import Origins, encode_origin, find_origin
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
@@ -409,8 +409,9 @@ class Replica:
         writes = batch.writes if batch else ()
         number = writes[-1].write if writes else 0
         if not self._is_boot_durable or any(one.snapshot for one in writes):
-            data = encode_image(self._snapshots.image(self._cluster))
-            write = Write(data + encode_origin(self._origins.own), replaces=True, number=number)
+            parts = image_parts(self._snapshots.image(self._cluster))
+            data = b"".join([*parts, encode_origin(self._origins.own)])
+            write = Write(data, replaces=True, number=number)
         elif writes:
             write = Write(encode_writes(writes), replaces=False, number=number)
         else:

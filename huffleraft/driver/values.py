@@ -36,6 +36,7 @@ from huffleraft.driver.errors import DecodeError
 _INT, _FLOAT, _LENGTH = struct.Struct(">q"), struct.Struct(">d"), struct.Struct(">I")
 _LOG: Final = tuple[EntryId, tuple[Entry, ...]]
 _Writer = Callable[[Any, Callable[[bytes], None]], None]
+_WRITER_ERRORS: Final = (AttributeError, KeyError, ValueError, struct.error)
 _TRUNCATED: Final = "the data ends in the middle of a value"
 
 
@@ -55,11 +56,25 @@ def encoder(kind: Any) -> Callable[[object], bytes]:
         parts: list[bytes] = []
         try:
             write(value, parts.append)
-        except (AttributeError, KeyError, ValueError, struct.error) as error:
-            raise TypeError(f"cannot encode this {type(value).__name__}: {error!r}") from error
+        except _WRITER_ERRORS as error:
+            raise _cannot_encode(value, error) from error
         return b"".join(parts)
 
     return encode_value
+
+
+def encode_parts(kind: Any, value: object) -> list[bytes]:
+    """Return the result of `encode` in parts, without copying any bytes that *value* holds."""
+    parts: list[bytes] = []
+    try:
+        _writer(kind)(value, parts.append)
+    except _WRITER_ERRORS as error:
+        raise _cannot_encode(value, error) from error
+    return parts
+
+
+def _cannot_encode(value: object, error: Exception) -> TypeError:
+    return TypeError(f"cannot encode this {type(value).__name__}: {error!r}")
 
 
 def decode(kind: Any, data: bytes | memoryview) -> Any:
@@ -112,6 +127,7 @@ class _Function:
 # Writing.
 
 
+@cache
 def _writer(kind: Any) -> _Writer:
     code = _Function("value, put")
     _write(code, kind, "value")

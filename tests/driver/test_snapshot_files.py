@@ -398,3 +398,17 @@ def test_saving_and_restoring_need_memory_for_a_few_blocks(sole):
         assert tracemalloc.get_traced_memory()[1] < 6 * MIB
     finally:
         tracemalloc.stop()
+
+
+def test_a_snapshot_inside_the_journal_is_copied_once_to_save_it_and_once_to_read_it():
+    (replica, _), data = sole_leader(), bytes(4 * MIB)
+    list(replica.results())
+    tracemalloc.start()
+    try:
+        replica.take_snapshot(data, 0)
+        journal = replica.next_write().data
+        assert tracemalloc.get_traced_memory()[1] < 1.5 * len(data)
+        assert next(Replica("n1", journal, 0).results()).data == data
+        assert tracemalloc.get_traced_memory()[1] < 2.5 * len(data)
+    finally:
+        tracemalloc.stop()
