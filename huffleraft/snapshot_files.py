@@ -19,7 +19,7 @@ from huffleraft.driver import (
     SweepSnapshots,
     WriteSnapshot,
 )
-from huffleraft.driver.drafts import Chunks, Draft
+from huffleraft.driver.drafts import Chunks, Draft, check_source
 from huffleraft.system.file_sync import sync, sync_file
 
 if TYPE_CHECKING:
@@ -69,11 +69,13 @@ class SnapshotFiles:
                 assert_never(task)
         return b""
 
-    def add(self, data: Iterable[bytes]) -> SnapshotFile:
+    def add(self, data: bytes | Iterable[bytes]) -> SnapshotFile:
         """Write *data*, which may be a binary file, to a new file for `journal_from_state`."""
+        check_source(data)
+        source = (data,) if isinstance(data, bytes) else data
         names = (f"0-0-{number}" for number in itertools.count(1))  # no replica has boot number 0
         draft = Draft(next(name for name in names if not self.path(name).exists()))
-        self._write(WriteSnapshot(draft.name, 0, Chunks(draft, data)))
+        self._write(WriteSnapshot(draft.name, 0, Chunks(draft, source)))
         return draft.finished()
 
     def read(self, file: SnapshotFile) -> Generator[bytes, None, None]:

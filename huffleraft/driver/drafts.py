@@ -76,6 +76,14 @@ class Chunks:
         close(source)
 
 
+def check_source(data: object) -> None:
+    """Raise TypeError unless *data* is bytes, or could be an iterable of bytes."""
+    if isinstance(data, str | bytearray | memoryview) or not isinstance(data, Iterable):
+        raise TypeError(
+            f"a snapshot must be bytes or an iterable of bytes, not {type(data).__name__}"
+        )
+
+
 def close(source: object) -> None:
     """Call the `close` method of *source*, if it has one. Nothing depends on the outcome."""
     if method := getattr(source, "close", None):

@@ -13,7 +13,7 @@ from huffleraft import core
 from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server, Term, WriteNumber
 from huffleraft.driver.addresses import Addresses
 from huffleraft.driver.disk import DiskImage, SnapshotFile, check_text
-from huffleraft.driver.drafts import close
+from huffleraft.driver.drafts import check_source, close
 from huffleraft.driver.driver import Batch, Driver, Observer, drain
 from huffleraft.driver.driver import Result as DriverResult
 from huffleraft.driver.errors import DecodeError, ObligationError
@@ -312,10 +312,7 @@ class Replica:
             raise TypeError(
                 f"a snapshot must be bytes, not {type(data).__name__}, unless snapshot_files is set"
             )
-        elif isinstance(data, str | bytearray | memoryview) or not isinstance(data, Iterable):
-            raise TypeError(
-                f"a snapshot must be bytes or an iterable of bytes, not {type(data).__name__}"
-            )
+        check_source(data)
         if self._begin(now):
             self._snapshots.take(data, index, now)
             self._collect(now)

@@ -249,6 +249,12 @@ def test_a_disk_that_is_found_full_only_at_the_sync_keeps_the_old_file(sole, mon
 def test_data_of_the_wrong_type_is_refused_at_once(sole, data):
     with pytest.raises(TypeError, match="bytes or an iterable of bytes"):
         sole.replica.take_snapshot(data, 0)
+    with pytest.raises(TypeError, match="bytes or an iterable of bytes"):
+        sole.files.add(data)
+
+
+def test_existing_data_may_be_added_as_bytes(sole):
+    assert list(sole.files.read(sole.files.add(b"abc"))) == [b"abc"]
 
 
 def test_leftovers_are_deleted_before_the_first_write_and_nothing_else_is(sole):  # Zeebe
