@@ -5,6 +5,8 @@
 - The store keeps one connection for its whole lifetime, with `locking_mode=EXCLUSIVE`. SQLite then
   needs no shared-memory file. This also avoids every SQLite bug that requires several connections,
   such as the WAL-reset bug before 3.51.3.
+- If `DataDirectory` has locked the file, SQLite takes no locks (the VFS `unix-none`), because they
+  would conflict with that lock.
 - `wal_autocheckpoint=0` turns off automatic checkpoints, because SQLite ignores their errors. The
   store requests checkpoints itself, between commits, and checks their results.
 - The `sqlite3` module never starts a transaction implicitly (AUTOCOMMIT). A single statement is
@@ -60,6 +62,14 @@ _PAGES_MAX = (1 << 30) - 1
 _LOG_BYTES = 16 << 20
 """If the write-ahead log grows beyond this size, SQLite truncates it to this size before reuse."""
 
+_PADDING_COMMITS = 3
+"""The number of no-ops that make damage to the header of the last real commit detectable.
+
+That damage also invalidates the first no-op, whose checksum continues from the header. An invalid
+no-op is not recognized as a commit if its own header spans two sectors. The second no-op is then
+the first recognizable commit, and the third is the valid frame after it that proves the damage.
+"""
+
 _REFUSED_CODES = {
     sqlite3.SQLITE_CANTOPEN,
     sqlite3.SQLITE_IOERR_WRITE,
@@ -75,11 +85,14 @@ class Database:
 
     _refused: ClassVar[Collection[int]] = _REFUSED_CODES
 
-    def __init__(self, path: Path, *, page_limit: int | None = None) -> None:
+    def __init__(
+        self, path: Path, *, page_limit: int | None = None, is_locked: bool = False
+    ) -> None:
         """Open the database at *path*, creating an empty one if necessary.
 
         *page_limit* is a quota in pages of 4,096 bytes. A write that exceeds the quota fails as if
-        the disk were full. Snapshot files count against the same quota.
+        the disk were full. Snapshot files count against the same quota. *is_locked* means that the
+        caller has locked the file against other connections.
 
         Raise DataDirLocked, DataDirUnwritable, StorageCorrupt or StorageFull if the database cannot
         be opened.
@@ -92,8 +105,11 @@ class Database:
         # The estimated number of pages written since the last checkpoint. It determines when the
         # next checkpoint is due.
         self._frames = 0
-        # True if no write has happened since the last call of `write_padding`.
-        self._padded = True
+        # The number of no-ops that `write_padding` has yet to commit after the last real write.
+        self._padding_due = 0
+        self._is_locked = is_locked
+        self.failed_writes = 0
+        """A counter that rises whenever a write may have stopped halfway or was rolled back."""
         self._engine: Engine = create_engine(
             "sqlite+pysqlite://",
             creator=self._connect,
@@ -110,11 +126,24 @@ class Database:
                 raise
 
     def _connect(self) -> sqlite3.Connection:
-        self._driver = sqlite3.connect(self.path, timeout=0, isolation_level=None)
+        where = self.path.absolute().as_uri() + ("?vfs=unix-none" if self._is_locked else "")
+        self._driver = sqlite3.connect(where, uri=True, timeout=0, isolation_level=None)
         return self._driver
 
     def after_fork_in_child(self) -> None:
         """Leak the connection in a forked child, so that the child never closes it."""
+        self._leak()
+
+    def abandon(self) -> None:
+        """Stop using the connection, but leave its files open until the process exits.
+
+        On close, SQLite would run a checkpoint, and delete whatever file now has the name of the
+        write-ahead log. Python 3.11 has no way to turn that off.
+        """
+        self._leak()
+        self.connection.close()  # This only returns the connection to the engine's pool.
+
+    def _leak(self) -> None:
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(self._driver))
 
     def _set_up(self, page_limit: int | None) -> None:
@@ -208,6 +237,7 @@ class Database:
         self.wrote(frames)
 
     def _roll_back(self) -> None:
+        self.failed_writes += 1
         # After some errors, SQLite has already rolled the transaction back.
         if self._driver.in_transaction:
             self.connection.exec_driver_sql("ROLLBACK")
@@ -215,21 +245,22 @@ class Database:
     def wrote(self, frames: int) -> None:
         """Add *frames* to the count of written pages, which determines when a checkpoint is due."""
         self._frames += frames
-        self._padded = False
+        self._padding_due = _PADDING_COMMITS
 
-    def write_padding(self) -> None:
-        """Commit an empty transaction after the last real write, so that damage can be detected.
+    def write_padding(self) -> bool:
+        """Commit a no-op after the last real write if one is due. Return whether another is due.
 
         If the final transaction in the write-ahead log is damaged, startup cannot distinguish the
         damage from a torn write after a power failure. Startup therefore drops the transaction
-        silently (see `huffleraft.store.wal`). After this call, the final transaction holds no data,
-        so dropping it loses nothing.
+        silently (see `huffleraft.store.wal`). Once no more no-ops are due, the transactions that
+        startup could drop hold no data.
         """
-        if not self._padded:
+        if self._padding_due:
             with self.errors():
                 self.pragma(f"user_version={self.pragma('user_version')}")
             self._frames += 1
-            self._padded = True
+            self._padding_due -= 1
+        return self._padding_due > 0
 
     @property
     def checkpoint_due(self) -> bool:
@@ -274,6 +305,7 @@ class Database:
         try:
             yield
         except DBAPIError as error:
+            self.failed_writes += 1
             raise (self._while_running if self.running else self._while_opening)(error) from error
         # SQLite's error message can quote invalid UTF-8 from a damaged file.
         except UnicodeDecodeError as error:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
+import struct
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -25,6 +28,9 @@ LOCK = "lock"
 _OWNER_ONLY = 0o700
 """The mode of a new data directory. Other users must not be able to read keys and values."""
 
+_SQLITE_LOCK_BYTES = (1 << 30, 512)
+"""The offset and the length of the range of a database file in which SQLite takes its locks."""
+
 
 class DataDirectory:
     """A data directory that this process has locked. The lock is held until `release` is called."""
@@ -32,6 +38,9 @@ class DataDirectory:
     def __init__(self, path: Path, lock: int) -> None:
         self.path = path
         self._lock: int | None = lock
+        self._database_file: int | None = None
+        self.is_database_locked = False
+        """Whether this object keeps other SQLite connections out. If not, SQLite has to."""
         protect_from_forks(self)
 
     @classmethod
@@ -45,9 +54,13 @@ class DataDirectory:
         with directory_errors(path):
             _make(path, _OWNER_ONLY)
             lock = os.open(path / LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
-            directory = cls(path, lock)
+            # The program may change its working directory later.
+            directory = cls(path.absolute(), lock)
             try:
-                directory._take_lock(lock)
+                require_lock(path, lock, fcntl.LOCK_EX)
+                if directory.database.exists():
+                    directory.open_database()
+                _write_pid(lock)
                 directory._require_checkpointed()
                 # The previous process may have been killed during a checkpoint.
                 directory.restore_wal()
@@ -56,28 +69,46 @@ class DataDirectory:
                 raise
         return directory
 
-    def _take_lock(self, lock: int) -> None:
-        require_lock(self.path, lock, fcntl.LOCK_EX)
-        # The pid is only informational, so ignore any failure to write it, such as a full disk.
-        with suppress(OSError):
-            os.ftruncate(lock, 0)
-            os.pwrite(lock, f"{os.getpid()}\n".encode(), 0)
+    def open_database(self) -> int:
+        """Create the database file if necessary, lock it, and return a descriptor for it.
+
+        The descriptor stays open until `release`. Raise DataDirLocked if the database is in use.
+
+        SQLite's own locks belong to the process, which loses them when it closes any descriptor of
+        the file, for example after copying it. Another connection could then checkpoint and delete
+        the write-ahead log. The lock taken here belongs to the descriptor, and only Linux has it.
+        """
+        if self._database_file is None:
+            file = os.open(self.database, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+            self._database_file = file
+            try:
+                self.is_database_locked = _set_descriptor_lock(file, fcntl.F_WRLCK)
+            except BlockingIOError as error:
+                raise DataDirLocked(str(self.path)) from error
+        return self._database_file
 
     def release(self) -> None:
-        """Release the lock, so that another process can use the directory."""
-        lock, self._lock = self._lock, None
-        if lock is not None:
-            # If the file system does not support locks, there is no lock to release.
+        """Release the locks, so that another process can use the directory."""
+        # Unlock explicitly, because another process may have inherited the descriptors. If the file
+        # system does not support locks, there is no lock to release.
+        if self._database_file is not None:
             with suppress(OSError):
-                # Unlock explicitly, because another process may have inherited the descriptor.
-                fcntl.flock(lock, fcntl.LOCK_UN)
-            os.close(lock)
+                _set_descriptor_lock(self._database_file, fcntl.F_UNLCK)
+        if self._lock is not None:
+            with suppress(OSError):
+                fcntl.flock(self._lock, fcntl.LOCK_UN)
+        self._close_files()
 
     def after_fork_in_child(self) -> None:
-        """Close the lock file in a forked child. The parent keeps the lock."""
-        lock, self._lock = self._lock, None
-        if lock is not None:
-            os.close(lock)
+        """Close the locked files in a forked child. The parent keeps the locks."""
+        self._close_files()
+
+    def _close_files(self) -> None:
+        files = self._database_file, self._lock
+        self._database_file = self._lock = None
+        for file in files:
+            if file is not None:
+                os.close(file)
 
     @property
     def database(self) -> Path:
@@ -173,6 +204,32 @@ def require_lock(path: Path, lock: int, how: int) -> None:
         owner = os.pread(lock, 20, 0)
         pid = int(owner) if owner.strip().isdigit() else None
         raise DataDirLocked(str(path), pid) from error
+
+
+def _write_pid(lock: int) -> None:
+    # The pid is only informational, so ignore any failure to write it, such as a full disk.
+    with suppress(OSError):
+        os.ftruncate(lock, 0)
+        os.pwrite(lock, f"{os.getpid()}\n".encode(), 0)
+
+
+def _set_descriptor_lock(file: int, kind: int) -> bool:
+    """Lock or unlock SQLite's range of *file* with an open file description lock.
+
+    Return False if the system has no such locks. Raise BlockingIOError if the range is locked.
+    """
+    command = getattr(fcntl, "F_OFD_SETLK", None)
+    if command is None or sys.platform != "linux":  # The layout of `struct flock` is Linux's.
+        return False
+    try:
+        fcntl.fcntl(
+            file, command, struct.pack("hhqqi4x", kind, os.SEEK_SET, *_SQLITE_LOCK_BYTES, 0)
+        )
+    except OSError as error:
+        if error.errno not in {errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP}:
+            raise
+        return False
+    return True
 
 
 def _make(path: Path, mode: int = 0o777) -> None:

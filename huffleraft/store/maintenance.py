@@ -14,6 +14,7 @@ from huffleraft.errors import StorageFull
 from huffleraft.store import raft_log
 from huffleraft.store.checkpoint import checkpoint
 from huffleraft.store.directory import DataDirectory
+from huffleraft.store.file_guard import FileGuard
 from huffleraft.store.recovery import Opened
 from huffleraft.store.snapshots import restore
 from huffleraft.store.vacuum import KEPT_PAGES, KEPT_PAGES_UNDER_LOAD, vacuum
@@ -30,13 +31,19 @@ class Maintenance:
     """The background work on one database. All methods but `appended` run in the writer thread."""
 
     def __init__(
-        self, writer: Writer, directory: DataDirectory, opened: Opened, attempt: Attempt
+        self,
+        writer: Writer,
+        directory: DataDirectory,
+        opened: Opened,
+        guard: FileGuard,
+        attempt: Attempt,
     ) -> None:
         self._writer = writer
         self._directory = directory
         self._database = opened.database
         self._rows = opened.rows
         self._boot = opened.recovered.boot
+        self._guard = guard
         self._attempt = attempt
         self._vacuumed = False  # Whether free pages have been released since the last checkpoint.
         self._appended = 0  # The number of entries appended since some were last due for deletion.
@@ -55,7 +62,8 @@ class Maintenance:
     def _write_padding(self) -> bool:
         # Ignore a full disk here. The next real write will report it and wait for space.
         with suppress(StorageFull):
-            self._database.write_padding()
+            while self._database.write_padding() and not self._writer.has_jobs:
+                pass
         return False
 
     # Checkpoints and free pages.
@@ -69,7 +77,10 @@ class Maintenance:
             self._attempt(self._checkpoint_and_vacuum, "checkpoint failed")
 
     def _checkpoint_and_vacuum(self) -> bool:
-        checkpoint(self._directory, self._database, self._boot)
+        self._guard.check_thoroughly()
+        self._guard.forget_contents()
+        if checkpoint(self._directory, self._database, self._boot):
+            self._guard.remember_contents()
         self._vacuumed = vacuum(self._database, KEPT_PAGES_UNDER_LOAD)
         return self._vacuumed
 

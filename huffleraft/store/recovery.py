@@ -39,7 +39,6 @@ from huffleraft.store.snapshots import restore
 from huffleraft.store.snapshots.files import SnapshotFiles
 from huffleraft.store.snapshots.incoming import IncomingSnapshot
 from huffleraft.store.vacuum import enable_vacuum
-from huffleraft.system.file_sync import sync
 
 logger = logging.getLogger("huffleraft.store")
 
@@ -94,10 +93,13 @@ def open_directory(
             logger.warning("%s ends with %d frames from an interrupted write", WAL, scan.torn)
         require_database(directory, known, scan)
         if scan.frames:
-            # A killed process may have left unsynced frames in the OS cache. Make them durable
-            # before the node acts on them.
-            sync(directory.wal)
-        database = Database(directory.database, page_limit=page_limit)
+            # The previous process may have left frames that exist only in the OS cache. Make them
+            # durable before the node acts on them.
+            wal.make_durable(directory.wal, scan.good)
+        directory.open_database()
+        database = Database(
+            directory.database, page_limit=page_limit, is_locked=directory.is_database_locked
+        )
         try:
             with database.errors():
                 opened = _open(directory, database, known, scan, found)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -32,9 +33,11 @@ from huffleraft.ports import Flush, Recovered, Row, Scanned, SessionRow
 from huffleraft.store import keyspace, metadata, raft_log, schema
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.disk_use import DiskUse, disk_use
+from huffleraft.store.file_guard import FileGuard
 from huffleraft.store.group_commit import GroupCommit, merged
 from huffleraft.store.identity import Founding
 from huffleraft.store.maintenance import Maintenance
+from huffleraft.store.os_errors import directory_errors
 from huffleraft.store.raft_log import Tail
 from huffleraft.store.recovery import Opened, close_as_after_crash, open_directory
 from huffleraft.store.snapshots.outgoing import pages_of_rows, pages_of_sessions
@@ -71,13 +74,13 @@ async def open_sqlite(
     writer = Writer("huffleraft-store")
     with anyio.CancelScope(shield=True):
         try:
-            directory, opened = await writer.run(
+            directory, opened, guard = await writer.run(
                 lambda: _claim_and_open(data_dir, found, page_limit)
             )
         except BaseException:
             await writer.stop()
             raise
-    store = SqliteStore(writer, directory, opened)
+    store = SqliteStore(writer, directory, opened, guard)
     try:
         await lowlevel.checkpoint()
     except BaseException:
@@ -88,10 +91,16 @@ async def open_sqlite(
 
 def _claim_and_open(
     data_dir: Path, found: Founding | None, page_limit: int | None
-) -> tuple[DataDirectory, Opened]:
+) -> tuple[DataDirectory, Opened, FileGuard]:
     directory = DataDirectory.claim(data_dir)
     try:
-        return directory, open_directory(directory, found, page_limit)
+        opened = open_directory(directory, found, page_limit)
+        try:
+            with directory_errors(directory.path):
+                return directory, opened, FileGuard(directory, opened.database)
+        except BaseException:
+            close_as_after_crash(directory, opened.database)
+            raise
     except BaseException:
         directory.release()
         raise
@@ -106,10 +115,13 @@ class SqliteStore(FileSnapshotStore):
     docs/generated/rules.md).
     """
 
-    def __init__(self, writer: Writer, directory: DataDirectory, opened: Opened) -> None:
+    def __init__(
+        self, writer: Writer, directory: DataDirectory, opened: Opened, guard: FileGuard
+    ) -> None:
         super().__init__(opened.database, opened.rows, opened.files, opened.incoming)
         self._writer = writer
         self._directory = directory
+        self._guard = guard
         self._tail: Tail = opened.tail
         self._level = opened.level
         self._files = opened.files
@@ -119,8 +131,9 @@ class SqliteStore(FileSnapshotStore):
         # Created by the first call of `close`. Only the event loop uses it.
         self._closing: anyio.Event | None = None
         self._closed = False  # Set by the writer thread when it closes the database.
-        self._maintenance = Maintenance(writer, directory, opened, self._attempt)
+        self._maintenance = Maintenance(writer, directory, opened, guard, self._attempt)
         writer.on_idle = self._maintenance.when_idle
+        writer.on_quiet = self._when_quiet
 
     # The Raft log and the vote.
 
@@ -132,13 +145,16 @@ class SqliteStore(FileSnapshotStore):
 
     def _commit(self, group: GroupCommit) -> None:
         parts = tuple(raft_log.split(group.entries)) if group.entries else ()
-        level = group.level
-        if group.only_appends and len(parts) <= 1 and level <= self._level:
+        if group.only_appends and len(parts) <= 1 and group.level <= self._level:
             if parts:
                 self._append(parts[0])
-            return
-        tail, frames = self._tail, 4
-        with self._database.transaction(frames) as connection:
+        else:
+            self._write_all(group, parts)
+        self._guard.check()
+
+    def _write_all(self, group: GroupCommit, parts: Sequence[tuple[Entry, ...]]) -> None:
+        tail, level, frames = self._tail, group.level, 0
+        with self._database.transaction(frames=4) as connection:
             if group.vote is not None:
                 vote = group.vote
                 metadata.update_row(connection, schema.vote, vote.current_term, vote.voted_for)
@@ -155,6 +171,7 @@ class SqliteStore(FileSnapshotStore):
             if level > self._level:
                 self._database.pragma(f"user_version={level}")
         self._tail, self._level = tail, max(level, self._level)
+        self._database.wrote(frames)
 
     def _append(self, entries: tuple[Entry, ...]) -> None:
         # This is a single statement, which needs an explicit transaction only if rows are merged.
@@ -270,11 +287,26 @@ class SqliteStore(FileSnapshotStore):
 
     def _close(self) -> None:
         self._closed = True
-        if self._failed is None and self._checkpoint_all():
-            self._database.close()
+        try:
+            self._guard.check_thoroughly()
+        except HuffleraftError as error:
+            self._close_changed_files(error)
         else:
-            close_as_after_crash(self._directory, self._database)
+            if self._failed is None and self._checkpoint_all():
+                self._database.close()
+            else:
+                close_as_after_crash(self._directory, self._database)
+        self._guard.close()
         self._directory.release()
+
+    def _close_changed_files(self, change: HuffleraftError) -> None:
+        """Close the store after another program has changed its files, and save what is left."""
+        if self._guard.has_lost_only_the_wal_name() and self._checkpoint_all():
+            self._database.close()
+            logger.warning("the write-ahead log was lost, but its writes are now in the database")
+        else:
+            self._database.abandon()
+            logger.warning("the data directory is left as it is: %s", change)
 
     def _checkpoint_all(self) -> bool:
         try:
@@ -324,6 +356,18 @@ class SqliteStore(FileSnapshotStore):
         if was_due and self._database.checkpoint_due:
             self._writer.submit(self._maintenance.checkpoint_if_due)
         return result
+
+    def _when_quiet(self) -> None:
+        """Check the files of a store that has no calls, and report a failure that no call saw."""
+        if self._closed:
+            return
+        try:
+            self._guarded(self._guard.check_thoroughly)
+        except StorageFull:
+            pass
+        except StorageFailed as error:
+            self._writer.on_quiet = lambda: None
+            self._writer.call_on_loop(partial(self.on_failure, error))
 
     def _attempt(self, work: Callable[[], bool], warning: str) -> bool:
         """Run the background task *work* and return its result.

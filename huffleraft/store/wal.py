@@ -34,14 +34,15 @@ An invalid frame counts as a commit frame only if its header lies within one dis
 that spans two sectors cannot be trusted, because a power failure may have updated only one of the
 sectors.
 
-The scan cannot detect damage to the last transaction or to the header of the frame before it. For
-this reason an idle store commits a no-op after its last write (`Database.write_padding`). The scan
+The scan cannot detect damage to the last transaction, and may miss damage to the two before it. For
+this reason an idle store commits no-ops after its last write (`Database.write_padding`). The scan
 also cannot detect a WAL that was truncated at a frame boundary, or one that was deleted.
 `huffleraft.store.checkpoint` handles deletion.
 """
 
 from __future__ import annotations
 
+import os
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -51,11 +52,17 @@ from typing import BinaryIO
 from huffleraft.errors import StorageCorrupt
 from huffleraft.store import wal_checksums
 from huffleraft.store.wal_checksums import Checksum
+from huffleraft.system.file_sync import sync_file
 
 _HEADER = struct.Struct(">8I")
 _FRAME = struct.Struct(">6I")
 _MAGIC = 0x377F0682
 _FORMAT = 3007000
+
+HEADER_BYTES = _HEADER.size
+
+_FRAMES_AT_ONCE = 32
+"""The number of frames that `count_frames` and `make_durable` read with one system call."""
 
 _SECTOR_BYTES = 512
 """Every disk writes a sector of this size atomically. Some disks have larger sectors."""
@@ -119,6 +126,38 @@ def scan(path: Path) -> Scan:
             return _scan_frames(path, log, file)
     except FileNotFoundError:
         return Scan(0, 0, 0)
+
+
+def make_durable(path: Path, frames: int) -> None:
+    """Write the header and the first *frames* frames of the log at *path* again, and sync them.
+
+    A sync alone is not enough. After a failed sync, Linux may keep the pages readable but treat
+    them as written. New commits would then follow frames that a power failure turns into a hole.
+    """
+    with path.open("r+b", buffering=0) as file:
+        frame_bytes = _FRAME.size + _HEADER.unpack(file.read(_HEADER.size))[2]
+        at, end = 0, _HEADER.size + frames * frame_bytes
+        while data := os.pread(file.fileno(), min(end - at, _FRAMES_AT_ONCE * frame_bytes), at):
+            at += os.pwrite(file.fileno(), data, at)
+        sync_file(file.fileno())
+
+
+def count_frames(file: int, header: bytes, known: int) -> int | None:
+    """Count the frames with the salts of *header* in the open log *file*, without verifying them.
+
+    The log had that header and at least *known* frames before, and no write to it has failed.
+    Return None if it has since lost the header or the last of those frames, or has a gap after it.
+    """
+    if os.pread(file, _HEADER.size, 0) != header:
+        return None
+    frame_bytes, salts = _FRAME.size + _HEADER.unpack(header)[2], header[16:24]
+    current: list[bool] = []
+    while not current or any(current[-_FRAMES_AT_ONCE:]):
+        start = _HEADER.size + (known - 1 + len(current)) * frame_bytes
+        data = os.pread(file, _FRAMES_AT_ONCE * frame_bytes, start)
+        current += [data.startswith(salts, n * frame_bytes + 8) for n in range(_FRAMES_AT_ONCE)]
+    count = current.index(False)
+    return known - 1 + count if count and count == sum(current) else None
 
 
 def is_checkpointed(path: Path, database: Path) -> bool:

@@ -37,6 +37,9 @@ T = TypeVar("T")
 _IDLE_AFTER = 0.05
 """The writer thread counts as idle after this many seconds without a job."""
 
+_QUIET_EVERY = 0.5
+"""An idle writer thread calls `Writer.on_quiet` at intervals of this many seconds."""
+
 
 @dataclass(slots=True)
 class _Job(Generic[T]):
@@ -65,6 +68,8 @@ class Writer:
 
         If the callback returns True and the thread stays idle, the thread calls it again.
         """
+        self.on_quiet: Callable[[], None] = lambda: None
+        """A callback that runs periodically once `on_idle` has finished. It must not raise."""
         native = current_token().native_token
         self._loop = native if isinstance(native, asyncio.AbstractEventLoop) else None
         self._trio = None if self._loop is not None else cast("_TrioToken", native)
@@ -91,6 +96,20 @@ class Writer:
         """
         self._jobs.put(_Job(work, lambda: None))
 
+    @property
+    def has_jobs(self) -> bool:
+        """Whether a job is waiting to run."""
+        return not self._jobs.empty()
+
+    def call_on_loop(self, callback: Callable[[], object]) -> None:
+        """Have the event loop run *callback* soon, unless the loop has finished."""
+        with suppress(RuntimeError):
+            if self._loop is not None:
+                self._loop.call_soon_threadsafe(callback)
+            else:
+                assert self._trio is not None
+                self._trio.run_sync_soon(callback)
+
     async def stop(self) -> None:
         """Stop the thread once all previously queued jobs have finished."""
         await self.run(lambda: self._jobs.put(None))
@@ -102,24 +121,14 @@ class Writer:
             if not done.done():
                 done.set_result(None)
 
-        def settle() -> None:
-            with suppress(RuntimeError):  # If the event loop has closed, no task is left to wake.
-                loop.call_soon_threadsafe(wake)
-
-        job = _Job(work, settle)
+        job = _Job(work, lambda: self.call_on_loop(wake))
         self._submit(cast("_Job[object]", job))
         await done
         return _outcome(job)
 
     async def _run_on_trio(self, work: Callable[[], T]) -> T:
         done = anyio.Event()
-
-        def settle() -> None:
-            with suppress(RuntimeError):  # If the trio run has finished, no task is left to wake.
-                assert self._trio is not None
-                self._trio.run_sync_soon(done.set)
-
-        job = _Job(work, settle)
+        job = _Job(work, lambda: self.call_on_loop(done.set))
         self._submit(cast("_Job[object]", job))
         await done.wait()
         return _outcome(job)
@@ -146,14 +155,16 @@ class Writer:
             self._fail_waiting()
 
     def _next(self) -> _Job[object] | None:
-        """Wait for the next job and return it, calling `on_idle` while the queue stays empty."""
+        """Wait for the next job and return it, running the callbacks while there is none."""
         more = True
-        while more:
+        while True:
             try:
-                return self._jobs.get(timeout=_IDLE_AFTER)
+                return self._jobs.get(timeout=_IDLE_AFTER if more else _QUIET_EVERY)
             except Empty:
-                more = self.on_idle()
-        return self._jobs.get()
+                if more:
+                    more = self.on_idle()
+                else:
+                    self.on_quiet()
 
     def _fail_waiting(self) -> None:
         with suppress(Empty):

@@ -122,9 +122,11 @@ def hooked(hook: Hook) -> Iterator[None]:
     for name, types in _CALLS.items():
         replace(name, ctypes.CFUNCTYPE(*types, use_errno=True), partial(_through_hook, name))
     replace("openDirectory", _OPEN_DIRECTORY, _telling_of_directory)
-    methods, xopen, fsync = vfs.contents.methods, vfs.contents.methods[_XOPEN], os.fsync
+    xopen, fsync = vfs.contents.methods[_XOPEN], os.fsync
     kept.append(_OPEN(_telling_of_syncs(_OPEN(xopen))))
-    methods[_XOPEN] = ctypes.cast(kept[-1], _pointer).value
+    tables = vfs.contents.methods, sqlite_vfs(b"unix-none").contents.methods
+    for methods in tables:
+        methods[_XOPEN] = ctypes.cast(kept[-1], _pointer).value
 
     def told_fsync(descriptor: int) -> None:
         if _hooks:
@@ -138,7 +140,8 @@ def hooked(hook: Hook) -> Iterator[None]:
     finally:
         _hooks.remove(hook)
         os.fsync = fsync
-        methods[_XOPEN] = xopen
+        for methods in tables:
+            methods[_XOPEN] = xopen
         set_call(vfs, None, None)
 
 
@@ -152,7 +155,7 @@ def refusing(error: int, file: str) -> AbstractContextManager[None]:
     return hooked(refuse)
 
 
-def sqlite_vfs() -> Any:
+def sqlite_vfs(name: bytes | None = None) -> Any:
     """SQLite's way to the system, a `sqlite3_vfs`; skips the test where it cannot be had."""
     sqlite3.connect(":memory:").close()  # SQLite knows its defaults once it was used
     library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
@@ -161,7 +164,7 @@ def sqlite_vfs() -> Any:
     except AttributeError:
         pytest.skip("this Python hides the functions of its SQLite")
     find.restype = ctypes.POINTER(_Vfs)
-    return find(None)
+    return find(name)
 
 
 def _through_hook(name: str, real: Any) -> Callable[..., int]:

@@ -13,7 +13,9 @@ import pytest
 
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry
+from huffleraft.core.types import Vote
 from huffleraft.errors import StorageFailed
+from huffleraft.store import raft_log, wal
 from huffleraft.store.database import CHECKPOINT_FRAMES, PAGE_BYTES
 from huffleraft.store.directory import DATABASE, WAL
 from huffleraft.store.sqlite import open_sqlite
@@ -51,6 +53,44 @@ async def test_a_batch_larger_than_a_row_may_be_is_written_in_parts(tmp_path: Pa
     store, recovered = await open_sqlite(tmp_path)
     await store.close()
     assert recovered.entries[1:] == entries[:6]
+
+
+@pytest.mark.parametrize("how", ["in several parts", "with a vote", "after a truncation"])
+@pytest.mark.parametrize("anyio_backend", ["asyncio"])
+async def test_the_pages_of_every_kind_of_append_count_towards_a_checkpoint(
+    how: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if how == "in several parts":
+        monkeypatch.setattr(raft_log, "BATCH_BYTES_MAX", 100_000)
+    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
+    for index in range(2, 44, 3):
+        write = Persist(
+            index,
+            entries=tuple(Entry(1, index + n, bytes(100_000)) for n in range(3)),
+            vote=Vote(index, None) if how == "with a vote" else None,
+            truncate_from=index if how == "after a truncation" else None,
+        )
+        await store.write((write,))
+    size = (tmp_path / WAL).stat().st_size
+    await store.close()
+    assert size < CHECKPOINT_FRAMES * FRAME_BYTES + 2 * 330_000
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mebibytes,kept", [(9, 9), (20, 16)])
+@pytest.mark.parametrize("anyio_backend", ["asyncio"])
+async def test_the_log_keeps_its_largest_size_up_to_16_mib(
+    mebibytes: int, kept: int, tmp_path: Path
+) -> None:
+    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
+    entries = tuple(Entry(1, 2 + n, bytes(1 << 20)) for n in range(mebibytes))
+    await store.write((Persist(1, entries=entries),))
+    for term in (2, 3):
+        await store.write((Persist(term, vote=Vote(term, None)),))
+    size, frames = (tmp_path / WAL).stat().st_size, wal.scan(tmp_path / WAL).good
+    await store.close()
+    assert frames < 10
+    assert size >> 20 == kept
 
 
 async def test_the_connection_is_set_up_to_lose_nothing(tmp_path: Path) -> None:

@@ -360,9 +360,9 @@ def test_a_log_kept_by_a_process_that_was_killed_meanwhile_gets_its_name_again(
     held = contents(copy(crash_image, tmp_path / "sound"))
     directory = DataDirectory.claim(path)
     directory.keep_wal()
+    directory.release()
     sqlite3.connect(path / DATABASE).execute("SELECT * FROM boot").connection.close()
     assert not (path / WAL).exists()
-    directory.release()
     assert contents(path) == held
 
 

@@ -64,6 +64,7 @@ class Node:
         self._later: list[Callable[[], object]] = []
         self._store._writer.submit = self._later.append
         self._store._writer.on_idle = lambda: False
+        self._store._writer.on_quiet = lambda: None
         database = self._store._database
         await self._store._run(lambda: database.pragma("journal_size_limit=65536"))
         self._recorder.promise([copied(self._disk)])
