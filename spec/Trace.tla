@@ -227,7 +227,10 @@ ReadsFit(l, o, r) ==
                   RoundOf(place) = l.after
              [] m.type \in {"AppendEntriesResponse", "InstallSnapshotResponse"} ->
                   RoundOf(place) = RoundOf(l.with)
-             [] m.type = "ReadIndexResponse" ->
+             \* Number 0 is no response. It reminds a peer of what it has acknowledged.
+             [] m.type = "ReadIndexResponse" /\ m.number = 0 ->
+                  m.read_index <= o.sender.match_index[m.to]
+             [] m.type = "ReadIndexResponse" /\ m.number > 0 ->
                   \E q \in known : \E c \in r.confirmed :
                     c.number > q[4] /\ c.read_index = m.read_index
                     /\ c.read_index <= o.sender.commit_index

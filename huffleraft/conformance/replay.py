@@ -15,6 +15,8 @@ from huffleraft.conformance.stalls import Activity
 from huffleraft.conformance.states import States
 from huffleraft.conformance.timers import Bound, Timers
 from huffleraft.conformance.writes import Writes
+from huffleraft.core.roles import become_follower
+from huffleraft.core.state import Transition
 
 
 class Replay:
@@ -33,6 +35,7 @@ class Replay:
         self._states, self._activity = states, activity
         activity.started()
         self.start = started.start
+        self._step_core = _step_as_in_format_2 if started.is_earlier_format else core.step
         self.moment = moment
         self.server, effects = started.disk.recover(started.limits, started.last_applied)
         self.is_faithful = True
@@ -132,7 +135,7 @@ class Replay:
             case _:
                 pass
         try:
-            self.server, effects = core.step(old, event)
+            self.server, effects = self._step_core(old, event)
         except AssertionError as error:
             sentence = "The core failed on {} ({}); fix any broken obligation, or report a bug."
             self._findings.add("CoreAssertion", moment, sentence, type(event).__name__, error)
@@ -179,3 +182,16 @@ class Replay:
                 (one for one in held if log.agrees_with(one.id)), server, self.moment
             )
             self._unchecked.clear()
+
+
+def _step_as_in_format_2(server: core.Server, event: core.Event) -> Transition:
+    """Step like the release that wrote format 2, whose leaders waited one check for their disk."""
+    role, pending = server.role, server.disk.outstanding
+    if (
+        event == core.TimerExpired(core.Timer.CHECK_QUORUM)
+        and isinstance(role, core.Leader)
+        and pending
+        and pending[0].number == role.disk_witness
+    ):
+        return become_follower(server, leader=None, sticky=False)
+    return core.step(server, event)

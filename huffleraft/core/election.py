@@ -204,16 +204,23 @@ def handle_request_vote_response(server: Server, response: RequestVoteResponse) 
 
 # Staying leader.
 
+STALLED_CHECKS = 3
+"""A leader's disk has stalled if one write is pending for this many intervals between checks."""
+
+STALLED_CHECKS_WITH_SNAPSHOT = 16
+"""The same while a snapshot is among the pending writes, which may then be very large."""
+
 
 def check_quorum(server: Server) -> Transition:
     """Step down if the leader has lost contact with a quorum, or if its disk has stalled.
 
     The leader has lost contact if no quorum has responded since the last check. The disk has
-    stalled if a write that was pending at the last check is still pending.
+    stalled if the same write has been pending at several checks in a row.
 
     A leader that is cut off from its peers cannot commit entries, and a leader whose disk has
     stalled cannot apply them. In both cases its clients would wait in vain. Stepping down lets
-    another server take over (W13).
+    another server take over (W13). No other server can do so unless the responding peers are a
+    quorum by themselves, so without such a quorum the leader waits for its disk.
 
     §6.2. Spec: ``CheckQuorum``.
     """
@@ -222,7 +229,8 @@ def check_quorum(server: Server) -> Transition:
         return server, ()
     active = {peer for peer, progress in role.progress if progress.recently_active}
     oldest = server.disk.outstanding[0].number if server.disk.outstanding else None
-    disk_is_stalled = oldest is not None and oldest == role.disk_witness
+    waited = role.stalled_checks + 1 if oldest is not None and oldest == role.disk_witness else 0
+    disk_is_stalled = waited >= _checks_allowed(server) and server.configuration.is_quorum(active)
     if disk_is_stalled or not server.configuration.is_quorum({server.id, *active}):
         return become_follower(server, leader=None, sticky=False)
     server, role = drop_removed_peers(server, role)
@@ -230,8 +238,14 @@ def check_quorum(server: Server) -> Transition:
         (peer, reset_activity(review_retention(server, progress)))
         for peer, progress in role.progress
     )
-    role = replace(role, progress=progress, disk_witness=oldest)
+    role = replace(role, progress=progress, disk_witness=oldest, stalled_checks=waited)
     return replace(server, role=role), (ResetTimer(Timer.CHECK_QUORUM),)
+
+
+def _checks_allowed(server: Server) -> int:
+    included = server.snapshot.last_included_index if server.snapshot else 0
+    is_saving = server.disk.snapshot_index < included
+    return STALLED_CHECKS_WITH_SNAPSHOT if is_saving else STALLED_CHECKS
 
 
 def forget_leader(server: Server) -> Transition:

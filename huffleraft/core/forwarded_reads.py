@@ -5,8 +5,8 @@ heartbeats, just as for its own reads, and then responds with the read index. Th
 the reads once it has applied up to that index.
 
 Each request has a unique id, so a late response cannot be mistaken for the response to another
-request. A request may be lost, so the follower resends it with the same id at each heartbeat, and
-the leader does not start a second round for it.
+request. A request may be lost, so the follower resends it with the same id as further appends
+arrive, and the leader does not start a second round for it.
 
 A follower has at most one request outstanding. If no response comes, the follower eventually
 rejects the reads. Without this limit, clients would wait forever on a follower that can hear the
@@ -49,15 +49,24 @@ is long enough for a leader without a quorum to step down. If the leader is stil
 but has not responded by then, it must not be receiving our messages.
 """
 
+BUSY_APPENDS = 4
+"""A ReadIndex request is also resent after this many appends that are not idle heartbeats.
+
+Under load there may be no idle heartbeat for a long time. These resends are not among the
+`REPEATS`, because any number of appends can arrive within one round trip.
+"""
+
 
 def request_read_index(old: Server, server: Server, event: Event) -> Transition:
     """Send a ReadIndex request for the waiting reads, or resend the outstanding request.
 
     A new request is sent only if none is outstanding. The outstanding request is resent whenever a
-    heartbeat (an append with no entries) arrives. Two kinds of heartbeat do not cause a resend:
+    heartbeat (an append that adds no entries) arrives. Two kinds do not cause a resend:
 
     - A heartbeat that starts a read round. The leader may have started that round for our request.
     - A heartbeat that advances the commit index. These arrive too often.
+
+    Those heartbeats and the appends that add entries are counted, and every fourth causes a resend.
 
     Spec: ``AskReadIndex``.
     """
@@ -69,9 +78,10 @@ def request_read_index(old: Server, server: Server, event: Event) -> Transition:
         return _send_next_request(server, role, role.leader)
     if append.read_round > role.reads.round:
         reads = replace(role.reads, round=append.read_round)
-        return replace(server, role=replace(role, reads=reads)), ()
-    if append.entries or server.commit_index > old.commit_index:
-        return server, ()
+        noted = replace(role, reads=reads)
+        return _count_busy_append(replace(server, role=noted), noted, role.leader)
+    if server.log is not old.log or server.commit_index > old.commit_index:
+        return _count_busy_append(server, role, role.leader)
     return _resend_request(server, role, role.leader)
 
 
@@ -83,6 +93,15 @@ def _send_next_request(server: Server, role: Follower, leader: NodeId) -> Transi
     reads = replace(reads, number=number, open=tuple(reads.waiting), waiting=EMPTY)
     server = replace(server, reads_asked=number, role=replace(role, reads=reads))
     return server, (_send_request(server, leader, number),)
+
+
+def _count_busy_append(server: Server, role: Follower, leader: NodeId) -> Transition:
+    reads = role.reads
+    if reads.number is None:
+        return server, ()
+    appends = (reads.appends + 1) % BUSY_APPENDS
+    server = replace(server, role=replace(role, reads=replace(reads, appends=appends)))
+    return server, () if appends else (_send_request(server, leader, reads.number),)
 
 
 def _resend_request(server: Server, role: Follower, leader: NodeId) -> Transition:
@@ -103,7 +122,7 @@ def _send_request(server: Server, leader: NodeId, number: int) -> Send:
 
 
 def _closed(reads: AskedReads) -> AskedReads:
-    return replace(reads, number=None, open=(), repeats=0)
+    return replace(reads, number=None, open=(), repeats=0, appends=0)
 
 
 def handle_read_index_response(server: Server, response: ReadIndexResponse) -> Transition:

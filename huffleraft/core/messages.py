@@ -152,6 +152,9 @@ class ReadIndexResponse:
     The sender guarantees that it was still the leader when the follower made the request, and that
     nothing after ``read_index`` was committed at that time. ``boot`` and ``number`` echo the
     request.
+
+    If ``number`` is 0, the message is a reminder instead: the receiver has acknowledged the entry
+    at ``read_index``, whose term is ``boot`` (see `lost_entries`).
     """
 
     source: NodeId

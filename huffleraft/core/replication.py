@@ -21,6 +21,7 @@ from huffleraft.core.effects import (
 )
 from huffleraft.core.events import ClientRequested
 from huffleraft.core.log import Entry, Log, Payload
+from huffleraft.core.lost_entries import denies_acknowledged, remind
 from huffleraft.core.messages import (
     AppendEntriesRequest,
     AppendEntriesResponse,
@@ -267,7 +268,7 @@ def handle_append_entries_response(server: Server, response: AppendEntriesRespon
 
     A response from a server that is not one of our peers is ignored. A response is also ignored if
     it acknowledges a read round that has not started yet, because it would confirm that round too
-    early (W15).
+    early (W15). A peer that may have lost entries does not count as alive (see `lost_entries`).
 
     L.3 (§3.5). Spec: ``HandleAppendEntriesResponse``.
     """
@@ -279,11 +280,15 @@ def handle_append_entries_response(server: Server, response: AppendEntriesRespon
     if known is None or response.read_round > role.reads.begun:
         return server, ()
     progress = answered(known, response)
+    effects: tuple[Effect, ...] = ()
     if response.success:
         match = min(response.match, server.log.last_index)
         table[response.source] = agreed(progress, match, server.log)
     else:
+        if denies_acknowledged(known, response):
+            progress = replace(progress, recently_active=known.recently_active)
+            effects = (remind(server, response.source, known.match_index),)
         table[response.source] = refused(progress, response, server.log)
     if table[response.source] is known:  # nothing new
-        return server, ()
-    return replace(server, role=replace(role, progress=tuple(table.items()))), ()
+        return server, effects
+    return replace(server, role=replace(role, progress=tuple(table.items()))), effects

@@ -168,7 +168,8 @@ class AskedReads:
     - ``open``: the reads that the outstanding request covers.
     - ``waiting``: the reads that arrived later, and wait for the next request.
     - ``confirmed``: the reads that have received their read index.
-    - ``repeats``: how many times the outstanding request has been resent.
+    - ``repeats``: how many times the outstanding request has been resent at an idle heartbeat.
+    - ``appends``: how many other appends have arrived since they last caused a resend.
     - ``round``: the leader's latest round of heartbeats that this follower has seen.
     """
 
@@ -178,6 +179,7 @@ class AskedReads:
     confirmed: tuple[ReadRound, ...] = ()
     repeats: int = field(default=0, repr=False)
     round: int = field(default=0, repr=False)
+    appends: int = field(default=0, repr=False)
 
     def refs(self) -> tuple[Ref, ...]:
         """Return all reads that have not been answered yet."""
@@ -257,8 +259,8 @@ class Leader:
       commit by counting replicas (§3.6.2).
     - ``proposals``: (index, ref) for each client request that awaits a reply, in ascending order.
     - ``uncommitted_bytes``: the total size of the commands after the commit index.
-    - ``disk_witness``: the oldest write that was not durable at the last quorum check. If it is
-      still not durable at the next check, the leader considers its disk stalled (W13).
+    - ``disk_witness``: the oldest write that was not durable at the last quorum check.
+    - ``stalled_checks``: how many further checks have found that same write pending (W13).
     - ``transfer``: the leadership transfer in progress (§3.10), during which nothing is appended.
     - ``lease``: the lease that the leader holds or is acquiring.
     - ``may_lease``: whether the leader may acquire a lease. It is false for the rest of the term
@@ -275,6 +277,7 @@ class Leader:
     transfer: Transfer | None = None
     lease: Lease | None = None
     may_lease: bool = True
+    stalled_checks: int = field(default=0, repr=False)
 
 
 Role: TypeAlias = Follower | PreCandidate | Candidate | Leader

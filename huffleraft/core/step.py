@@ -54,6 +54,7 @@ from huffleraft.core.forwarded_reads import (
 )
 from huffleraft.core.in_force import adopt
 from huffleraft.core.lease import keep_lease, lease_expired
+from huffleraft.core.lost_entries import handle_reminder, is_reminder
 from huffleraft.core.membership import configuration_request, leave_joint, must_announce, retire
 from huffleraft.core.messages import (
     AppendEntriesRequest,
@@ -222,6 +223,8 @@ def _dispatch(server: Server, message: Message) -> Transition:
             return (server, ()) if stale else handle_request_vote_response(server, message)
         case InstallSnapshotResponse():
             return (server, ()) if stale else handle_install_snapshot_response(server, message)
+        case ReadIndexResponse() if is_reminder(message):
+            return (server, ()) if stale else handle_reminder(server, message)
         case ReadIndexResponse():
             return (server, ()) if stale else handle_read_index_response(server, message)
         case _:

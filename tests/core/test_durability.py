@@ -29,6 +29,8 @@ from huffleraft.core import (
     RequestVoteResponse,
     ResetTimer,
     Send,
+    Server,
+    SnapshotTaken,
     StorageFailed,
     Timer,
     TimerExpired,
@@ -37,6 +39,7 @@ from huffleraft.core import (
     recover,
     step,
 )
+from huffleraft.driver import DiskImage
 from tests.core.building import (
     FIRST,
     append,
@@ -213,17 +216,50 @@ def test_w13_after_a_failed_disk_write_the_server_replies_to_every_client_and_ha
     assert effects[-1] == Halt("input/output error")
 
 
-def test_w13_a_leader_with_a_stalled_disk_steps_down_at_the_second_quorum_check() -> None:
+def checks_survived(server: Server, *responding: str, most: int = 30) -> int:
+    """Return how many quorum checks the leader passes while its disk finishes nothing."""
+    for passed in range(most):
+        for peer in responding:
+            server, _ = receive(server, appended("1:1", 2, term=2, source=peer))
+        server, effects = take(server, TimerExpired(Timer.CHECK_QUORUM))
+        if server.role == Follower():
+            assert Reply(1, Unknown(None)) in effects
+            return passed
+    return most
+
+
+def writing() -> Server:
+    """Return a leader that has applied index 2, and is writing a command."""
     server, _ = receive(leader(term=1), appended("1:1", 2, term=2))
-    server, _ = take(server, ClientRequested(((1, b"x"),)))
+    return take(server, ClientRequested(((1, b"x"),)))[0]
 
-    server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
+
+def test_w13_a_leader_with_a_stalled_disk_steps_down_at_the_fourth_quorum_check() -> None:
+    assert checks_survived(writing(), "n2", "n3") == 3
+
+
+def test_w13_a_leader_waits_longer_for_the_write_of_a_snapshot() -> None:
+    assert checks_survived(take(writing(), SnapshotTaken(2))[0], "n2", "n3") == 16
+
+
+def test_w13_a_leader_waits_for_its_disk_if_no_other_server_could_take_over() -> None:
+    assert checks_survived(writing(), "n2") == 30
+    alone, _ = DiskImage.new("n1", {"n1": ""}).next_boot().recover()
+    alone, _ = take(alone, TimerExpired(Timer.ELECTION))
+    assert checks_survived(alone) == 30
+
+
+def test_w13_a_leader_stays_while_its_slow_disk_finishes_writes() -> None:
+    server = writing()
+    for ref in range(2, 10):
+        server, _ = take(server, ClientRequested(((ref, b"x"),)))
+        for _ in range(3):
+            for peer in ("n2", "n3"):
+                server, _ = receive(server, appended("1:1", 2, term=2, source=peer))
+            server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
+        server, _ = take(server, Persisted(server.disk.issued - 1))
+
     assert isinstance(server.role, Leader)
-    server, _ = receive(server, appended("2:2", 3, term=2))
-    server, effects = take(server, TimerExpired(Timer.CHECK_QUORUM))
-
-    assert server.role == Follower()
-    assert Reply(1, Unknown(None)) in effects
 
 
 def test_w14_stepping_down_reports_an_unknown_outcome_for_every_pending_proposal() -> None:

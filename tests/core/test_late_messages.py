@@ -99,7 +99,7 @@ def test_3_5_a_stale_rejection_does_not_move_next_index_back_past_match_index() 
 
     server, effects = receive(server, refused("3:2", "0:0", term=2))
 
-    (request,) = sent(effects, "n2")
+    _reminder, request = sent(effects, "n2")
     assert getattr(request, "prev_log_id", None) == at("2:1")
 
 

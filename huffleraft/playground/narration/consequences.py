@@ -20,6 +20,7 @@ from huffleraft.core import (
     Restore,
     TimeoutNow,
 )
+from huffleraft.core.lost_entries import is_reminder
 from huffleraft.playground import words
 from huffleraft.playground.action import Action
 from huffleraft.playground.clients import Clients, Request
@@ -66,7 +67,9 @@ def _of_step(step: Step) -> Iterator[str]:
     for send in step.sends:
         if isinstance(send.message, TimeoutNow):
             yield f"{node} asks {send.to} to take over by starting an election at once."
-        if isinstance(send.message, ReadIndexResponse):
+        if is_reminder(send.message):
+            yield f"{node} reminds {send.to} of an entry that it has acknowledged."
+        elif isinstance(send.message, ReadIndexResponse):
             yield f"{node} sends {send.to} the read index {send.message.read_index}."
 
 

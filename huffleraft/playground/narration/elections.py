@@ -147,5 +147,5 @@ def quorum_check(step: Step) -> str:
     if not enough:
         return f"{node} steps down, because {heard}."
     if old.role.disk_witness is not None:
-        return f"{node} steps down, because its disk has not finished a write since its last check."
+        return f"{node} steps down, because its disk has not finished a write for several checks."
     return f"{node} steps down, although {heard}."

@@ -129,6 +129,8 @@ def _predicate(step: Step, message: Message) -> str:
             if new == old:
                 return f"ignores {what}, because it is already working on one"
             return f"gets {what}, and must first confirm with heartbeats that it still leads"
+        case ReadIndexResponse(number=0, read_index=index):
+            return f"ignores {source}'s reminder that it has acknowledged index {index}"
         case ReadIndexResponse(read_index=index):
             if new == old:
                 return f"ignores {source}'s read index, because no read is waiting for it"

@@ -143,4 +143,6 @@ BUGS = (
     bug("late-snapshot-is-not-ignored",
         Script("§5.1", "snapshot_that_finishes_after_a_newer_one_is_ignored"),
         core("snapshot", "    if index <= _last_included(server):\n        return server\n", "")),
+    bug("entries-are-retained-for-a-dead-peer", RuleTest("§5.1", "retention", "5_1_nothing_is"),
+        core("retention", "retention.silent_checks < limit", "True")),
 )  # fmt: skip
