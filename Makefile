@@ -154,7 +154,8 @@ simulation: with-test ## run the simulators of the core, of nodes and of clients
 
 progress: with-test ## check that a connected quorum makes progress while all other faults stay (SIMULATORS=, SEED=, COUNT= runs of each)
 	@status=0; for simulator in $(SIMULATORS); do \
-		$(BIN)/python -m tests.tools.progress --simulator $$simulator --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS) || status=1; \
+		$(BIN)/python -m tests.tools.progress --simulator $$simulator --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS) || status=$$?; \
+		[ $$status -ne 130 ] || break; \
 	done; exit $$status
 
 worlds: with-test ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)

@@ -54,7 +54,7 @@ class Host:
         except DecodeError as error:
             raise AssertionError(f"O2: a crash left a journal that is refused: {error}") from error
         # A host may start to keep its snapshots in files at any restart.
-        self.has_files = self.has_files or (world.is_faulty and world.rng.random() < 0.5)
+        self.has_files = self.has_files or (world.is_faulty and world.rng.random() < world.files)
         self.is_restoring = self.may_have_leftovers = False
         self.replica = Replica(
             self.name,
@@ -220,7 +220,8 @@ class Host:
         world = self.world
         world.reached[type(getattr(result, "outcome", result)).__name__] += 1
         match result:
-            case ApplyCommand(command, index, ref):
+            case ApplyCommand(padded, index, ref):
+                command = padded.rstrip()
                 world.indexes[command] = index
                 self.state.append(command)
                 assert ref is None or self.pending[ref] == command
@@ -251,10 +252,14 @@ class Host:
 
 
 class World(Network):
-    """Five hosts under seeded faults. Those that are not among the *initial* members may join."""
+    """Five hosts under seeded faults. Those that are not among the *initial* members may join.
 
-    def __init__(self, seed, *, is_faulty=True, limits=LIMITS, initial=INITIAL):
+    *files* is the chance that a start under faults turns on `snapshot_files`.
+    """
+
+    def __init__(self, seed, *, is_faulty=True, limits=LIMITS, initial=INITIAL, files=0.5):
         super().__init__()
+        self.files = files
         self.rng, self.is_faulty, self.limits = Random(seed), is_faulty, limits
         self.history, self.acknowledged, self.rejected = [], 0, set()
         self.reached, self.indexes, self.initial = Counter(), {}, initial
@@ -266,6 +271,7 @@ class World(Network):
         self.healed = set()  # the hosts whose disks and mutual links are free of faults
         self.bandwidth, self.busy_until = inf, {}
         self.snapshot_size, self.checks_packets = 0, True
+        self.padding = b""  # spaces after each command, which load the links but not the state
         for host in self.hosts.values():
             host.start()
 
@@ -312,7 +318,7 @@ class World(Network):
 
     def propose(self, host, size=0):
         command = (b"c%d" % next(self.order)).ljust(size, b".")
-        return host.request(host.replica.propose(command, self.now), command)
+        return host.request(host.replica.propose(command + self.padding, self.now), command)
 
     def read(self, host, *, lease=False):
         return host.request(host.replica.read(self.now, lease=lease), self.acknowledged)

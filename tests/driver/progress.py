@@ -3,11 +3,13 @@
 docs/verification/progress.md states the conditions and the bounds.
 """
 
+import itertools
 from collections import deque
 from dataclasses import replace
 from random import Random
 
 from huffleraft import core
+from huffleraft.core.retention import ENTRY_OVERHEAD
 from tests.driver.hosts import World, read_disk
 
 SITUATIONS = (
@@ -20,7 +22,9 @@ SITUATIONS = (
     "leader outside the quorum",
     "lost read request",
     "lost entries",
-    "large snapshot",
+    "outrun member",
+    "large snapshot in a file",
+    "large snapshot in the journal",
 )
 
 # The bounds, in seconds. The timeouts are the defaults, so the longest election timeout is 1.2.
@@ -32,8 +36,10 @@ DISK_SPEED = 1_000_000
 SNAPSHOT_SIZE = 2 * BANDWIDTH  # so the leader takes the next snapshot while it sends this one
 LARGE_SNAPSHOT_SIZE = 3 * DISK_SPEED
 SNAPSHOT_EVERY = 12  # entries
-KEPT_MAX = 100  # entries that a snapshot covers, but that stay in the log
 STEP = 0.1  # seconds between two writes
+COMMAND_SIZES = (0, 1000)  # the larger writes fill over a quarter of a link
+TOO_LITTLE = (0, 600)  # values of retained_bytes that do not cover the transfer of a snapshot
+REPORT = 3  # for this many seconds in a row, a leader must report a member that it has outrun
 LIMITS = core.Limits(
     trailing_entries=8,
     entries_per_append=8,
@@ -49,10 +55,13 @@ class Run:
     def __init__(self, seed):
         rng = Random(f"progress {seed}")
         initial = {f"n{one + 1}": f"n{one + 1}.example" for one in range(rng.choice([3, 3, 4, 5]))}
-        self.world = World(seed, limits=replace(LIMITS, lease=rng.random() < 0.5), initial=initial)
+        retained = rng.choice(TOO_LITTLE) if rng.random() < 0.25 else LIMITS.retained_bytes
+        limits = replace(LIMITS, lease=rng.random() < 0.5, retained_bytes=retained)
+        self.world = World(seed, limits=limits, initial=initial, files=rng.choice([0, 0.3, 1]))
         self.rng, self.hosts = rng, self.world.hosts
         self.reached, self.takes_snapshots = set(), True
         self.requests = deque()  # the requests that must succeed; see `require`
+        self.response = RESPONSE  # the time that they may take
         self.spare = None  # a healed follower that the quorum does not need
 
     # Faults.
@@ -99,6 +108,7 @@ class Run:
             if all(one.is_quorum(quorum - {name}) for one in configurations):
                 quorum.discard(name)
         world.bandwidth, world.snapshot_size, world.checks_packets = BANDWIDTH, SNAPSHOT_SIZE, False
+        world.padding = b" " * self.rng.choice(COMMAND_SIZES)
         for host in self.hosts.values():
             host.disk_speed = DISK_SPEED
             if host.name in quorum:
@@ -174,9 +184,21 @@ class Run:
             is_due = host.replica and host.replica.applied >= host.snapshot_at + SNAPSHOT_EVERY
             if is_due and self.takes_snapshots and not host.replica.is_saving_snapshot:
                 host.take_snapshot()
-            if host.replica and (snapshot := host.replica.server.snapshot):
-                kept = snapshot.last_included_index - host.replica.server.log.base.index
-                assert kept <= KEPT_MAX, f"{host.name} keeps {kept} entries that a snapshot covers"
+            if host.replica:
+                self.check_space(host)
+
+    def check_space(self, host):
+        """Check that *host* keeps a bounded number of old entries and of snapshot files."""
+        server = host.replica.server
+        first = server.log.base.index + 1
+        last = (server.snapshot.id.index if server.snapshot else 0) - LIMITS.trailing_entries
+        size = server.log.bytes_between(first, last) + ENTRY_OVERHEAD * (last - first + 1)
+        assert size <= server.limits.retained_bytes, f"{host.name} retains {size} bytes of entries"
+        # One is current, one is in the journal, one is being saved and one is being received.
+        is_bounded = len(host.files) <= 4 + len(server.peers) or host.may_have_leftovers
+        assert is_bounded or host.name not in self.world.healed, (
+            f"{host.name} keeps the files {sorted(host.files)}"
+        )
 
     def members(self):
         """Return the healed hosts that are running and are members of the latest configuration."""
@@ -189,11 +211,13 @@ class Run:
         deadline, begin = world.now + RECOVERY, world.now
         proposals, committed_by, restores = [], {}, self.count_restores()
         acknowledged = deque(maxlen=round(RESPONSE / 2 / STEP))
-        while True:
+        steps_per_write, unexplained_at = 1, world.now
+        for count in itertools.count():
             proposals += [
                 (host, host.answers, world.propose(host), world.now)
                 for host in self.hosts.values()
                 if host.replica and host.replica.server.leader == host.name
+                if count % steps_per_write == 0
             ]
             self.step()
             acknowledged.append(world.acknowledged)
@@ -205,6 +229,12 @@ class Run:
             proposals = [one for one in proposals if one[2] not in one[1]]
             leader = world.leader()
             behind = [one.name for one in self.members() if len(one.state) < acknowledged[0]]
+            outrun = self.outrun_members(leader)
+            if not (behind and outrun.issuperset(behind)):
+                unexplained_at = world.now
+            elif world.now > unexplained_at + REPORT and steps_per_write == 1:
+                self.reached.add("outrun member")
+                steps_per_write, deadline = 10, world.now + RECOVERY  # as the report advises
             # By then a leader that lacks a quorum has stepped down, and slow packets have arrived.
             if committed_by.get(leader, 0) > begin + 2 * RESPONSE:
                 if leader.name not in world.healed:
@@ -212,13 +242,23 @@ class Run:
                     self.reached.add("leader outside the quorum")
                     leader.crash()
                     deadline = world.now + RECOVERY
-                elif not behind and self.is_settled(leader):
+                elif not behind and not outrun and self.is_settled(leader):
                     break
             if world.now > deadline:
-                problem = f"{', '.join(behind)} did not catch up" if behind else "no steady commits"
+                problem = "a report of an outrun member stayed" if outrun else "no steady commits"
+                problem = f"{', '.join(behind)} did not catch up" if behind else problem
                 raise AssertionError(f"{problem} within {RECOVERY} s of {event}\n{self.describe()}")
         if self.count_restores() > restores:
             self.reached.add("snapshot transfer")
+
+    def outrun_members(self, leader):
+        """Return the healed members that *leader* reports as too slow for the writes."""
+        world = self.world
+        names = world.healed.intersection(
+            core.outrun_peers(leader.replica.server) if leader else ()
+        )
+        assert not names or world.limits.retained_bytes in TOO_LITTLE, f"{names} are not outrun"
+        return names
 
     def count_restores(self):
         return sum(self.hosts[name].restores for name in self.world.healed)
@@ -256,16 +296,19 @@ class Run:
                 is_success = isinstance(outcome, core.Committed | core.ReadReady)
                 is_in_time = is_success and when <= deadline
                 assert is_in_time, (
-                    f"{what} on {host.name} did not succeed within {RESPONSE} s {during}: "
+                    f"{what} on {host.name} did not succeed within {self.response} s {during}: "
                     f"{outcome}\n{self.describe()}"
                 )
 
     def require(self, host, ref, what):
-        self.requests.append((self.world.now + RESPONSE, host, host.answers, ref, what))
+        self.requests.append((self.world.now + self.response, host, host.answers, ref, what))
 
     def describe(self):
         world = self.world
-        lines = [f"  at {world.now:.1f} s: cuts {sorted(world.cuts)}, isolated {world.isolated}"]
+        lines = [
+            f"  at {world.now:.1f} s: cuts {sorted(world.cuts)}, isolated {world.isolated}",
+            f"  retained_bytes {world.limits.retained_bytes}, commands of {len(world.padding)} bytes",
+        ]
         for name, host in self.hosts.items():
             line = f"  {name} at {host.address}{' (healed)' if name in world.healed else ''}: "
             if server := host.replica and host.replica.server:
@@ -273,7 +316,7 @@ class Run:
                     f"{type(server.role).__name__} of term {server.current_term}, "
                     f"log {server.log.base.index}..{server.log.last_index}, "
                     f"applied {server.last_applied}, {host.restores} restores, "
-                    f"sync {host.sync_time} s, {server.configuration}"
+                    f"sync {host.sync_time} s, {len(host.files)} files, {server.configuration}"
                 )
             lines.append(line if server else line + "down")
         return "\n".join(lines)
@@ -305,6 +348,7 @@ class Run:
             return
         world, link = self.world, (host.name, self.world.leader().name)
         host.latency, self.takes_snapshots = self.rng.uniform(0.03, 0.045), False
+        world.padding = b""
         self.serve(0.2, "with a distant follower", step=STEP / 10, readers=[])
         world.cuts.add(link)
         self.require(host, ref := world.read(host), "a read whose request was lost")
@@ -342,10 +386,16 @@ class Run:
         for host in self.members():
             if host.has_files:
                 host.take_snapshot()
-                self.reached.add("large snapshot")
+                self.reached.add("large snapshot in a file")
         self.serve(LARGE_SNAPSHOT_SIZE / DISK_SPEED + RESPONSE, "during a large snapshot")
         for host in self.members():
             assert not host.replica.is_saving_snapshot, f"{host.name} never finished its snapshot"
+        if not (leader := self.world.leader()).has_files:
+            # Its appends wait for the new journal, but it must stay the leader.
+            leader.take_snapshot()
+            self.response += LARGE_SNAPSHOT_SIZE / DISK_SPEED
+            self.serve(self.response + RESPONSE, "during a large snapshot in the journal")
+            self.reached.add("large snapshot in the journal")
 
 
 STAGES = (Run.return_a_member, Run.lose_a_read_request, Run.lose_entries, Run.take_large_snapshots)
