@@ -307,7 +307,7 @@ class Run:
         world = self.world
         lines = [
             f"  at {world.now:.1f} s: cuts {sorted(world.cuts)}, isolated {world.isolated}",
-            f"  retained_bytes {world.limits.retained_bytes}, commands of {len(world.padding)} bytes",
+            f"  retained_bytes {world.limits.retained_bytes}, padding {len(world.padding)}",
         ]
         for name, host in self.hosts.items():
             line = f"  {name} at {host.address}{' (healed)' if name in world.healed else ''}: "
