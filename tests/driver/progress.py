@@ -254,9 +254,7 @@ class Run:
     def outrun_members(self, leader):
         """Return the healed members that *leader* reports as too slow for the writes."""
         world = self.world
-        names = world.healed.intersection(
-            core.outrun_peers(leader.replica.server) if leader else ()
-        )
+        names = world.healed.intersection(leader.replica.outrun_peers if leader else ())
         assert not names or world.limits.retained_bytes in TOO_LITTLE, f"{names} are not outrun"
         return names
 

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from tests.driver.hosts import simulate
+from tests.driver.hosts import INITIAL, World, simulate
 from tests.seed import SEED, seed_on_failure
 
 REACHED = {
@@ -17,6 +17,28 @@ REACHED = {
 @pytest.mark.slow
 def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(20))
+def test_a_leader_serves_no_stale_lease_read_after_it_leaves_one_voter(seed):
+    world = World(seed, is_faulty=False)
+    world.run(3)
+    leader = world.leader()
+    heir = next(world.hosts[name] for name in INITIAL if name != leader.name)
+    world.change_members(leader, [heir.name], [])
+    for _ in range(100):
+        server = leader.replica.server
+        if server.configuration.is_joint:
+            leader.sync_time = 0.5
+        world.run(0.002)
+        world.read(leader, lease=True)
+        lease = getattr(server.role, "lease", None)
+        if lease and lease.held and not server.configuration.is_joint:
+            world.isolated = leader.name
+        world.propose(heir)
+    world.run(3)
+    assert world.leader() is heir
 
 
 @pytest.mark.deep
