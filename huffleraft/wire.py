@@ -304,12 +304,14 @@ class StateCheck(Struct, frozen=True):
 
     `diverged` lists the members whose state differs from that of the other members. `compared`
     lists the members that took part in the last complete comparison. `index` is the log index of
-    that comparison.
+    that comparison. `undecided` lists those of `diverged` that no majority has outvoted, so that
+    any of them may have the correct state.
     """
 
     diverged: list[str] = []
     compared: list[str] = []
     index: int | None = None
+    undecided: list[str] = []
 
 
 class Status(Struct, frozen=True, kw_only=True):

@@ -35,7 +35,7 @@ from huffleraft.classes.repairs import (
     Types,
     apply_repair,
 )
-from huffleraft.classes.schema import Schema
+from huffleraft.classes.schema import Schema, fingerprint
 from huffleraft.errors import ConfigurationInvalid, StateNotSaved
 
 
@@ -104,6 +104,8 @@ class Attributes:
         )
         self._attribute_names = {stored: it for it, stored in self._stored_names.items()}
         self._types = _visible_types(kind)
+        declarations = (self._stored_names.values(), self._initial, changes.removed)
+        self._fingerprint = fingerprint([" ".join(sorted(names)) for names in declarations])
 
     def new(self) -> Any:
         """Create an object of the class, with its own copy of each class-level default."""
@@ -159,7 +161,8 @@ class Attributes:
     def parts(self, one: object, level: int) -> dict[str, bytes]:
         """Encode each attribute of the object *one* separately, for comparison between nodes.
 
-        Each result is keyed by the attribute's name and a fingerprint of its annotation.
+        Each result is keyed by the attribute's name and a fingerprint of its annotation. One more
+        part lists the names, so that nodes with the same declarations notice a missing attribute.
 
         Below cluster version 5, a restart converts values to their annotated types. This method
         applies the same conversion, so that a restarted node matches the other nodes.
@@ -167,8 +170,8 @@ class Attributes:
         Below version 5, this method also skips undeclared attributes, because they may come from an
         earlier version of the class.
         """
-        parts = {}
-        for name, (attribute, value) in self._state(one).items():
+        parts, state = {}, self._state(one)
+        for name, (attribute, value) in state.items():
             if name in self._attribute_names or level >= STRICT_SINCE:
                 schema = self._schemas.get(attribute, _UNANNOTATED)
                 with self._saving(attribute):
@@ -176,6 +179,8 @@ class Attributes:
                     if not schema.fits_exactly(value):
                         data = encode_canonical(schema.decode(data))
                 parts[f"attribute {attribute}#{schema.fingerprint}"] = data
+        if level >= STRICT_SINCE:
+            parts[f"names of attributes#{self._fingerprint}"] = encode(sorted(state))
         return parts
 
     def _state(self, one: object) -> dict[str, tuple[str, Any]]:

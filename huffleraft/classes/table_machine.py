@@ -14,7 +14,7 @@ from huffleraft.classes.encoding import STRICT_SINCE
 from huffleraft.classes.machine import ClassMachine, Operation
 from huffleraft.classes.messages import Outcome, Returned
 from huffleraft.classes.table_rows import Fetched, RowsMissing, TableRows
-from huffleraft.classes.tables import ROWS_PREFIX, RowFormat, Table, find_tables
+from huffleraft.classes.tables import ROWS_PREFIX, RowFormat, Table, find_tables, without_order
 from huffleraft.core.log import Entry
 from huffleraft.core.types import LogIndex
 from huffleraft.machine.memtable import Bounds
@@ -116,11 +116,13 @@ class TableMachine(ClassMachine):
         return {
             one.prefix: f"table {attribute}#{one.schema.fingerprint}"
             for attribute, one in self._formats.items()
-            # Skip a table if its rows may contain sets that were stored unsorted at cluster version
-            # 4. Such a set has the same elements on every node, but its stored bytes may differ, so
-            # the hashes would never match.
-            if not one.schema.may_hide_sets
         }
+
+    def _comparable_row(self, key: str, row: Row, /) -> Row:
+        for one in self._formats.values():
+            if one.schema.may_hide_sets and key.startswith(one.prefix):
+                return without_order(row)
+        return row
 
     # Applying.
 

@@ -45,6 +45,15 @@ From cluster version 5 on, nodes verify every table row that they write.
 """
 
 
+def without_order(row: Row) -> Row:
+    """Return *row* in a form that does not depend on the order of the sets in its value.
+
+    Below cluster version 5, some sets are stored unsorted, so nodes may store the same bytes in a
+    different order. Later rows are canonical, and are returned unchanged.
+    """
+    return row if row.version == _CHECKED else row._replace(value=bytes(sorted(row.value)))
+
+
 class RowFormat:
     """Converts between the values of one table and its stored rows.
 

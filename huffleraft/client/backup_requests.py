@@ -21,7 +21,7 @@ class BackupClient(SyncClient):
         operation = Operation("backup", self._state)
         # Do not retry if the node returns one of the errors below. Each retry would fill the node's
         # disk again, and a full disk blocks writes.
-        lasting = ("storage-full", "disk-full", "state-not-saved")
+        lasting = ("storage-full", "disk-full", "state-not-saved", "state-diverged")
         response = self._http.run(operation.read(Request("POST", wire.BACKUP), lasting))
         if response.attempt.code is not None:
             raise OperationFailed("backup", operation.attempts, definite=True)

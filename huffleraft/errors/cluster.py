@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from huffleraft.errors.base import PlainError, StructuredError
@@ -98,3 +99,27 @@ class HandshakeRefused(StructuredError):
     code = "handshake-refused"
     why: str
     template = "the peer connection was refused: {why}"
+
+
+@dataclass(eq=False)
+class StateDiverged(StructuredError):
+    """The node *node_id* makes no backup, because its state differs from that of other members."""
+
+    code = "state-diverged"
+    node_id: str
+    template = (
+        "the state of {node_id} differs from that of other members, so it makes no backup; ask a "
+        "member that `huffleraft cluster status` does not report, or stop {node_id} and copy its "
+        "data directory"
+    )
+
+
+def divergence_advice(undecided: Sequence[str] = ()) -> str:
+    """Return what to do about differing states. No majority decides on the *undecided* members."""
+    doubt = "even a majority can be wrong"
+    if undecided:
+        doubt = f"no majority shows whether {' or '.join(undecided)} is right"
+    return (
+        f"{doubt}, so keep every data directory, and replace no node before you have read "
+        '"When a node\'s state differs" in docs/operate/recovery.md'
+    )

@@ -236,6 +236,7 @@ def to_problem(error: errors.HuffleraftError, target: bytes = b"") -> Problem:
             | errors.QuorumAtRisk()
             | errors.TransferRefused()
             | errors.IndexMissed()
+            | errors.StateDiverged()
             | errors.LevelTooLow()
         ):
             return Problem(409, error.code, str(error))

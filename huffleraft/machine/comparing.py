@@ -34,11 +34,21 @@ class Comparing(EngineBase):
 
         The slice is skipped if it is full of rows that were created after the index *skip_after*.
         """
-        return await find_slice(
-            self._rows,
-            first,
-            lambda row: skip_after is not None and self._get_creation_index(row) > skip_after,
-        )
+
+        def is_new(row: Row) -> bool:
+            # Check the last change first. A damaged row may be undecodable, or have an index that
+            # would make it look new in every comparison.
+            return (
+                skip_after is not None
+                and skip_after < row.changed_index <= self._last_applied
+                and self._get_creation_index(row) > skip_after
+            )
+
+        return await find_slice(self._rows, first, is_new)
+
+    def _comparable_row(self, _key: str, row: Row, /) -> Row:
+        """Return *row* without whatever may differ between nodes that have the same state."""
+        return row
 
     def _get_creation_index(self, _row: Row, /) -> LogIndex:
         """Return the log index at which a row was created, or 0 if that is not recorded."""
@@ -58,6 +68,7 @@ class Comparing(EngineBase):
             unflushed=self._memtable.unflushed_and_saved(),
             is_valid=lambda: generation == self._memtable.generation and not self._restoring,
             row_parts=row_parts,
+            comparable_row=self._comparable_row,
             sessions=self._sessions.items() if memory else (),
             compares_answers=self._compares_answers,
             memory_parts=self.state_parts() if memory else {},

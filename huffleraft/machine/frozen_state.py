@@ -105,6 +105,8 @@ class FrozenState:
 
     The first matching prefix wins. A row that matches no prefix is not hashed.
     """
+    comparable_row: Callable[[str, Row], Row]
+    """Given a key and its row, returns the row to hash."""
     sessions: Sequence[tuple[LogIndex, SessionRow]]
     compares_answers: bool
     memory_parts: Mapping[str, bytes]
@@ -119,7 +121,8 @@ class FrozenState:
 
         def add(key: str, stored_key: bytes, row: Row) -> None:
             if (part := self._find_part(key)) is not None:
-                sums[part] += int.from_bytes(sha256(encode((stored_key, *row))).digest())
+                data = encode((stored_key, *self.comparable_row(key, row)))
+                sums[part] += int.from_bytes(sha256(data).digest())
 
         async for page in _read_pages(self.stored, first, end):
             for stored_key, row in page:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 
 from huffleraft.core import Server
 from huffleraft.ports import Clock, DurableStateMachine, Network
 from huffleraft.runtime.disk_space import DiskSpace
+from huffleraft.runtime.findings import Findings, KnownDifference
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
 
@@ -22,7 +23,12 @@ class Context:
     clock: Clock
     settings: NodeSettings
     wakeup: Wakeup
+    known_differences: InitVar[tuple[KnownDifference, ...]] = ()
     space: DiskSpace = field(init=False)
+    findings: Findings = field(init=False)
 
-    def __post_init__(self) -> None:
+    def __post_init__(self, known_differences: tuple[KnownDifference, ...]) -> None:
+        self.findings = Findings(
+            self.server.id, lambda node: node in self.machine.former_members, known_differences
+        )
         self.space = DiskSpace(self.server.id, self.settings)

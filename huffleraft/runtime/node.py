@@ -41,11 +41,13 @@ from huffleraft.ports import (
     Storage,
 )
 from huffleraft.runtime.context import Context
+from huffleraft.runtime.findings import Findings
+from huffleraft.runtime.handover import hand_over_while_diverged
 from huffleraft.runtime.main_loop import MainLoop
 from huffleraft.runtime.requests.api import RequestApi
 from huffleraft.runtime.requests.leadership import Leadership, encode_target
 from huffleraft.runtime.requests.pending import LocalRequest
-from huffleraft.runtime.state_check.findings import Findings
+from huffleraft.runtime.state_check.saving import DifferenceStore, keep_saved
 from huffleraft.runtime.step_log import Observer, StepLog
 from huffleraft.runtime.wakeup import Wakeup
 from huffleraft.settings import NodeSettings
@@ -60,7 +62,8 @@ class Node:
     """Runs one Raft server.
 
     The network delivers messages to the node, which implements `Inbox`. Clients make their requests
-    through `api`. If *observe* is given, it is called after every step of the core.
+    through `api`. If *observe* is given, it is called after every step of the core. Without
+    *differences*, the node forgets at a restart which members' states differ.
 
     Raises ValueError if the *recovered* state is inconsistent.
     """
@@ -77,6 +80,7 @@ class Node:
         dice: Dice,
         settings: NodeSettings,
         observe: Observer | None = None,
+        differences: DifferenceStore | None = None,
     ) -> None:
         log = Log(recovered.base, recovered.entries)
         self._steps = StepLog(observe)
@@ -102,7 +106,9 @@ class Node:
             clock=clock,
             settings=settings,
             wakeup=Wakeup(),
+            known_differences=differences.saved if differences else (),
         )
+        self._differences = differences
         self._loop = loop = MainLoop(context, driver, storage=storage, snapshots=snapshots)
         self._leadership = Leadership(context, loop.requests)
         self.api = RequestApi(context, loop.requests, loop.queue, loop.reads, self._leadership)
@@ -156,8 +162,8 @@ class Node:
 
     @property
     def findings(self) -> Findings:
-        """The results of comparing the members' state hashes since this node started."""
-        return self._loop.state_check.findings
+        """The results of comparing the members' state hashes."""
+        return self._context.findings
 
     @property
     def disk_full(self) -> DiskFull | None:
@@ -268,7 +274,7 @@ class Node:
                 self._tasks.start_soon(loop.alarm.run, name="alarm")
                 loop.transfers.start(self._tasks)
                 loop.reads.start(self._tasks)
-                loop.state_check.start(self._tasks)
+                self._start_state_check(self._tasks)
                 loop.begin()
                 task_status.started()
                 await self._run_main_loop()
@@ -279,6 +285,14 @@ class Node:
             self._end()
         if self._failure is not None:
             raise self._failure
+
+    def _start_state_check(self, tasks: TaskGroup) -> None:
+        context = self._context
+        self._loop.state_check.start(tasks)
+        tasks.start_soon(hand_over_while_diverged, context, self.api, name="handover")
+        if self._differences is not None:
+            retry = context.settings.storage_retry
+            tasks.start_soon(keep_saved, context.findings, self._differences, retry, name="saving")
 
     async def stop(self) -> None:
         """Shut down gracefully, and wait for `run` to exit.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from huffleraft.core import LogIndex, NodeId, Term
+from huffleraft.errors import StateDiverged
 from huffleraft.ports import SnapshotCopy
 from huffleraft.service.coordination import Coordination
 from huffleraft.service.members import MemberOperations, build_roster
@@ -94,10 +95,11 @@ class Service(Coordination):
 
         Use `read_backup` to fetch the backup. This method first performs a linearizable read, and
         then copies the state. The copying does not block writes. *timeout* applies only to the
-        read. Raises StorageFull, or any error that a read can raise.
+        read. Raises StorageFull, StateDiverged, or any error that a read can raise.
         """
         # After a linearizable read, this node has applied every acknowledged write.
         await self._node.api.read(b"", self._retries.seconds(timeout))
+        self._require_trusted_state()
         opened = self._opened
         with opened.node.without_flushes():
             copy = await opened.machine.copy(opened.store.copy_for_backup)
@@ -106,9 +108,14 @@ class Service(Coordination):
     async def read_backup(self, offset: int, size: int) -> tuple[SnapshotCopy, bytes] | None:
         """Return the description of the latest backup, and up to *size* of its bytes at *offset*.
 
-        Return None if there is no backup.
+        Return None if there is no backup. Raises StateDiverged.
         """
+        self._require_trusted_state()
         return await self._opened.store.read_backup(offset, size)
+
+    def _require_trusted_state(self) -> None:
+        if self._node.findings.suspects(self.node_id):
+            raise StateDiverged(self.node_id)
 
     async def drop_backup(self, digest: bytes) -> None:
         """Delete the latest backup, but only if its digest is *digest*."""

@@ -74,7 +74,10 @@ async def build_status(
         snapshot=_snapshot(server),
         installs=opened.node.installs,
         state_check=wire.StateCheck(
-            list(findings.diverged), list(findings.compared), findings.index
+            list(findings.diverged),
+            list(findings.compared),
+            findings.index,
+            list(findings.undecided),
         ),
         ready=_has_caught_up(opened.node).ready,
         disk=await disk_bytes(opened),

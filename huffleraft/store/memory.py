@@ -70,6 +70,7 @@ class MemoryDisk:
     sessions: dict[LogIndex, SessionRow] = field(default_factory=dict)
     staged: MemoryStaged | None = None
     last_start: bytes = b""
+    diverged: bytes = b""
 
     async def wait(self) -> None:
         """Simulate disk latency. The store calls this before every operation and after writes."""

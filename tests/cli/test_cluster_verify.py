@@ -96,6 +96,32 @@ def test_who_differs_is_named(tmp_path: Path) -> None:
 
     assert run.returncode == 1, run.stderr
     assert "the state of n3 differs from that of the majority" in run.stderr
+    assert "keep every data directory" in run.stderr
+
+
+@pytest.mark.long
+def test_a_backup_comes_from_a_member_that_has_not_diverged(tmp_path: Path) -> None:
+    def backup(*endpoints: str) -> subprocess.CompletedProcess[str]:
+        file = str(tmp_path / "backup")
+        return run_for_text("cluster", "backup", file, "--endpoints", ",".join(endpoints))
+
+    with three_with_one_leader(tmp_path) as nodes:
+        good, odd = (nodes[name].ready()["advertise"] for name in ("n1", "n3"))
+        assert ask("PUT", f"http://{good}/v1/kv/k?leader=forward", b"right")[0] == 200
+        assert ask("GET", f"http://{odd}/v1/kv/k")[0] == 200
+        stop(nodes["n3"])
+        anyio.run(changed, tmp_path / "n3")
+        (tmp_path / "n3" / "diverged.json").write_text(
+            '{"differences": [{"members": ["n1", "n3"], "outvoted": "n3"}]}'
+        )
+        with Running(*nodes["n3"].command[3:]) as again:
+            again.ready()
+            refused, retried = backup(odd), backup(odd, good)
+
+    assert refused.returncode != 0
+    assert "(state-diverged): the state of n3 differs" in refused.stderr
+    assert retried.returncode == 0, retried.stderr
+    assert b"other" not in (tmp_path / "backup").read_bytes()
 
 
 class FormerNode(BaseHTTPRequestHandler):

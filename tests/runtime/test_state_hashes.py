@@ -19,8 +19,8 @@ from huffleraft.machine import frozen_state
 from huffleraft.machine.commands import Register
 from huffleraft.ports import Row, SessionRow
 from huffleraft.runtime.applier import Applier
+from huffleraft.runtime.findings import Findings, compare
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
-from huffleraft.runtime.state_check.findings import Findings, compare
 from huffleraft.runtime.state_check.hasher import Hasher
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
@@ -205,6 +205,43 @@ def test_a_difference_stays_until_a_whole_pass_disproves_it() -> None:
     record(findings, "aaa", b"", b"m")
     record(findings, "aaa", b"m", None)
     assert not findings.diverged
+
+
+@pytest.mark.parametrize(
+    "passes, outvoted, undecided",
+    [
+        ("ba-", "", "12"),
+        ("ba- baa", "1", ""),  # a third member decides the tie
+        ("baa ba-", "1", ""),  # which stays decided while that member is down
+        ("baa ba-a", "1", ""),
+        ("baa bab", "1", "23"),  # the wrong state has spread, and must not win
+        ("baa bab-a", "13", ""),
+        ("baa aaa aba", "2", ""),
+        ("abc", "", "123"),
+    ],
+)
+def test_the_blame_does_not_move_while_a_difference_lasts_even_across_restarts(
+    passes: str, outvoted: str, undecided: str
+) -> None:
+    findings = Findings("n1", lambda _: False)
+    for states in passes.split():
+        record(findings, states)
+        findings = Findings("n1", lambda _: False, findings.differences)
+    assert findings.outvoted == tuple(f"n{number}" for number in outvoted)
+    assert findings.undecided == tuple(f"n{number}" for number in undecided)
+
+
+def test_removing_a_supporter_does_not_put_the_correct_member_in_doubt() -> None:
+    removed: set[str] = set()
+    findings = Findings("n1", removed.__contains__)
+    record(findings, "baa")
+    removed.add("n3")
+    record(findings, "ba-")
+    assert findings.diverged == ("n1",)
+    assert findings.suspects("n1")
+    assert not findings.suspects("n1", among=("n1", "n4"))
+    removed.add("n2")  # which is how an operator overrules a majority
+    assert not findings.suspects("n1")
 
 
 def test_only_parts_that_both_members_have_are_compared() -> None:

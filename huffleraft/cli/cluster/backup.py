@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -16,6 +17,7 @@ from huffleraft.cli.common.output import Output, ShowProgress, print_json, print
 from huffleraft.cli.common.security import tls_files, token_file
 from huffleraft.client import OperationFailed, Patience
 from huffleraft.client.backup_requests import BackupClient, MadeBackup
+from huffleraft.errors import StateDiverged
 from huffleraft.ports import SnapshotCopy
 from huffleraft.store.backup import Backup, header_of, read_backup
 from huffleraft.system.file_sync import sync, sync_file
@@ -62,11 +64,21 @@ def _fetch(request: Request, stream: BinaryIO) -> MadeBackup:
     with connect(replace(request, seconds=min(request.seconds, FIND_SECONDS))) as client:
         client.members()
         node = client.endpoint
-    with (
-        failures_as_exits(request, what="the backup"),
-        progress(f"backup from {node}") as show,
-        _client(node, request.seconds) as source,
-    ):
+    with failures_as_exits(request, what="the backup"):
+        try:
+            return _fetch_from(node, request.seconds, stream)
+        except OperationFailed as failed:
+            others = tuple(one for one in request.endpoints.each if one != node)
+            if failed.code != StateDiverged.code or others in ((), request.endpoints.each):
+                raise
+    print(f"huffleraft: the state of {node} has diverged; trying another node", file=sys.stderr)
+    stream.seek(0)
+    stream.truncate()
+    return _fetch(replace(request, endpoints=replace(request.endpoints, each=others)), stream)
+
+
+def _fetch_from(node: str, seconds: float, stream: BinaryIO) -> MadeBackup:
+    with progress(f"backup from {node}") as show, _client(node, seconds) as source:
         show("taking a snapshot")
         made = source.make_backup()
         try:

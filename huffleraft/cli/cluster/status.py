@@ -16,6 +16,7 @@ from huffleraft.cli.cluster.replies import Reply, majority_statuses, most_up_to_
 from huffleraft.cli.common.output import Output, print_members
 from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.errors.cluster import divergence_advice
 from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
 NOT_SERVING: Final = 30
@@ -115,10 +116,11 @@ class Cluster:
         """A sentence that describes the cluster's health, and what to do if something is wrong."""
         if not self.diverged:
             return self._availability
+        checks = [one.state_check for one in self._statuses.values()]
+        undecided = [n for n in self.diverged if any(n in one.undecided for one in checks)]
         return (
             f"the replicas have diverged: the state of {', '.join(self.diverged)} differs from "
-            'that of other members (see "When a node\'s state differs" in '
-            f"docs/operate/recovery.md); {self._availability}"
+            f"that of other members; {divergence_advice(undecided)}; {self._availability}"
         )
 
     @property

@@ -18,6 +18,7 @@ import anyio
 from huffleraft.cli.cluster.replies import Reply, StatusClient, majority_statuses, status_client
 from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output, print_members, progress
+from huffleraft.errors.cluster import divergence_advice
 from huffleraft.http.options import TIMEOUT_MAX
 from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
@@ -143,11 +144,14 @@ def compare_hashes(rows: Sequence[Mapping[str, object]], index: int) -> tuple[in
         most, count = counts[0]
         if 2 * count <= len(compared):
             who = ", ".join(compared)
-            return DIFFERENT, f"{who} differ at entry {index}, and no majority of them agrees"
+            return DIFFERENT, (
+                f"{who} differ at entry {index}, and no majority of them agrees; "
+                f"{divergence_advice(list(compared))}"
+            )
         others = " and ".join(one for one, hash_ in compared.items() if hash_ != most)
         return DIFFERENT, (
-            f"at entry {index} the state of {others} differs from that of the majority; stop it, "
-            "keep its data directory for diagnosis, and replace it"
+            f"at entry {index} the state of {others} differs from that of the majority; "
+            f"{divergence_advice()}"
         )
     if left_out:
         agreeing = f"the others agree at entry {index}" if compared else "no member was compared"

@@ -28,6 +28,8 @@ from huffleraft.http.route import Body, Call, Keys, Reply, Route
 
 _log = logging.getLogger("huffleraft.http")
 
+_DIVERGED: Final = "The node's state differs from that of other members."
+
 
 @Route(
     "POST",
@@ -35,7 +37,7 @@ _log = logging.getLogger("huffleraft.http")
     summary="Make a backup of the state at one index, including every acknowledged write. The node "
     "keeps it until it is deleted or the next backup is made",
     parameters=(TIMEOUT,),
-    responses={200: Reply("The backup is ready to be read.", wire.Backup)},
+    responses={200: Reply("The backup is ready to be read.", wire.Backup), 409: _DIVERGED},
 )
 async def make_backup(call: Call) -> Response:
     outcome = await call.api.make_backup(timeout=call.options.timeout)
@@ -63,6 +65,7 @@ _OFFSET: Final = number_option("offset", "The byte offset at which the chunk sta
             },
         ),
         404: "The node has no backup.",
+        409: _DIVERGED,
     },
 )
 async def read_backup(call: Call) -> Response:

@@ -39,6 +39,7 @@ from huffleraft.raftstore.lifecycle.bootstrap import (
     check_machine_name,
     choose_node_id,
 )
+from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
 from huffleraft.raftstore.lifecycle.joining import find_cluster
 from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, record_start
 from huffleraft.runtime.clock import BoottimeClock
@@ -164,6 +165,7 @@ async def open_node(
             data_dir=disk if isinstance(disk, Path) else None,
             listening=listening,
             start=record_start(disk, options, recovered),
+            differences=DivergedFile(disk),
             hints=hints,
             seeds=join,
             settings=settings,
@@ -246,6 +248,7 @@ async def _assemble_node(
     data_dir: Path | None,
     listening: socket.socket | None,
     start: Start,
+    differences: DivergedFile,
     hints: tuple[str, ...],
     seeds: tuple[str, ...],
     settings: NodeSettings,
@@ -285,6 +288,7 @@ async def _assemble_node(
             dice=dice,
             settings=settings,
             observe=observe,
+            differences=differences,
         )
     except ValueError as error:
         raise ConfigurationInvalid(f"the data directory is inconsistent: {error}") from error

@@ -99,7 +99,9 @@ class Copies:
             self._kept = None
 
     def after_iteration(self) -> None:
-        """Wake the tasks that are waiting for the core's state to change."""
+        """Wake the tasks that wait for the core, and forget a copy of a state that has diverged."""
+        if self._kept is not None and self._context.findings.suspects(self._context.server.id):
+            self._kept = None
         self._wake()
 
     def _wake(self) -> None:

@@ -74,6 +74,7 @@ class SnapshotReceiver:
         self._deliveries: deque[IncomingSnapshot] = deque()
         self._installing: list[IncomingSnapshot] = []
         self._unwanted = False  # the core rejected a staged snapshot, which must be discarded
+        self._distrusted: NodeId | None = None  # the sender whose refusal was already logged
         self._full_at: LogIndex | None = None
         """The commit index when a snapshot last did not fit on the disk, until it has advanced."""
         self.failure: HuffleraftError | None = None
@@ -85,7 +86,9 @@ class SnapshotReceiver:
         """Handle an offer: start receiving the snapshot, report our progress, or refuse it."""
         server, current = self._context.server, self._current
         install = offer.install
-        if current is not None and (current.source, current.offer) == (source, offer):
+        if self._distrusts(source, offer):
+            self._refuse(source, offer.number)
+        elif current is not None and (current.source, current.offer) == (source, offer):
             if current.staged:
                 self._answer(current, Standing.MORE)
         elif (
@@ -102,6 +105,21 @@ class SnapshotReceiver:
         else:
             self._current = IncomingSnapshot(source, offer)
             self._wakeup.set()
+
+    def _distrusts(self, source: NodeId, offer: SnapshotOffer) -> bool:
+        """Return whether the state of *source* is known to have diverged, and log it if so.
+
+        Such a node offers a snapshot only if it runs an older release, or missed the comparison.
+        The snapshot shows which members were removed while this node was behind.
+        """
+        members = offer.install.snapshot.configuration.members
+        is_suspect = self._context.findings.suspects(source, among=members)
+        if is_suspect and source != self._distrusted:
+            _log.error(
+                "refused a snapshot from %s, whose state differs from that of other members", source
+            )
+        self._distrusted = source if is_suspect else None
+        return is_suspect
 
     def _is_older(self, source: NodeId, offer: SnapshotOffer) -> bool:
         """Return whether *offer* is superseded by the transfer in progress.
@@ -121,6 +139,8 @@ class SnapshotReceiver:
         current = self._current
         if current is None or (current.source, current.offer.number) != (source, chunk.number):
             self._refuse(source, chunk.number)
+        elif self._distrusts(source, current.offer):
+            self._give_up(current, Standing.REFUSED)
         elif len(current.chunks) < _CHUNKS_WAITING:
             current.chunks.append(chunk)
             self._wakeup.set()

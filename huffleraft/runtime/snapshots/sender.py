@@ -99,6 +99,7 @@ class SnapshotSender:
         self._last_number = context.server.boot << _BOOT_BITS
         self._streams: dict[NodeId, OutgoingSnapshot] = {}
         self._troubled: set[NodeId] = set()  # peers whose failed transfer was already logged
+        self._denied: set[NodeId] = set()  # peers whose withheld snapshot was already logged
         self._tasks: TaskGroup | None = None
         self.failure: HuffleraftError | None = None
         """The storage error that forces the node to halt, or None."""
@@ -142,8 +143,12 @@ class SnapshotSender:
     def after_iteration(self) -> None:
         """Abort obsolete snapshot transfers, for example if this node is no longer the leader."""
         for stream in list(self._streams.values()):
-            if not _should_continue(stream, self._context.server):
+            is_withheld = stream.included is not None and self._withholds_state()
+            if is_withheld or not _should_continue(stream, self._context.server):
                 self._end(stream, ok=False)
+
+    def _withholds_state(self) -> bool:
+        return self._context.findings.suspects(self._context.server.id)
 
     def _end(self, stream: OutgoingSnapshot, *, ok: bool) -> None:
         """End *stream*, and report its result to the core. Do nothing if it has already ended.
@@ -178,6 +183,17 @@ class SnapshotSender:
         """Run the whole transfer, and return whether the peer now has the snapshot."""
         if await self._request(stream, SnapshotAsk(stream.number)) is None:
             return False
+        if self._withholds_state():
+            if stream.peer not in self._denied:
+                self._denied.add(stream.peer)
+                _log.error(
+                    "%s needs a snapshot, but gets none while this node's state differs from that "
+                    "of other members",
+                    stream.peer,
+                )
+            await anyio.sleep(self._settings.election_max)
+            return False
+        self._denied.clear()
         async with self._copies.borrowed() as kept:
             standing = await self._offer(stream, kept) if kept is not None else Standing.NO_ROOM
             if kept is not None and standing is Standing.DAMAGED:

@@ -14,6 +14,7 @@ Guarantees:
 - At most `WINDOW_BYTES` of a copy are in flight to a peer. This bounds the memory used at both
   ends. It also bounds the delay of a heartbeat on the same connection. All streams together share
   `BUDGET_BYTES`, so log replication continues even if many peers are catching up.
+- A node whose state is known to have diverged sends no copy, and its peers accept none from it.
 
 Messages, in order:
 

@@ -35,7 +35,7 @@ from huffleraft.errors import HuffleraftError
 from huffleraft.ports import VersionAwareNetwork
 from huffleraft.runtime.applier import Applier
 from huffleraft.runtime.context import Context
-from huffleraft.runtime.state_check.findings import Findings, compare
+from huffleraft.runtime.findings import compare
 from huffleraft.runtime.state_check.hasher import ComparableStateMachine, Hasher
 
 _log = logging.getLogger("huffleraft.node")
@@ -91,7 +91,7 @@ class StateCheck:
         self._last_seen: object = None
         self._passes_due = 0
         """The number of passes still needed to compare every key after the latest state change."""
-        self.findings = Findings(self._me, lambda node: node in context.machine.former_members)
+        self._findings = context.findings
 
     def start(self, tasks: TaskGroup) -> None:
         """Start answering hash requests, and start the periodic rounds, in the group *tasks*."""
@@ -115,7 +115,7 @@ class StateCheck:
                 if self._round is not None:
                     self._round.take(source, message)
             case HashesCompared():
-                self.findings.record(message)
+                self._findings.record(message)
             case _:
                 assert_never(message)
 
@@ -149,9 +149,9 @@ class StateCheck:
         pause = interval
         while True:
             await anyio.sleep(pause)
-            self.findings.log_if_resolved()
+            self._findings.refresh()
             seconds = await self._run_round(machine)
-            if seconds is None or not self.findings.next_key:
+            if seconds is None or not self._findings.next_key:
                 pause = interval
             else:
                 least, most = interval / _SLICES_PER_INTERVAL, interval / _SLICES_PER_INTERVAL_MIN
@@ -165,9 +165,9 @@ class StateCheck:
         """
         if not self._members_to_compare():
             return None
-        first, began = self.findings.next_key, anyio.current_time()
+        first, began = self._findings.next_key, anyio.current_time()
         # A pass that skipped a known difference would wrongly report that it is resolved.
-        skip_after = self.findings.began if first and not self.findings.diverged else None
+        skip_after = self._findings.began if first and not self._findings.diverged else None
         try:
             end, is_skipped = await machine.find_slice(first, skip_after)
         except HuffleraftError as error:  # a storage failure halts the node anyway

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from huffleraft.codec.peer_messages import HashRequest
-from huffleraft.runtime.state_check.findings import Findings, compare
+from huffleraft.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.proxy import PeerConnection, ProxyReport
 from jepsen_lite.run.stages import write_ending
