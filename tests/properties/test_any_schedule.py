@@ -20,7 +20,7 @@ from tests.properties.any_snapshots import AnySnapshots
 from tests.properties.any_transfers import AnyTransfers
 
 ASKED_FOR = settings().max_examples
-"""The profile's number of examples: 100 in `ci` and `fresh`."""
+"""The profile's number of examples: 50 in `ci`, and 100 in `fresh`."""
 
 # These tests are CPU-bound, and share the machine with others.
 pytestmark = pytest.mark.timeout(300 if ASKED_FOR <= 100 else 0)
