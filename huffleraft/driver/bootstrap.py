@@ -36,8 +36,8 @@ def journal_from_state(
         raise TypeError(f"a snapshot must be bytes or a SnapshotFile, not {type(data).__name__}")
     if isinstance(data, bytes) and len(data) > SNAPSHOT_BYTES_MAX:
         raise ValueError(f"the snapshot has {len(data)} bytes; above 1 GiB, use SnapshotFiles.add")
-    if type(index) is not int or not 1 <= index < MAX_JUMP:
-        raise ValueError(f"index is {index!r}; it must be an integer from 1 to 2**48 - 1")
+    if type(index) is not int or not 1 <= index < MAX_JUMP // 2:  # a joiner must be able to jump
+        raise ValueError(f"index is {index!r}; it must be an integer from 1 to 2**47 - 1")
     image = DiskImage.new(node_id, members, cluster=cluster)
     snapshot = Snapshot(index, 1, Configuration.of(members))
     image = replace(image, snapshot=snapshot, log=Log(snapshot.id))

@@ -8,6 +8,9 @@ A member refuses the packets of a peer with another origin. If it has nothing to
 halts, so that it cannot form a second cluster. A member with data keeps running, so that one
 misconfigured peer cannot stop a healthy cluster.
 
+Greetings can be lost, so an initial member asks for its first leader's origin before it accepts
+entries. It gives up after several attempts, because earlier releases do not answer.
+
 Both formats use existing types in ways that earlier releases accept and ignore:
 
 - A greeting is a `ChunkReceived` in term 0, in which no snapshot is ever sent.
@@ -28,6 +31,7 @@ from huffleraft.driver.errors import DecodeError
 from huffleraft.driver.frames import frame_size, unframe
 from huffleraft.driver.journal import NAMES_FILE, encode_writes
 from huffleraft.driver.packets import Body, ChunkReceived, SnapshotChunk
+from huffleraft.driver.timers import NEVER
 from huffleraft.driver.values import decode, encode
 
 UNKNOWN: Final = 0
@@ -36,13 +40,16 @@ UNKNOWN: Final = 0
 _REFUSAL_TIMEOUTS: Final = 10
 """For how many election timeouts a peer is refused after it last named another origin."""
 
+_ATTEMPTS: Final = 6
+"""How often an initial member asks for its first leader's origin before it does without."""
+
 _PEERS_MAX: Final = 256
 _FROM_A_LEADER: Final = (core.AppendEntriesRequest, SnapshotChunk)
 
 _ADVICE: Final = (
     "Give every initial member the same members, and the same initial state if there is one. Omit "
-    "the members on a node that joins a running cluster. Delete the journal of each node that was "
-    "started wrongly, and restart the others as they are"
+    "the members on a node that joins a running cluster. On each node that was started wrongly, "
+    "delete the journal and the files that belong to it. Restart the others as they are"
 )
 
 
@@ -96,6 +103,8 @@ class Origins:
         """The peers that are known to have the same origin. They need no more greetings."""
         self._next_greeting: dict[NodeId, float] = {}
         self._refused_until: dict[NodeId, float] = {}
+        self._attempts, self._next_attempt = 0, -NEVER
+        self._last_greeter: NodeId | None = None
 
     def introduce(self, now: float) -> None:
         """Greet the other initial members of a new cluster, before any of them can campaign."""
@@ -139,17 +148,29 @@ class Origins:
                 f"{list(server.configuration.voters)}"
             )
         else:
-            return not is_greeting
+            return not is_greeting and not self._must_ask_first(body, now)
         self.greet(peer, now)
         if _has_something_to_lose(server):
             raise DecodeError(f"{cause}, so its packets are refused. {_ADVICE}")
         self._driver.handle(core.StorageFailed(f"{cause}. {_ADVICE}"), now)
         return False
 
+    def _must_ask_first(self, body: Body, now: float) -> bool:
+        """Return whether to ignore *body* because it could bring this member's first entries."""
+        is_new = self.own != UNKNOWN and self._driver.server.log.last_id.term == 1
+        if not is_new or not isinstance(body, _FROM_A_LEADER) or body.source == self._last_greeter:
+            return False
+        if now >= self._next_attempt:
+            self._attempts += 1
+            self._next_attempt = now + self._driver.timing.heartbeat / 2
+            self._send_greeting(body.source, wants_answer=True)
+        return self._attempts <= _ATTEMPTS
+
     def _receive_greeting(self, greeting: ChunkReceived, now: float) -> None:
         peer, theirs, server = greeting.source, greeting.received, self._driver.server
         if self.own == UNKNOWN and peer == server.leader:
             self.own = theirs
+        self._last_greeter = peer
         self.agreed.discard(peer)
         self._refused_until.pop(peer, None)
         if UNKNOWN not in (self.own, theirs) and self.own != theirs:

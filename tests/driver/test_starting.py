@@ -259,8 +259,31 @@ def test_initial_members_with_different_data_halt(other):
     assert cluster.leaders() == []
 
 
+@pytest.mark.parametrize("data", [None, b"other"])
+@pytest.mark.parametrize("index", [1, 50])
+def test_a_late_member_with_other_data_applies_nothing_although_greetings_are_lost(index, data):
+    cluster = Cluster()
+    for name, state in {"a": b"p", "b": b"p", "c": data}.items():
+        if state:
+            journal = journal_from_state(name, addresses("abc"), state, cluster="new", index=index)
+            cluster.journals[name] = journal
+    for name in "ab":
+        cluster.start(name, cluster="new")
+    cluster.run(3)
+    assert cluster.commits(*cluster.leaders())
+
+    cluster.passes = lambda _source, _target, body: getattr(body, "term", 1) > 0
+    cluster.start("c", "abc", cluster="new")
+    cluster.run(0.4)
+    cluster.passes = lambda *_: True
+    cluster.run(1)
+    assert list(cluster.halts) == ["c"]
+    assert b"x" not in cluster.states["c"]
+    assert cluster.commits(*cluster.leaders())
+
+
 @pytest.mark.parametrize(
-    "wrong", [{"data": "text"}, {"index": 0}, {"index": 1 << 48}, {"members": {"z": "z"}}]
+    "wrong", [{"data": "text"}, {"index": 0}, {"index": 1 << 47}, {"members": {"z": "z"}}]
 )
 def test_wrong_arguments_for_an_initial_state_are_refused(wrong):
     arguments = {"members": addresses("a"), "data": b"", "cluster": "new"} | wrong
