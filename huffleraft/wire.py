@@ -279,11 +279,13 @@ class Progress(Struct, frozen=True):
 
     The member's log is known to match the leader's up to `match_index`. `answers` is true if the
     member is responding, and `installing` is true while the leader is sending it a snapshot.
+    If the member cannot catch up, `problem` gives the reason and the remedy. Otherwise it is empty.
     """
 
     match_index: Whole
     answers: bool
     installing: bool
+    problem: str = ""
 
 
 class Configuration(Struct, frozen=True, kw_only=True):

@@ -60,6 +60,7 @@ from huffleraft.errors.requests import (
 from huffleraft.errors.specification import CheckerMissing, SpecificationMissing, SpecificationWrong
 from huffleraft.errors.start import (
     ConfigurationInvalid,
+    EntriesLost,
     FounderDiskGone,
     MemberRemoved,
     PortInUse,
@@ -89,6 +90,7 @@ __all__ = [
     "DataDirLocked",
     "DataDirUnwritable",
     "DiskFull",
+    "EntriesLost",
     "Forbidden",
     "FounderDiskGone",
     "FrameInvalid",

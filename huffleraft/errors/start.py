@@ -63,6 +63,21 @@ class FounderDiskGone(StructuredError):
 
 
 @dataclass(eq=False)
+class EntriesLost(StructuredError):
+    """The data directory is older than what the node has told its peers, as a restored copy is."""
+
+    code = "entries-lost"
+    exit_code = 24
+    node_id: str
+    evidence: str
+    template = (
+        "the data directory of {node_id} is out of date: {evidence}. Start the node from its "
+        "latest directory if that still exists, or remove it from the cluster (`huffleraft cluster "
+        "remove {node_id}`) and add a node with a new id"
+    )
+
+
+@dataclass(eq=False)
 class MemberRemoved(StructuredError):
     """This node was removed from its cluster. Its id cannot be used again."""
 

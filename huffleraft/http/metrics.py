@@ -142,6 +142,11 @@ class _NodeCollector(Collector):
         yield GaugeMetricFamily(
             "huffleraft_log_entries", "Entries in the node's log.", facts.log_entries
         )
+        yield GaugeMetricFamily(
+            "huffleraft_members_unable_to_catch_up",
+            "Members that this leader cannot bring up to date. Its status gives the reason.",
+            len(facts.cannot_catch_up),
+        )
         yield CounterMetricFamily(
             "huffleraft_campaigns",
             "Elections in which the node has been a candidate since it started.",

@@ -26,8 +26,9 @@ from huffleraft.core import (
     SnapshotTaken,
     StorageFailed,
 )
+from huffleraft.core.lost_entries import LOST_ENTRIES
 from huffleraft.driver import Driver
-from huffleraft.errors import Halted, HuffleraftError, MemberRemoved
+from huffleraft.errors import EntriesLost, Halted, HuffleraftError, MemberRemoved
 from huffleraft.ports import Snapshots, Storage
 from huffleraft.runtime.applier import Applier
 from huffleraft.runtime.clock import Alarm
@@ -147,7 +148,7 @@ class MainLoop:
         self._take_snapshot()
         self._write_and_apply()
         if self._driver.halted is not None:
-            return broken or Halted(self._driver.halted)
+            return broken or _error_for_halt(context.server.id, self._driver.halted)
         if context.server.id in context.machine.former_members:
             return MemberRemoved(context.server.id)
         if self.exit_error is not None:
@@ -254,6 +255,11 @@ class MainLoop:
             applied=context.machine.last_applied,
             bytes_applied=self.applier.bytes_applied,
             included=included,
-            sending=self.transfers.sending,
         ):
             self.writer.want_flush()
+
+
+def _error_for_halt(node_id: NodeId, reason: str) -> HuffleraftError:
+    if LOST_ENTRIES in reason:
+        return EntriesLost(node_id, reason.partition(";")[0])  # the error has its own advice
+    return Halted(reason)

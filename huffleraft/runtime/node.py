@@ -161,6 +161,11 @@ class Node:
         return self._loop.applier.installs
 
     @property
+    def obstacles(self) -> Mapping[NodeId, str]:
+        """For each follower that this leader cannot bring up to date, the reason and the remedy."""
+        return self._loop.transfers.obstacles
+
+    @property
     def findings(self) -> Findings:
         """The results of comparing the members' state hashes."""
         return self._context.findings
@@ -263,7 +268,7 @@ class Node:
     async def run(self, *, task_status: TaskStatus[None] = anyio.TASK_STATUS_IGNORED) -> None:
         """Run the node until `stop` is called, the node halts, or it is removed from the cluster.
 
-        Raises StorageFailed, Halted, MemberRemoved, or the error that was passed to `end_because`.
+        Raises StorageFailed, Halted, EntriesLost, MemberRemoved, or the argument of `end_because`.
         Every pending request has been answered by the time this method exits.
         """
         loop = self._loop

@@ -61,6 +61,8 @@ class Facts:
     """The number of incoming TLS handshakes that have failed since the node started."""
     diverged: tuple[NodeId, ...] = ()
     """The members whose state was found to differ from that of the others."""
+    cannot_catch_up: tuple[NodeId, ...] = ()
+    """The members that this leader cannot bring up to date."""
     state_checks: int = 0
     """How many times, since startup, this node has compared its whole state with a peer's."""
     disk_bytes: Mapping[str, int]

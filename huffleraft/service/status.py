@@ -6,6 +6,7 @@ other.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any, Final, TypeAlias
 
@@ -58,7 +59,7 @@ async def build_status(
         term=server.current_term,
         leader=server.leader,
         lease_held=_holds_a_lease(server.role),
-        progress=_progress(server.role),
+        progress=_progress(server.role, opened.node.obstacles),
         commit_index=server.commit_index,
         last_applied=server.last_applied,
         first_index=server.log.first_index,
@@ -107,13 +108,15 @@ def _holds_a_lease(role: Role) -> bool:
     return isinstance(role, Leader) and role.lease is not None and role.lease.held
 
 
-def _progress(role: Role) -> dict[str, wire.Progress]:
+def _progress(role: Role, obstacles: Mapping[str, str]) -> dict[str, wire.Progress]:
     """Return the leader's replication progress for each peer.
 
     The result is empty if this node is not the leader.
     """
     return {
-        peer: wire.Progress(one.match_index, one.is_heard, isinstance(one.mode, Installing))
+        peer: wire.Progress(
+            one.match_index, one.is_heard, isinstance(one.mode, Installing), obstacles.get(peer, "")
+        )
         for peer, one in (role.progress if isinstance(role, Leader) else ())
     }
 
@@ -167,6 +170,7 @@ def collect_facts(opened: OpenedNode) -> Facts:
         certificate_expires=opened.credentials.contexts.expires if opened.credentials else None,
         failed_handshakes=opened.credentials.failed_handshakes if opened.credentials else 0,
         diverged=node.findings.diverged,
+        cannot_catch_up=tuple(node.obstacles),
         state_checks=node.findings.passes,
         disk_bytes=_file_sizes(opened),
         disk_full=node.disk_full is not None,

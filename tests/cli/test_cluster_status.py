@@ -15,7 +15,7 @@ from huffleraft.cli.cluster import status as cluster_status
 from huffleraft.cli.cluster.replies import Reply
 from huffleraft.cli.cluster.status import Cluster
 from huffleraft.cli.common.output import Output
-from huffleraft.wire import Configuration, StateCheck, Status
+from huffleraft.wire import Configuration, Progress, StateCheck, Status
 from tests.cli.nodes import FAST, alone, ask, founded, three_with_one_leader
 from tests.cli.processes import Running, run_for_text
 
@@ -154,6 +154,13 @@ def test_full_disks_are_named_and_fail_the_status_if_they_stop_writes(
     assert cluster.serves == serves
     assert f"the disk of {full[:2]}" in cluster.verdict
     assert [row["why"] for row in cluster.document()["members"]] == list(notes.values())
+
+
+def test_a_member_that_cannot_catch_up_is_shown_with_the_reason_that_the_leader_gives() -> None:
+    progress = {"n2": Progress(3, True, False), "n3": Progress(0, True, True, "it is outrun")}
+    followers = [said(one, "follower", 3) for one in progress]
+    cluster = Cluster([said("n1", "leader", 3, progress=progress), *followers])
+    assert [row["why"] for row in cluster.document()["members"]] == [None, None, "it is outrun"]
 
 
 JOINT = Configuration(

@@ -49,6 +49,7 @@ UNWORKABLE = [
     (["--heartbeat-ms", "700"], "the heartbeat (0.7 s) must be shorter"),
     (["--snapshot-entries", "0"], "snapshot_entries is 0; it must be a number above 0"),
     (["--trailing-entries", "-1"], "limit trailing_entries is -1; it must be at least 0"),
+    (["--retained-mib", "-1"], "limit retained_bytes is -1048576; it must be at least 0"),
     (["--clock-drift", "1"], "clock_drift is 1; expected a fraction below 1"),
     (["--clock-drift", "0"], "clock_drift is 0.0; it must be a number above 0"),
     (["--request-timeout", "nan"], "request_timeout is nan"),

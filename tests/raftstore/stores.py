@@ -285,3 +285,8 @@ async def agreement(cluster: Stores) -> set[str]:
         assert status["hash_index"] == last
         hashes.add(status["hash"])
     return hashes
+
+
+def has_everything(leader: RaftStore, peer: str) -> bool:
+    """Return whether *peer* has acknowledged the whole log of *leader*."""
+    return dict(leader.server.role.progress)[peer].match_index == leader.server.log.last_index

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import shutil
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.errors import FounderDiskGone, NotLeader
+from huffleraft.errors import EntriesLost, FounderDiskGone, NotLeader
 from huffleraft.kv.queries import Found, Missing
 from huffleraft.kv.results import CasMismatch, Changed
 from huffleraft.machine.commands import SessionStamp
-from tests.raftstore.stores import CALM, PATIENCE, SWIFT, stores
+from tests.raftstore.stores import CALM, PATIENCE, SWIFT, has_everything, stores
 
 pytestmark = pytest.mark.anyio
 
@@ -178,6 +179,30 @@ async def test_a_founder_whose_directory_is_gone_does_not_found_again(tmp_path: 
 
         assert (error.value.node_id, error.value.boot) == (lost, 1)
         assert not (tmp_path / lost / "huffleraft.db").exists()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("starts, evidence", [(1, "acknowledged"), (2, "has seen boot 3")])
+async def test_a_node_on_an_old_copy_of_its_directory_stops_and_stays_stopped(
+    tmp_path: Path, starts: int, evidence: str
+) -> None:
+    async with stores(tmp_path, settings=CALM) as cluster:
+        name, copy = (await cluster.followers())[0].node_id, tmp_path / "copy"
+        await cluster.close(name)
+        shutil.copytree(tmp_path / name, copy)
+        for number in range(starts):
+            store = await cluster.open(name)
+            await store.set("key", b"%d" % number)
+            leader = await cluster.leader()
+            await cluster.until(partial(has_everything, leader, name))
+            await cluster.close(name)
+
+        for expected in (evidence, "an earlier start found that"):
+            with pytest.raises(EntriesLost, match=f"{expected}.*cluster remove {name}"):
+                async with RaftStore.open(copy, listen=cluster.bootstrap[name], settings=CALM):
+                    await anyio.sleep_forever()
+
+        assert await value_on(await cluster.open(name), "key") == b"%d" % (starts - 1)
 
 
 async def test_nothing_is_left_of_a_cancelled_operation(root: Path | None) -> None:

@@ -12,6 +12,7 @@ from dataclasses import replace
 import anyio
 import pytest
 
+from huffleraft import RaftStore
 from huffleraft.codec.peer_messages import (
     PeerMessage,
     SnapshotAsk,
@@ -34,14 +35,14 @@ from tests.raftstore.lagging import (
     hold_chunks,
     lagging_cluster,
 )
-from tests.raftstore.stores import PATIENCE, until_applied, write_keys
+from tests.raftstore.stores import PATIENCE, has_everything, until_applied, write_keys
 
 pytestmark = pytest.mark.anyio
 
 LATE = replace(SMALL, link_dead=PATIENCE)
 """So that silence alone ends nothing."""
 FOUR_TIMES = 4 * SMALL.snapshot_entries
-"""Entries after which a snapshot is taken although one is being sent."""
+FORGETFUL = replace(LATE, limits=replace(LATE.limits, retained_bytes=50 * VALUE_BYTES))
 
 
 @pytest.mark.long
@@ -160,7 +161,7 @@ async def test_two_peers_receive_one_copy_at_once() -> None:
 
 
 @pytest.mark.long
-async def test_writes_go_on_while_a_snapshot_is_sent() -> None:
+async def test_a_transfer_outlasts_the_snapshots_that_are_taken_meanwhile() -> None:
     async with lagging_cluster(settings=STEADY) as lagging:
         held: list[SnapshotWanted] = []
         holding = True
@@ -178,16 +179,50 @@ async def test_writes_go_on_while_a_snapshot_is_sent() -> None:
         await reached.wait()
         leader = lagging.cluster.running[lagging.leader]
         taken = leader.server.snapshot
-        await write_keys(leader, 150, first=KEYS)
+        await write_keys(leader, 2 * FOUR_TIMES, first=KEYS)
         assert lagging.ends == []
-        assert leader.server.snapshot is taken, "a snapshot now would leave the peer behind it"
+        assert leader.server.snapshot.last_included_index > taken.last_included_index + FOUR_TIMES
         holding = False
         await lagging.caught_up()
+
+        assert lagging.ends == [True]
+        await leader.set("last", b"")
+        await lagging.orders.until(lambda: has_everything(leader, lagging.down[0]))
+        await leader._node.take_snapshot()
+        assert len(leader.server.log) <= STEADY.limits.trailing_entries
+
+
+async def _problem(leader: RaftStore, peer: str) -> str:
+    return (await leader.status())["progress"][peer]["problem"]
+
+
+@pytest.mark.long
+async def test_the_leader_reports_a_peer_that_the_writes_outrun_until_it_has_caught_up(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with lagging_cluster(settings=FORGETFUL) as lagging:
+        leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
+        reached = hold_chunks(lagging, slow)
+        await lagging.cluster.open(slow)
+        await reached.wait()
+        assert await _problem(leader, slow) == ""
+        await write_keys(leader, FOUR_TIMES, size=VALUE_BYTES)
+
+        problem = await _problem(leader, slow)
+        assert problem.startswith(f"{slow} cannot catch up")
+        assert "--retained-mib" in problem
+        assert [r.levelname for r in caplog.records if r.message == problem] == ["WARNING"]
+        assert leader.local_api.facts().cannot_catch_up == (slow,)
+        assert len(leader.server.log) < 2 * SMALL.snapshot_entries + 50
+        deliver_chunks(lagging)
+        await lagging.caught_up()
+        await lagging.orders.until(lambda: not leader.local_api.facts().cannot_catch_up)
+        assert await _problem(leader, slow) == ""
 
 
 @pytest.mark.long
 async def test_a_newer_snapshot_takes_the_place_of_a_slow_one_and_delays_nobody() -> None:
-    async with lagging_cluster(count=5, down=2, settings=LATE) as lagging:
+    async with lagging_cluster(count=5, down=2, settings=FORGETFUL) as lagging:
         slow, swift = lagging.down
         reached = hold_chunks(lagging, slow)
         await lagging.cluster.open(slow)
@@ -253,7 +288,7 @@ async def test_an_isolated_leader_ends_its_streams_and_another_goes_on() -> None
         await until_applied(receiver, KEYS)
         former = lagging.cluster.running[deposed]
         await lagging.orders.until(lambda: not isinstance(former.server.role, Leader))
-        await lagging.orders.until(lambda: not former._node._loop.transfers.sending)
+        await lagging.orders.until(lambda: not former.server.streams)
         lagging.hub.heal()
         await lagging.orders.until(lambda: former.server.leader not in {None, deposed})
 
@@ -282,8 +317,11 @@ async def test_a_full_disk_ends_the_stream_with_one_line_and_leaves_nothing(
         assert disk.staged is None
         await lagging.orders.until(lambda: len(lagging.ends) == 2)
         assert disk.staged is None
+        leader = lagging.cluster.running[lagging.leader]
+        assert "does not fit on its disk" in await _problem(leader, lagging.down[0])
         disk.full = False
         await lagging.caught_up()
+        assert await _problem(leader, lagging.down[0]) == ""
 
         assert lagging.ends == [False, False, True]
         lines = [r.message for r in caplog.records if "no snapshot can be received" in r.message]

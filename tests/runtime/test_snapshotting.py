@@ -11,12 +11,8 @@ from tests.runtime.parts import founders
 SETTINGS = NodeSettings(snapshot_entries=100, snapshot_bytes=5_000)
 
 
-def asks(
-    plan: SnapshotSchedule, applied: int, *, size: int = 0, included: int = 0, sending: bool = False
-) -> bool:
-    return plan.asks_for_flush(
-        applied=applied, bytes_applied=size, included=included, sending=sending
-    )
+def asks(plan: SnapshotSchedule, applied: int, *, size: int = 0, included: int = 0) -> bool:
+    return plan.asks_for_flush(applied=applied, bytes_applied=size, included=included)
 
 
 def test_it_is_due_after_so_many_entries_and_asked_for_once() -> None:
@@ -42,12 +38,6 @@ def test_only_what_is_flushed_is_reported_and_all_of_it() -> None:
     assert plan.taken(99) is None
     assert plan.taken(120) == 120
     assert plan.taken(120) is None
-
-
-def test_it_waits_longer_while_one_is_sent_but_not_for_ever() -> None:
-    plan = SnapshotSchedule(SETTINGS)
-    assert not asks(plan, 399, size=19_999, sending=True)
-    assert asks(plan, 400, sending=True)
 
 
 def test_nothing_is_due_where_nothing_was_applied_since_the_last() -> None:

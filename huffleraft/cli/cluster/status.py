@@ -160,6 +160,9 @@ class Cluster:
         notes = [status.disk_full] if status is not None and status.disk_full else []
         if row["id"] in self.diverged:
             notes.append("its state differs from that of other members")
+        progress = self._leader.progress.get(str(row["id"])) if self._leader is not None else None
+        if progress is not None and progress.problem:
+            notes.append(progress.problem)
         return {**row, "why": "; ".join(notes) or None}
 
     def _standing(self, reply: Reply) -> str | None:

@@ -122,6 +122,14 @@ class ServeOptions:
     forward: node_options.ForwardOption = False
     snapshot_entries: node_options.SnapshotEntriesOption = 30_000
     trailing_entries: node_options.TrailingEntriesOption = 1_000
+    retained_mib: Annotated[
+        int,
+        typer.Option(
+            metavar="N",
+            help="Keep up to N MiB of log entries, in memory and on disk, for a follower that "
+            "catches up from a snapshot while writes continue.",
+        ),
+    ] = 256
     verify_interval: Annotated[
         float,
         typer.Option(

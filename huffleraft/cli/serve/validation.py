@@ -49,7 +49,9 @@ def build_settings(options: ServeOptions) -> NodeSettings:
             forward=options.forward,
             snapshot_entries=options.snapshot_entries,
             verify_interval=options.verify_interval or None,
-            limits=Limits(trailing_entries=options.trailing_entries),
+            limits=Limits(
+                trailing_entries=options.trailing_entries, retained_bytes=options.retained_mib << 20
+            ),
         )
     except ValueError as error:
         raise ConfigurationInvalid(str(error)) from None

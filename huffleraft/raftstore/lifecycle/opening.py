@@ -42,6 +42,7 @@ from huffleraft.raftstore.lifecycle.bootstrap import (
 from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
 from huffleraft.raftstore.lifecycle.joining import find_cluster
 from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, record_start
+from huffleraft.raftstore.lifecycle.lost_entries import check_unmarked
 from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.runtime.memory_network import MemoryHub, MemoryNetwork
 from huffleraft.runtime.node import Node
@@ -123,6 +124,8 @@ async def open_node(
         check_encrypted(listen, credentials)
         rules = Access(access)
     node_id = choose_node_id(known, node_id, bootstrap)
+    if isinstance(disk, Path):
+        check_unmarked(disk, node_id)
     for address in (*join, *([advertise] if advertise is not None else [])):
         check_advertised(address)
     if known is None and bootstrap is not None and len(bootstrap) > 1 and listens:
@@ -294,6 +297,8 @@ async def _assemble_node(
         raise ConfigurationInvalid(f"the data directory is inconsistent: {error}") from error
     # Stop the node as soon as the storage fails, rather than at its next write.
     store.on_failure = node.end_because
+    if isinstance(network, PeerNetwork):
+        network.on_failure = node.end_because
     return OpenedNode(
         node=node,
         settings=settings,

@@ -13,12 +13,13 @@ from contextlib import asynccontextmanager
 import anyio
 from anyio.abc import SocketListener, TaskGroup, TaskStatus
 
-from huffleraft.errors import HuffleraftError, MemberRefused, MemberRemoved
+from huffleraft.errors import EntriesLost, HuffleraftError, MemberRefused, MemberRemoved
 from huffleraft.http.access import Access
 from huffleraft.http.server.listener import Listener
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.raftstore.lifecycle.joining import Joining
 from huffleraft.raftstore.lifecycle.lease_expiry import expire_leases
+from huffleraft.raftstore.lifecycle.lost_entries import mark_directory
 from huffleraft.runtime.node import Node
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.service import Service
@@ -43,8 +44,8 @@ async def running(
     stops. The context manager yields a function that closes the node early.
 
     If the block raises an exception, that exception propagates. Otherwise, if the node stopped on
-    its own, leaving the block raises the node's error: StorageFailed, Halted, MemberRemoved or
-    MemberRefused.
+    its own, leaving the block raises the node's error: StorageFailed, Halted, EntriesLost,
+    MemberRemoved or MemberRefused.
     """
     raised: BaseException | None = None
     listener = None
@@ -146,7 +147,9 @@ async def _run_node(
 ) -> None:
     try:
         await opened.node.run(task_status=task_status)
-    except HuffleraftError:
+    except HuffleraftError as error:
+        if isinstance(error, EntriesLost) and opened.data_dir is not None:
+            mark_directory(opened.data_dir, error)
         # The error is kept in `Node.failure`. Give clients a moment to receive the node's last
         # responses, then cancel everything else.
         if listener is not None:

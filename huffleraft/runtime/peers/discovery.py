@@ -8,7 +8,13 @@ from collections.abc import Callable, Collection, Mapping
 import anyio
 
 from huffleraft.core.types import NodeId
-from huffleraft.errors import FounderDiskGone, HandshakeRefused, MemberRemoved, MemberUnreachable
+from huffleraft.errors import (
+    EntriesLost,
+    FounderDiskGone,
+    HandshakeRefused,
+    MemberRemoved,
+    MemberUnreachable,
+)
 from huffleraft.runtime.peers.dialling import identify
 from huffleraft.runtime.peers.handshake import INQUIRY_BOOT, Member, Welcome
 
@@ -50,7 +56,7 @@ async def find_members(
 
     Each probe times out after *timeout* seconds. If two nodes claim the same id, the one with the
     higher boot number (restart count) wins. Raises MemberRemoved if *me* has been removed from the
-    cluster.
+    cluster, and EntriesLost if a member has seen a later boot of *me*.
     """
 
     def refused(address: str, refusal: HandshakeRefused) -> None:
@@ -58,6 +64,10 @@ async def find_members(
 
     callees = dict.fromkeys(places)
     answers = await _identify_all(me, callees, timeout, refused)
+    for there in answers.values():
+        if there.known_boot > me.boot:
+            seen = f"{there.node_id} has seen boot {there.known_boot}"
+            raise EntriesLost(me.node_id, f"this is boot {me.boot}, but {seen}")
     by_boot = sorted(answers.items(), key=lambda one: (one[1].boot, one[0]))
     return {there.node_id: address for address, there in by_boot}
 

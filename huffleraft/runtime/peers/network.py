@@ -10,7 +10,7 @@ listener examines the first bytes of each connection, and passes peer connection
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
@@ -18,7 +18,7 @@ from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
 from huffleraft.codec.levels import OLDEST
 from huffleraft.codec.peer_messages import PeerMessage
 from huffleraft.core.types import NodeId
-from huffleraft.errors import FrameInvalid, MemberRemoved
+from huffleraft.errors import EntriesLost, FrameInvalid, MemberRemoved
 from huffleraft.ports import Clock, Dice, Inbox
 from huffleraft.runtime.peers.dialling import LOST, prepare, read_opening
 from huffleraft.runtime.peers.discovery import find_members
@@ -84,6 +84,8 @@ class PeerNetwork:
         self._complaints: dict[str, None] = {}
         self._inbox: Inbox | None = None
         self._tasks: TaskGroup | None = None
+        self.on_failure: Callable[[EntriesLost], None] = lambda _: None
+        """Called if a peer's answer shows that this node's data directory is out of date."""
         self.sent = 0
         """The number of messages queued for sending since the node started."""
         self.dropped = 0
@@ -208,6 +210,9 @@ class PeerNetwork:
                 found = await find_members(self._me, places, timeout, self._log_once)
             except MemberRemoved:
                 self._told_to_leave()
+                return
+            except EntriesLost as error:
+                self.on_failure(error)
                 return
             self._found |= {peer: found[peer] for peer in missing & found.keys()}
             self._relink()

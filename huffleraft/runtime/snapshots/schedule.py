@@ -6,10 +6,6 @@ have been *flushed*. After a crash, the later entries can be recovered only from
 
 The node counts the entries and the command bytes that it has applied since it last took or
 installed a snapshot. It takes a new snapshot when either count reaches its threshold.
-
-While the node is sending a snapshot to a follower, both thresholds are multiplied by
-`_FACTOR_WHILE_SENDING`. The follower will need the entries after that snapshot. If a new snapshot
-caused them to be compacted away, the follower would need yet another transfer.
 """
 
 from __future__ import annotations
@@ -20,9 +16,6 @@ from huffleraft.core.types import LogIndex
 from huffleraft.driver.timers import NEVER
 from huffleraft.ports import DurableStateMachine
 from huffleraft.settings import NodeSettings
-
-_FACTOR_WHILE_SENDING = 4
-"""The factor by which the snapshot thresholds are raised while a snapshot is being sent."""
 
 
 def initial_bytes(server: Server, applied: LogIndex) -> int:
@@ -51,18 +44,14 @@ class SnapshotSchedule:
         self._bytes_before = -gathered
         self._wanted: tuple[LogIndex, int] | None = None
 
-    def asks_for_flush(
-        self, *, applied: LogIndex, bytes_applied: int, included: LogIndex, sending: bool
-    ) -> bool:
+    def asks_for_flush(self, *, applied: LogIndex, bytes_applied: int, included: LogIndex) -> bool:
         """Return whether to flush because a snapshot is due. Return True only once per snapshot.
 
         *included* is the last index of the previous snapshot. *bytes_applied* is the total size of
         the commands applied since the node started.
         """
-        factor = _FACTOR_WHILE_SENDING if sending else 1
         due = (
-            applied - included >= factor * self._entries
-            or bytes_applied - self._bytes_before >= factor * self._bytes
+            applied - included >= self._entries or bytes_applied - self._bytes_before >= self._bytes
         )
         if self._wanted is not None or applied <= included or not due:
             return False

@@ -19,11 +19,14 @@ from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
 from huffleraft.runtime.snapshots.copies import Copies, KeptCopy
+from huffleraft.runtime.snapshots.obstacles import Obstacles
 from huffleraft.runtime.wakeup import Wakeup
 
 _log = logging.getLogger("huffleraft.node")
 
-WINDOW_BYTES: Final = 4 * CHUNK_BYTES
+_CHUNKS_IN_WINDOW: Final = 4
+
+WINDOW_BYTES: Final = _CHUNKS_IN_WINDOW * CHUNK_BYTES
 """The maximum number of snapshot bytes in flight to one peer."""
 
 BUDGET_BYTES: Final = 2 * WINDOW_BYTES
@@ -65,6 +68,8 @@ class OutgoingSnapshot:
         """The last index in the offered snapshot, or None before the offer is made."""
         self.in_flight = 0
         """The number of bytes that have been sent but not yet acknowledged."""
+        self.window = CHUNK_BYTES
+        """The most bytes to have in flight. It grows only while acknowledgements come quickly."""
         self.scope = anyio.CancelScope()
         self._answer: SnapshotWanted | None = None
         self._wakeup = Wakeup()
@@ -98,16 +103,10 @@ class SnapshotSender:
         self._report = report
         self._last_number = context.server.boot << _BOOT_BITS
         self._streams: dict[NodeId, OutgoingSnapshot] = {}
-        self._troubled: set[NodeId] = set()  # peers whose failed transfer was already logged
-        self._denied: set[NodeId] = set()  # peers whose withheld snapshot was already logged
+        self.obstacles = Obstacles(context)
         self._tasks: TaskGroup | None = None
         self.failure: HuffleraftError | None = None
         """The storage error that forces the node to halt, or None."""
-
-    @property
-    def busy(self) -> bool:
-        """Whether a snapshot is being sent to any peer."""
-        return bool(self._streams)
 
     def start(self, tasks: TaskGroup) -> None:
         """Set the task group in which the snapshot streams will run."""
@@ -146,6 +145,7 @@ class SnapshotSender:
             is_withheld = stream.included is not None and self._withholds_state()
             if is_withheld or not _should_continue(stream, self._context.server):
                 self._end(stream, ok=False)
+        self.obstacles.after_iteration()
 
     def _withholds_state(self) -> bool:
         return self._context.findings.suspects(self._context.server.id)
@@ -184,20 +184,15 @@ class SnapshotSender:
         if await self._request(stream, SnapshotAsk(stream.number)) is None:
             return False
         if self._withholds_state():
-            if stream.peer not in self._denied:
-                self._denied.add(stream.peer)
-                _log.error(
-                    "%s needs a snapshot, but gets none while this node's state differs from that "
-                    "of other members",
-                    stream.peer,
-                )
+            self.obstacles.withheld(stream.peer)
             await anyio.sleep(self._settings.election_max)
             return False
-        self._denied.clear()
         async with self._copies.borrowed() as kept:
             standing = await self._offer(stream, kept) if kept is not None else Standing.NO_ROOM
-            if kept is not None and standing is Standing.DAMAGED:
-                self._copies.discard(kept)
+            if kept is not None:
+                self.obstacles.transfer_ended(stream.peer, standing)
+                if standing is Standing.DAMAGED:
+                    self._copies.discard(kept)
         if standing in (Standing.NO_ROOM, Standing.DAMAGED):
             await anyio.sleep(self._settings.election_max)  # an immediate retry would fail too
         return standing is Standing.DONE
@@ -208,6 +203,7 @@ class SnapshotSender:
         Return the result of the transfer, or None on timeout.
         """
         stream.included = kept.snapshot.last_included_index
+        self.obstacles.transfer_began(stream.peer, stream.included)
         install = replace(stream.request, snapshot=kept.snapshot)
         offer = SnapshotOffer(stream.number, install, kept.copy.size, kept.copy.digest)
         answer = await self._request(stream, offer)
@@ -216,7 +212,8 @@ class SnapshotSender:
         if answer.standing is not Standing.MORE:
             return answer.standing
         begun = self._context.clock.now()
-        level = logging.DEBUG if stream.peer in self._troubled else logging.INFO
+        # A failure that was logged as a warning will probably recur, so keep the retries quiet.
+        level = logging.DEBUG if stream.peer in self.obstacles.current() else logging.INFO
         _log.log(
             level,
             "sending %s the snapshot up to index %d: %d bytes, starting at offset %d",
@@ -227,15 +224,11 @@ class SnapshotSender:
             standing = await self._send_chunks(stream, offer, kept, answer)
             how = _RESULTS[standing]
             if standing is Standing.DONE:
-                self._troubled.discard(stream.peer)
                 level = logging.INFO
             return standing
         finally:
             seconds = self._context.clock.now() - begun
             _log.log(level, "the snapshot to %s %s after %.2f s", stream.peer, how, seconds)
-            if how in (_RESULTS[Standing.DAMAGED], _RESULTS[Standing.NO_ROOM]):
-                # The failure will probably recur, so log the retries only at DEBUG level.
-                self._troubled.add(stream.peer)
 
     async def _request(
         self, stream: OutgoingSnapshot, message: SnapshotAsk | SnapshotOffer
@@ -253,8 +246,13 @@ class SnapshotSender:
     async def _send_chunks(
         self, stream: OutgoingSnapshot, offer: SnapshotOffer, kept: KeptCopy, answer: SnapshotWanted
     ) -> Standing | None:
-        """Send chunks as the peer acknowledges them. Return the result, or None on timeout."""
-        pause, silence = self._pause, self._settings.link_dead
+        """Send chunks as the peer acknowledges them. Return the result, or None on timeout.
+
+        A chunk that is not acknowledged in time is sent again. On a slow link it was not lost, and
+        the repetition only delays the next chunk. So the timeout doubles with each repetition, and
+        afterwards follows the time that a chunk takes.
+        """
+        timeout, silence, is_repeating = self._pause, self._settings.link_dead, False
         wanted, stream.in_flight = answer.offset, 0
         heard = moved = self._context.clock.now()
         while answer.standing is Standing.MORE:
@@ -265,23 +263,31 @@ class SnapshotSender:
                 ):
                     break
                 stream.in_flight += len(data)
-            response = await stream.answer(pause)
+            response = await stream.answer(self._pause)
             now = self._context.clock.now()
             if response is not None:
                 answer, heard = response, now
                 if response.offset != wanted:
                     stream.in_flight = max(0, wanted + stream.in_flight - response.offset)
-                    wanted, moved = response.offset, now
+                    took, wanted, moved = now - moved, response.offset, now
+                    is_quick = took < self._pause / _CHUNKS_IN_WINDOW and not is_repeating
+                    stream.window = (
+                        min(2 * stream.window, WINDOW_BYTES) if is_quick else CHUNK_BYTES
+                    )
+                    if not is_repeating:
+                        timeout = max(self._pause, 3 * took)
+                    is_repeating = False
             elif now - heard >= silence:
                 return None
-            if now - moved >= pause:
+            if now - moved >= min(timeout, silence / 2):
                 self._context.network.send(stream.peer, offer)
                 stream.in_flight, moved = 0, now
+                timeout, is_repeating = 2 * timeout, True
         return answer.standing
 
     def _may_send(self, stream: OutgoingSnapshot) -> bool:
         """Return whether the send window has room for a chunk. An empty window always has room."""
-        share = min(WINDOW_BYTES, BUDGET_BYTES // max(1, len(self._streams)))
+        share = min(stream.window, BUDGET_BYTES // max(1, len(self._streams)))
         return stream.in_flight == 0 or stream.in_flight + CHUNK_BYTES <= share
 
 
@@ -293,7 +299,8 @@ def _should_continue(stream: OutgoingSnapshot, server: Server) -> bool:
     - *server* is still the leader in the stream's term.
     - The peer is still a member.
     - The log still has the entries after the offered snapshot. Without them, the peer would
-      immediately need another snapshot.
+      immediately need another snapshot. The core keeps them, up to `Limits.retained_bytes`, however
+      many snapshots are taken meanwhile.
     """
     return (
         isinstance(server.role, Leader)

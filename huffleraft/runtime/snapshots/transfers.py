@@ -12,8 +12,9 @@ Guarantees:
 - A node's disk holds at most two copies: one that it is receiving, and one that it is sending. All
   streams from the node send the same copy.
 - At most `WINDOW_BYTES` of a copy are in flight to a peer. This bounds the memory used at both
-  ends. It also bounds the delay of a heartbeat on the same connection. All streams together share
-  `BUDGET_BYTES`, so log replication continues even if many peers are catching up.
+  ends. On a slow link only one chunk is in flight, because heartbeats wait behind the chunks. All
+  streams together share `BUDGET_BYTES`, so log replication continues even if many peers are
+  catching up.
 - A node whose state is known to have diverged sends no copy, and its peers accept none from it.
 
 Messages, in order:
@@ -34,12 +35,13 @@ Timeouts and failures at the sender:
 
 - If there is no progress for `min(election_max, link_dead / 4)` seconds, the sender repeats its
   ``Ask`` or ``Offer``. It then resumes from the offset in the response. The protocol therefore
-  tolerates the loss of any frame.
+  tolerates the loss of any frame. It waits longer for a chunk if the link has proved to be slow.
 - The sender gives up (`ok` is false) after `link_dead` seconds without a response.
 - The sender gives up immediately in these cases: the connection is lost, the sender is no longer
   the leader in the request's term, or the peer is no longer a member.
-- The sender also gives up if the entries after the copy have been compacted away, because the peer
-  would need another snapshot right after this one.
+- A newer snapshot does not end a stream, because the core keeps the entries after the copy. If they
+  outgrow `Limits.retained_bytes` and are dropped, the sender gives up, because the peer would need
+  another snapshot right after this one. `obstacles` reports that.
 - If either disk is full or the copy arrives damaged, the sender waits for an election timeout and
   then gives up. The core retries at a later heartbeat. If the new stream sends the same copy, it
   resumes where the failed one stopped.
@@ -112,9 +114,9 @@ class Transfers:
         self._receiver = SnapshotReceiver(context, snapshots)
 
     @property
-    def sending(self) -> bool:
-        """Whether a snapshot is being sent to any peer."""
-        return self._sender.busy
+    def obstacles(self) -> dict[NodeId, str]:
+        """For each follower that cannot catch up, a sentence with the reason and the remedy."""
+        return self._sender.obstacles.current()
 
     @property
     def failure(self) -> HuffleraftError | None:

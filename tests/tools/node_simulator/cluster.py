@@ -212,6 +212,8 @@ class NodeCluster:
             count_step(self._settings, old, event, new, effects)
             if (store := self.nodes[new.id].store) is not None:
                 check_deadlines(store, self.records.nodes[new.id].awake_since)
+            if isinstance(event, SnapshotTaken) and new.snapshot is not old.snapshot:
+                _check_compaction(new, event.index)
             if isinstance(event, SnapshotTaken) and store is not None:
                 flushed = store._opened.machine.flushed_index
                 require(event.index <= flushed, "SnapshotIsFlushed", "{} {}", event, flushed)
@@ -283,6 +285,14 @@ class NodeCluster:
         servers = [one.server for one in self.records.nodes.values() if one.server is not None]
         leaders = [server for server in servers if isinstance(server.role, Leader)]
         return max(leaders, key=lambda server: server.current_term).id if leaders else None
+
+
+def _check_compaction(server: Server, index: int) -> None:
+    """Check that what a snapshot up to *index* has left in the log is within the limits."""
+    log, limits = server.log, server.limits
+    kept = log.between(log.first_index, index - int(limits.trailing_entries))
+    size = sum(entry.size + 128 for entry in kept)
+    require(size <= int(limits.retained_bytes), "LogIsBounded", "{} keeps {}", server.id, size)
 
 
 def _is_rare(effect: Effect) -> bool:

@@ -46,6 +46,7 @@ SETTINGS = {
         "command_bytes": (750,),
         "trailing_entries": (0, 4, 4),
         "trailing_bytes": (100, 100, 1_000),
+        "retained_bytes": (0, 1_000, 64 << 10),
     },
     Bounds: {
         "dirty_rows": (6, 24, 500),
@@ -63,7 +64,7 @@ NOT_SIMULATED = {
     "frames_waiting": "TCP links only",
     "frame_bytes_waiting": "TCP links only",
     "newcomers_heard": "TCP links only",
-    "promotion_lag": "the members never change here; see tests/tools/core_simulator",
+    "promotion_lag": "the members change only in `progress_run`",
 }
 
 

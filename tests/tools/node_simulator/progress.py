@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import atexit
 import json
+import os
 import subprocess
 import sys
 from functools import cache, partial
@@ -24,6 +25,7 @@ SITUATIONS = (
     "move",
     "slow disk",
     "full disk",
+    "member outrun by the writes",
 )
 
 
@@ -52,6 +54,7 @@ def _child(bug: str) -> subprocess.Popen[str]:
         stdout=subprocess.PIPE,
         text=True,
         cwd=Path(__file__).parents[3],
+        env={**os.environ, "PYTHONHASHSEED": "0"},  # nodes dial in the order of a set of addresses
     )
     atexit.register(child.communicate)
     return child

@@ -7,6 +7,7 @@ applied what was committed when the round began.
 
 The leader is required to serve, and so is each member that runs, has a working disk, and has a
 working link to the leader. If the leader is one of the healed nodes, that includes all of them.
+In the runs that retain `TOO_LITTLE`, a member is excused if the leader reports why it is behind.
 """
 
 from __future__ import annotations
@@ -46,6 +47,10 @@ REQUEST_SECONDS = 2.4
 BANDWIDTHS = (4_000, 4_000, 8_000, 100_000)
 """Bytes a second on each link. Writes and heartbeats take about 1,500, and a snapshot 12,000."""
 WRITES_A_SECOND = 8
+TOO_LITTLE = (0, 1_000, 4_000)
+"""Values of `retained_bytes` that may not cover one transfer. The writes take 1,200 a second."""
+ENOUGH = (64 << 10, 1 << 20)
+"""Values that cover all the writes of a run."""
 
 
 def run(seed: int, clock: Clock) -> Progressed:
@@ -66,6 +71,7 @@ def _settings(chance: Random) -> NodeSettings:
         catch_up_bytes=600,
         trailing_entries=chance.choice([0, 2]),
         promotion_lag=chance.choice([4, 1_000]),
+        retained_bytes=chance.choice(TOO_LITTLE if chance.random() < 0.3 else ENOUGH),
     )
     return NodeSettings(
         heartbeat=0.2,
@@ -98,7 +104,7 @@ async def _run(folder: Path, chance: Random) -> Progressed:
         situations = set(_situations(cluster))
         background.append(tasks.create_task(healing.go_on()))
         background.append(tasks.create_task(_note_transfers(cluster, situations)))
-        await _require_progress(cluster, healing)
+        await _require_progress(cluster, healing, situations)
         for task in background:
             task.cancel()
     seconds = round(cluster.loop.now - healing.since, 1)
@@ -175,11 +181,16 @@ async def _note_transfers(cluster: ChangingCluster, situations: set[str]) -> Non
     situations.add("snapshot transfer")
 
 
-async def _require_progress(cluster: ChangingCluster, healing: Healing) -> None:
+async def _require_progress(
+    cluster: ChangingCluster, healing: Healing, situations: set[str]
+) -> None:
     passed, problem = 0, "the rounds took too long"
     for number in itertools.count():
         since, pause = healing.since, asyncio.create_task(asyncio.sleep(ROUND_SECONDS))
         found = await _round(cluster, healing, number)
+        if excused := found.keys() & _reported(cluster):
+            situations.add("member outrun by the writes")
+        found = "; ".join(why for name, why in found.items() if name not in excused)
         await pause
         passed = 0 if found or healing.since != since else passed + 1
         problem = found or problem
@@ -189,11 +200,11 @@ async def _require_progress(cluster: ChangingCluster, healing: Healing) -> None:
             return
 
 
-async def _round(cluster: ChangingCluster, healing: Healing, number: int) -> str:
-    """Return what is wrong, or an empty string if every required member serves."""
+async def _round(cluster: ChangingCluster, healing: Healing, number: int) -> dict[str, str]:
+    """Return what is wrong with each required member that does not serve."""
     leader, committed = cluster.leader(), cluster.committed_at
     if leader is None:
-        return "there is no leader"
+        return {"": "there is no leader"}
 
     async def serve(store: RaftStore) -> int:
         key = f"{store.node_id}/{number}"
@@ -219,4 +230,14 @@ async def _round(cluster: ChangingCluster, healing: Healing, number: int) -> str
             and cluster.hub.works(name, leader)
         )
     ]
-    return "; ".join(filter(None, await asyncio.gather(*map(check, required))))
+    results = await asyncio.gather(*map(check, required))
+    return {name: why for name, why in zip(required, results, strict=True) if why}
+
+
+def _reported(cluster: ChangingCluster) -> set[str]:
+    """Return the members that the leader reports as outrun, if it retains too little."""
+    leader = cluster.leader()
+    store = cluster.nodes[leader].store if leader is not None else None
+    if store is None or store.server.limits.retained_bytes not in TOO_LITTLE:
+        return set()
+    return {name for name, why in store._node.obstacles.items() if "--retained-mib" in why}

@@ -10,6 +10,7 @@ from dataclasses import fields
 import pytest
 
 from tests.tools.node_simulator.limits import NOT_SIMULATED, SETTINGS
+from tests.tools.node_simulator.progress import run_progress
 
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
 
@@ -56,6 +57,10 @@ def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
 
     assert told.returncode == 1
     assert "never reached: kv." in told.stdout
+
+
+def test_a_healed_quorum_makes_progress() -> None:
+    assert run_progress(7), "the run left no fault in place; choose another seed"
 
 
 def test_every_integer_setting_is_listed_as_simulated_or_as_not_simulated() -> None:

@@ -1,7 +1,7 @@
 """Bugs in the runtime: ordering of writes and messages, timers, snapshots and counters."""
 
 from tests.tools.known_bugs.bug import bug, patch
-from tests.tools.known_bugs.checks import control, promise
+from tests.tools.known_bugs.checks import Progress, control, promise
 
 BUGS = (
     bug("N01", "writes queued during a disk write count as durable with it", promise("nodes"),
@@ -110,4 +110,10 @@ BUGS = (
         patch("runtime.clock", "_LONGEST_SLEEP = 1.0", "_LONGEST_SLEEP = 0.01"),
         patch("runtime.clock", "            now = self._clock.now()\n",
               "            self._wakeup.set()\n            now = self._clock.now()\n")),
+    bug("a-newer-snapshot-ends-the-transfer", Progress("nodes", "QuorumMakesProgress", seed=5),
+        patch("runtime.snapshots.sender", "stream.included >= server.log.base.index",
+              "stream.included >= server.disk.snapshot_index")),
+    bug("a-node-does-not-say-that-a-member-is-outrun",
+        Progress("nodes", "QuorumMakesProgress", seed=19),
+        patch("runtime.snapshots.obstacles", "self._outrun.add(peer)", "pass")),
 )  # fmt: skip
