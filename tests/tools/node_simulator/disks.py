@@ -125,6 +125,11 @@ class SimulatedWriter:
 
         self._loop.call_at(self._moment(), act)
 
+    @property
+    def has_jobs(self) -> bool:
+        """Whether a job, or the acknowledgement of one, is still to come."""
+        return self._free > self._loop.time()
+
     async def stop(self) -> None:
         """Cancel the idle-time maintenance. Unlike the real writer, this has no thread to stop."""
         self.on_idle = lambda: False
