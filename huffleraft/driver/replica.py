@@ -28,6 +28,7 @@ from huffleraft.driver.packets import (
     SnapshotChunk,
     decode_packet,
 )
+from huffleraft.driver.signs_of_life import SignsOfLife
 from huffleraft.driver.snapshot_tasks import RestoreSnapshot, SnapshotFailed, SnapshotTask
 from huffleraft.driver.snapshots import Snapshots
 from huffleraft.driver.timers import NEVER, Timing, Uniform, seconds_until
@@ -148,6 +149,7 @@ class Replica:
         self._reported_leader = LeaderChanged(None, 0) if leader_changes else None
         self._is_boot_durable = False
         self._in_flight: tuple[Write, Batch | None] | None = None
+        self._signs_of_life = SignsOfLife(self._driver.timing)
         self._refs = itertools.count(1)
         self._addresses = Addresses(node_id, address)
         self._encoder = PacketEncoder(cluster)
@@ -250,6 +252,8 @@ class Replica:
         elif isinstance(body, ChunkReceived):
             self._snapshots.receive_ack(body, now)
         else:
+            if self._signs_of_life.is_busy and (repeated := self._signs_of_life.answer(body, now)):
+                self._send(body.source, repeated)
             self._driver.handle(core.Received(body), now)
         self._collect(now)
 
@@ -268,6 +272,7 @@ class Replica:
             self._driver.written(batch)
         if write.replaces:
             self._snapshots.image_written()
+            self._signs_of_life.finished()
         self._in_flight = None
         if not self._is_boot_durable:
             self._is_boot_durable = True
@@ -409,6 +414,7 @@ class Replica:
             parts = image_parts(self._snapshots.image(self._cluster))
             data = b"".join([*parts, encode_origin(self._origins.own)])
             write = Write(data, replaces=True, number=number)
+            self._signs_of_life.is_busy = True
         elif writes:
             write = Write(encode_writes(writes), replaces=False, number=number)
         else:
@@ -501,7 +507,9 @@ class Replica:
             if isinstance(effect, core.Send):
                 if effect.to not in self._origins.agreed:
                     self._origins.greet(effect.to, now)
-                self._send(effect.to, effect.message)
+                self._send(effect.to, message := effect.message)
+                if type(message) is core.AppendEntriesResponse and message.success:
+                    self._signs_of_life.last = message
             elif isinstance(effect, core.SendSnapshot):
                 if is_running:
                     self._snapshots.start_upload(effect.to, effect.message, now)

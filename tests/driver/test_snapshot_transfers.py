@@ -37,6 +37,43 @@ def test_commands_commit_promptly_while_every_member_saves_a_snapshot(tmp_path):
     assert leader.replica.server.current_term == term
 
 
+def stall_followers(cluster, seconds):
+    """Make both followers write a journal with a snapshot inside, which takes *seconds*."""
+    cluster.write()
+    cluster.disk_speed = 100_000 / seconds
+    for member in (cluster.follower, cluster.third):
+        member.take_snapshot(100_000)
+    cluster.disk_speed = MIB
+    cluster.write()
+
+
+@pytest.mark.long
+def test_the_leader_stays_while_its_followers_write_snapshots_into_their_journals(tmp_path):
+    cluster = Cluster(tmp_path, in_memory=("follower", "third"), recordings=tmp_path / "recordings")
+    leader = cluster.leader
+    term = leader.replica.server.current_term
+    for count in (2, 4):  # together the two stalls last longer than one may
+        stall_followers(cluster, 12)
+        read = leader.replica.read(cluster.now)
+        leader.pump()
+        cluster.run(11)
+        assert (len(leader.state), read in leader.answers) == (count - 1, False)
+        cluster.run(1.2)
+        assert (len(leader.state), type(leader.answers[read])) == (count, core.ReadReady)
+    assert leader.replica.server.current_term == term
+    for member in cluster.members.values():
+        member.crash()
+    conformance.assert_conforms(cluster.recordings)
+
+
+def test_the_leader_does_not_wait_for_ever_for_followers_that_write_snapshots(tmp_path):
+    cluster = Cluster(tmp_path, in_memory=("follower", "third"))
+    stall_followers(cluster, 1000)
+    cluster.run(19)
+    assert cluster.leader.replica.server.leader == cluster.leader.name
+    cluster.until(lambda: cluster.leader.replica.server.leader is None, seconds=3)
+
+
 @pytest.mark.parametrize("size", [0, 50_000, 120_001])
 @pytest.mark.parametrize("in_memory", [(), ("leader",), ("follower",)])
 def test_members_with_and_without_files_exchange_snapshots(tmp_path, in_memory, size):
@@ -135,6 +172,7 @@ def test_one_snapshot_is_enough_under_steady_writes(tmp_path, in_memory):  # ope
 
 @pytest.mark.parametrize("ending", ["a faster link", "a halt"])
 @pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
+@pytest.mark.long
 def test_the_leader_names_a_member_that_the_writes_outrun(tmp_path, in_memory, ending):
     cluster = Cluster(tmp_path, limits=replace(LIMITS, retained_bytes=1500), in_memory=in_memory)
     cluster.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
