@@ -34,7 +34,7 @@ RESPONSE = 1
 BANDWIDTH = 40_000  # bytes per second, for each direction of each link
 DISK_SPEED = 1_000_000
 SNAPSHOT_SIZE = 2 * BANDWIDTH  # so the leader takes the next snapshot while it sends this one
-LARGE_SNAPSHOT_SIZE = 3 * DISK_SPEED
+LARGE_SNAPSHOT_SIZE = 6 * DISK_SPEED
 SNAPSHOT_EVERY = 12  # entries
 STEP = 0.1  # seconds between two writes
 COMMAND_SIZES = (0, 1000)  # the larger writes fill over a quarter of a link
@@ -358,6 +358,23 @@ class Run:
         self.takes_snapshots = True
         self.reached.add("lost read request")
 
+    def take_large_snapshots(self):
+        """Take snapshots that occupy the disks for longer than any timeout."""
+        world, seconds = self.world, LARGE_SNAPSHOT_SIZE / DISK_SPEED
+        world.snapshot_size, self.takes_snapshots = LARGE_SNAPSHOT_SIZE, False
+        if hosts := [host for host in self.members() if host.has_files]:
+            for host in hosts:
+                host.take_snapshot()
+            self.serve(seconds + RESPONSE, "during a large snapshot in a file")
+            assert not any(host.replica.is_saving_snapshot for host in hosts), "a save never ended"
+            self.reached.add("large snapshot in a file")
+        if not (leader := world.leader()).has_files:
+            leader.take_snapshot()
+            self.response = seconds + RESPONSE  # its appends wait for the new journal
+            self.serve(self.response + RESPONSE, "during a large snapshot in the journal")
+            self.reached.add("large snapshot in the journal")
+        world.snapshot_size, self.takes_snapshots, self.response = SNAPSHOT_SIZE, True, RESPONSE
+
     def lose_entries(self):
         """Restart a follower with an empty or an older disk. It must halt or catch up."""
         if not (host := self.spare):
@@ -378,25 +395,8 @@ class Run:
             self.serve(0.5, "after a member lost entries", readers=others)
         self.reached.add("lost entries")
 
-    def take_large_snapshots(self):
-        """Take snapshots that occupy the disks for longer than any timeout."""
-        self.world.snapshot_size, self.takes_snapshots = LARGE_SNAPSHOT_SIZE, False
-        for host in self.members():
-            if host.has_files:
-                host.take_snapshot()
-                self.reached.add("large snapshot in a file")
-        self.serve(LARGE_SNAPSHOT_SIZE / DISK_SPEED + RESPONSE, "during a large snapshot")
-        for host in self.members():
-            assert not host.replica.is_saving_snapshot, f"{host.name} never finished its snapshot"
-        if not (leader := self.world.leader()).has_files:
-            # Its appends wait for the new journal, but it must stay the leader.
-            leader.take_snapshot()
-            self.response += LARGE_SNAPSHOT_SIZE / DISK_SPEED
-            self.serve(self.response + RESPONSE, "during a large snapshot in the journal")
-            self.reached.add("large snapshot in the journal")
 
-
-STAGES = (Run.return_a_member, Run.lose_a_read_request, Run.lose_entries, Run.take_large_snapshots)
+STAGES = (Run.return_a_member, Run.lose_a_read_request, Run.take_large_snapshots, Run.lose_entries)
 
 
 def run_progress(seed, stages=STAGES):

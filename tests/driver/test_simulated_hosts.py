@@ -5,6 +5,7 @@ from collections import Counter
 import pytest
 
 from tests.driver.hosts import INITIAL, World, simulate
+from tests.driver.progress import run_progress
 from tests.seed import SEED, seed_on_failure
 
 REACHED = {
@@ -17,6 +18,11 @@ REACHED = {
 @pytest.mark.slow
 def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
+
+
+@pytest.mark.slow
+def test_a_healed_quorum_makes_progress_while_the_other_faults_stay():
+    assert {"snapshot transfer", "lost read request", "lost entries"} <= run_progress(seed=1)
 
 
 @pytest.mark.long

@@ -1,7 +1,10 @@
-"""Bugs in `huffleraft.driver`, which does the I/O bookkeeping for programs that embed the core."""
+"""Bugs in `huffleraft.driver`, which does the I/O bookkeeping for programs that embed the core.
 
-from tests.tools.known_bugs.bug import bug, patch
-from tests.tools.known_bugs.checks import promise
+The bugs with a `Progress` check each take out one protection, in the driver or in the core.
+"""
+
+from tests.tools.known_bugs.bug import bug, core, patch
+from tests.tools.known_bugs.checks import Progress, promise
 
 _DRIVER = promise("driver")
 
@@ -68,4 +71,20 @@ BUGS = (
         patch("driver.driver",
               "            self._catch_up()\n            if self.halted is None:\n",
               "            if self.halted is None:\n")),
+    bug("a-leader-drops-what-a-returning-peer-needs", Progress("hosts", "did not catch up"),
+        core("snapshot", "retain_entries(server, _compaction_base(server, index))",
+             "server, _compaction_base(server, index)")),
+    bug("a-leader-retains-entries-without-a-limit", Progress("hosts", "bytes of entries", 3),
+        core("retention", "return size <= server.limits.retained_bytes", "return True")),
+    bug("an-outrun-peer-is-not-reported", Progress("hosts", "did not catch up", 3),
+        core("retention", "outrun=True", "outrun=False")),
+    bug("a-peer-that-has-caught-up-is-still-reported", Progress("hosts", "member stayed", 3),
+        core("retention", "retention.outrun and is_behind", "retention.outrun")),
+    bug("a-snapshot-file-holds-up-appends", Progress("hosts", "large snapshot in a file"),
+        patch("driver.replica", "        batch = self._driver.next_batch()\n",
+              "        if self.is_saving_snapshot:\n            return None\n"
+              "        batch = self._driver.next_batch()\n")),
+    bug("only-a-leader-is-answered-at-its-new-address", Progress("hosts", "no steady commits", 26),
+        patch("driver.replica", "self._addresses.of(to)",
+              "self._addresses.of(to)[-1 if to == self.server.leader else 0 :][:1]")),
 )  # fmt: skip

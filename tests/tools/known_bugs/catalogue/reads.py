@@ -3,7 +3,16 @@
 from huffleraft.playground.patching import Patch
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, core, playground
-from tests.tools.known_bugs.checks import History, RuleTest, Schedules, Spec, World, control, safety
+from tests.tools.known_bugs.checks import (
+    History,
+    Progress,
+    RuleTest,
+    Schedules,
+    Spec,
+    World,
+    control,
+    safety,
+)
 
 _LEASES = "the protocol has no clocks, so the monitor does not follow lease reads"
 
@@ -112,6 +121,7 @@ BUGS = (
         core("forwarded_reads", " or server.commit_index > old.commit_index:", ":")),
     bug("a-lost-read-request-waits-for-an-idle-heartbeat",
         RuleTest("W15", "follower_reads", "w15_a_busy_follower"),
+        Progress("hosts", "a read whose request was lost", 2),
         core("forwarded_reads", "() if appends else (_send", "() if True else (_send")),
     bug("read-index-request-is-resent-without-limit",
         RuleTest("W15", "follower_reads", "w15_a_follower_eventually"),

@@ -2,7 +2,16 @@
 
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.tools.known_bugs.bug import bug, core, playground
-from tests.tools.known_bugs.checks import History, RuleTest, Schedules, Script, Spec, World, safety
+from tests.tools.known_bugs.checks import (
+    History,
+    Progress,
+    RuleTest,
+    Schedules,
+    Script,
+    Spec,
+    World,
+    safety,
+)
 
 BUGS = (
     bug("D02", "a write in flight counts for an entry that replaced its own",
@@ -78,12 +87,14 @@ BUGS = (
         core("election", "STALLED_CHECKS = 3", "STALLED_CHECKS = 1")),
     bug("a-long-snapshot-deposes-the-leader",
         RuleTest("W13", "durability", "w13_a_leader_waits_longer"),
+        Progress("hosts", "deposed during a large snapshot in the journal", 2),
         core("election", "if is_saving else", "if False else")),
     bug("an-irreplaceable-leader-steps-down-for-its-disk",
         RuleTest("W13", "durability", "w13_a_leader_waits_for"),
         core("election", " and server.configuration.is_quorum(active)", "")),
     bug("lost-entries-are-not-reported",
         RuleTest("§3.8", "lost_entries", "3_8_a_server_that_lost_ack"),
+        Progress("hosts", "neither halted nor caught up"),
         core("replication", "if denies_acknowledged(known, response):", "if False:")),
     bug("a-server-that-lost-entries-counts-as-alive",
         RuleTest("§3.8", "lost_entries", "3_8_a_server_that_lost_entries_does"),
