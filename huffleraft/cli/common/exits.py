@@ -149,9 +149,9 @@ def with_advice(failed: OperationFailed, endpoints: str, *, if_unknown: str) -> 
 
     *if_unknown* is the advice to give if the operation may have taken effect.
     """
-    if failed.code == "tls-required":  # this message already includes advice
+    if failed.code in ("tls-required", StorageFull.code):  # these messages already include advice
         return str(failed)
-    if failed.definite and failed.code in (DiskFull.code, StorageFull.code):
+    if failed.definite and failed.code == DiskFull.code:
         return f"{failed}; `huffleraft cluster status` shows which nodes are waiting for space"
     return f"{str(failed).rstrip('.')}; {_advice(failed, endpoints, if_unknown)}"
 
