@@ -69,7 +69,8 @@ def _serve(bug: str) -> None:
 
     for line in sys.stdin:
         told = in_a_fork(partial(run, int(line), clock))
-        sys.stdout.write(json.dumps([told.text if told.by else "", told.situations]) + "\n")
+        failure = f"{told.by}\n{told.text}" if told.by else ""
+        sys.stdout.write(json.dumps([failure, told.situations]) + "\n")
         sys.stdout.flush()
 
 
