@@ -4,7 +4,7 @@ Real nodes use the store in `sqlite`. Tests and simulations use the equivalent s
 The other modules fall into four groups:
 
 - The data directory: `directory` (file names and locking), `identity` (which node owns the
-  directory) and `os_errors`.
+  directory), `file_guard` (which notices if the files are taken away) and `os_errors`.
 - The database: `database` (the connection), `schema`, `metadata`, `raft_log`, `keyspace` and
   `deferred` (the tables), `flushed_rows` (which combines the last two), `group_commit`,
   `disk_use`, `writer` (the thread that runs all database calls), and `maintenance` (which runs

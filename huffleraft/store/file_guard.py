@@ -45,7 +45,7 @@ class _Contents:
     frames: int
     """The number of frames that the WAL is known to have."""
     failed_writes: int
-    """The value of `Database.failed_writes`. A failed write leaves frames that prove nothing."""
+    """The value of `Database.failed_writes` after the checkpoint."""
 
 
 class FileGuard:
@@ -122,11 +122,13 @@ class FileGuard:
         with file_errors(self._database.path):
             if os.pread(self._database_file, _COMPARED_BYTES, 0) != known.database_start:
                 raise _changed(self._database.path, "was overwritten")
-            if known.failed_writes == self._database.failed_writes:
-                frames = wal.count_frames(self._wal_file, known.wal_header, known.frames)
-                if frames is None:
-                    raise _changed(self._wal_path, "was truncated or overwritten")
-                known.frames = frames
+            has_failed = known.failed_writes != self._database.failed_writes
+            frames = wal.count_frames(
+                self._wal_file, known.wal_header, known.frames, may_have_gaps=has_failed
+            )
+        if frames is None:
+            raise _changed(self._wal_path, "was truncated or overwritten")
+        known.frames = frames
 
 
 def _require_name(path: Path, file: int) -> None:

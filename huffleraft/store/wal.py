@@ -142,11 +142,12 @@ def make_durable(path: Path, frames: int) -> None:
         sync_file(file.fileno())
 
 
-def count_frames(file: int, header: bytes, known: int) -> int | None:
-    """Count the frames with the salts of *header* in the open log *file*, without verifying them.
+def count_frames(file: int, header: bytes, known: int, *, may_have_gaps: bool) -> int | None:
+    """Return how many frames the open log *file* is now known to have, without verifying them.
 
-    The log had that header and at least *known* frames before, and no write to it has failed.
-    Return None if it has since lost the header or the last of those frames, or has a gap after it.
+    The log had *header* and *known* committed frames before. Return None if it has lost the header
+    or the last of those frames, or if there is a gap among the later frames. A failed write can
+    leave such a gap, so with *may_have_gaps* the later frames are ignored.
     """
     if os.pread(file, _HEADER.size, 0) != header:
         return None
@@ -156,8 +157,12 @@ def count_frames(file: int, header: bytes, known: int) -> int | None:
         start = _HEADER.size + (known - 1 + len(current)) * frame_bytes
         data = os.pread(file, _FRAMES_AT_ONCE * frame_bytes, start)
         current += [data.startswith(salts, n * frame_bytes + 8) for n in range(_FRAMES_AT_ONCE)]
+        if not current[0]:
+            return None
+        if may_have_gaps:
+            return known
     count = current.index(False)
-    return known - 1 + count if count and count == sum(current) else None
+    return known - 1 + count if count == sum(current) else None
 
 
 def is_checkpointed(path: Path, database: Path) -> bool:

@@ -29,7 +29,7 @@ from huffleraft.store.sqlite import SqliteStore, open_sqlite
 from tests.seed import SEED
 from tests.store.directories import contents, in_memory
 from tests.store.strategies import FOUNDING, commands
-from tests.store.system_calls import hooked
+from tests.store.system_calls import hooked, refusing
 
 pytestmark = pytest.mark.anyio
 
@@ -158,7 +158,7 @@ async def test_nothing_is_lost_if_what_was_moved_is_put_back(name: str, node: Pa
     rename(path)
     await store.close()
     shutil.move(f"{path}.moved", path)
-    assert last_index(node) == 5
+    assert last_index(shutil.copytree(node, node.with_name("restarted"))) == 5
 
 
 async def test_a_directory_that_took_the_name_is_left_alone(node: Path) -> None:
@@ -197,6 +197,42 @@ async def test_a_file_that_is_overwritten_in_place_is_noticed_and_never_checkpoi
         await append(store, 7)
     await store.close()
     assert (node / DATABASE).read_bytes() == database
+
+
+async def test_a_log_that_is_truncated_to_make_room_on_a_full_disk_is_noticed(
+    node: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 0)
+    store = await started(node)
+    with refusing(errno.ENOSPC, WAL), pytest.raises(StorageFull):
+        await append(store, 6)
+    os.truncate(node / WAL, 0)
+    with pytest.raises(StorageFailed, match="was truncated"):
+        await store._run(store._guard.check)
+    await store.close()
+
+
+async def test_the_gaps_that_a_rolled_back_transaction_leaves_do_not_stop_a_store(
+    node: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Once a transaction has written a page twice, its later frames lack salts until it commits."""
+
+    def roll_back(cache_pages: int, size: int) -> None:
+        store._database.pragma(f"cache_size={cache_pages}")
+        with suppress(InterruptedError), store._database.transaction(frames=0) as connection:
+            connection.exec_driver_sql(f"CREATE TABLE filler AS SELECT zeroblob({size})")
+            raise InterruptedError
+
+    monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 0)
+    store = await started(node)
+    await store._run(lambda: roll_back(cache_pages=50, size=600_000))
+    await store._run(lambda: roll_back(cache_pages=1, size=100_000))
+    log = (node / WAL).read_bytes()
+    salts = [log[at : at + 8] for at in range(40, len(log), 4120)]
+    assert log[16:24] in salts[salts.index(bytes(8)) :]
+    await append(store, 6)
+    await store.close()
+    assert last_index(node) == 6
 
 
 async def test_a_truncated_log_is_refused_at_the_next_start(node: Path) -> None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 from collections.abc import Generator
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import anyio
 import pytest
@@ -336,6 +338,24 @@ async def test_any_other_error_of_a_side_file_stops_the_store(tmp_path: Path) ->
         await store.write((Persist(1, entries=commands(2, 1)),))
     assert files(tmp_path) == set()
     await store.close()
+
+
+@pytest.mark.parametrize("anyio_backend", ["asyncio"])
+async def test_a_transfer_is_not_resumed_after_its_sync_has_failed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _, announced, data = await sender()
+    store, _ = await open_sqlite(tmp_path, found=FOUNDING)
+    await store.stage_bytes(await store.stage(SNAPSHOT, announced), data)
+    with monkeypatch.context() as system:
+        system.setattr(os, "fsync", Mock(side_effect=OSError(errno.EIO, "Input/output error")))
+        with pytest.raises(StorageFailed, match=f"{PART}: Input/output error"):
+            await store.finish_staged()
+    await store.close()
+    store, _ = await open_sqlite(tmp_path)
+    offset = await store.stage(SNAPSHOT, announced)
+    await store.close()
+    assert offset == 0
 
 
 async def test_disk_use_is_that_of_the_files(tmp_path: Path) -> None:

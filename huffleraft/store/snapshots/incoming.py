@@ -14,7 +14,7 @@ transfer. The node then either resumes the transfer or removes the file.
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from struct import Struct
 from typing import Annotated, BinaryIO
@@ -26,7 +26,13 @@ from huffleraft.codec.fields import Number
 from huffleraft.codec.snapshots import pack_snapshot, unpack_snapshot
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import FrameInvalid, SnapshotDamaged, StorageCorrupt, StorageFull
+from huffleraft.errors import (
+    FrameInvalid,
+    SnapshotDamaged,
+    StorageCorrupt,
+    StorageFailed,
+    StorageFull,
+)
 from huffleraft.ports import SnapshotCopy
 from huffleraft.store.snapshots.files import FOLDER, INCOMING, PART, SnapshotFiles
 from huffleraft.store.snapshots.format import Page, read_pages
@@ -240,4 +246,10 @@ class IncomingSnapshot:
             yield
         except (SnapshotDamaged, StorageFull):
             self.discard()
+            raise
+        except StorageFailed:
+            # After a failed sync, a part of the file may exist only in the OS cache, where no later
+            # sync reaches it. The next start must not resume from such a file.
+            with suppress(StorageFailed, StorageFull):
+                self.discard()
             raise
