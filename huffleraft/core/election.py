@@ -219,8 +219,8 @@ def check_quorum(server: Server) -> Transition:
 
     A leader that is cut off from its peers cannot commit entries, and a leader whose disk has
     stalled cannot apply them. In both cases its clients would wait in vain. Stepping down lets
-    another server take over (W13). No other server can do so unless the responding peers are a
-    quorum by themselves, so without such a quorum the leader waits for its disk.
+    another server take over (W13). A leader that is part of every quorum waits for its disk
+    instead, because no other leader could commit without that disk either.
 
     §6.2. Spec: ``CheckQuorum``.
     """
@@ -230,7 +230,7 @@ def check_quorum(server: Server) -> Transition:
     active = {peer for peer, progress in role.progress if progress.recently_active}
     oldest = server.disk.outstanding[0].number if server.disk.outstanding else None
     waited = role.stalled_checks + 1 if oldest is not None and oldest == role.disk_witness else 0
-    disk_is_stalled = waited >= _checks_allowed(server) and server.configuration.is_quorum(active)
+    disk_is_stalled = waited >= _checks_allowed(server) and _is_replaceable(server)
     if disk_is_stalled or not server.configuration.is_quorum({server.id, *active}):
         return become_follower(server, leader=None, sticky=False)
     server, role = drop_removed_peers(server, role)
@@ -246,6 +246,11 @@ def _checks_allowed(server: Server) -> int:
     included = server.snapshot.last_included_index if server.snapshot else 0
     is_saving = server.disk.snapshot_index < included
     return STALLED_CHECKS_WITH_SNAPSHOT if is_saving else STALLED_CHECKS
+
+
+def _is_replaceable(server: Server) -> bool:
+    # Peers that do not respond count too. They may be cut off only from this server.
+    return server.configuration.is_quorum(set(server.peers))
 
 
 def forget_leader(server: Server) -> Transition:

@@ -13,6 +13,7 @@ from huffleraft.core import (
     AppendEntriesResponse,
     Apply,
     ClientRequested,
+    ConfigurationRequested,
     Follower,
     Halt,
     Leader,
@@ -40,6 +41,7 @@ from huffleraft.core import (
     step,
 )
 from huffleraft.driver import DiskImage
+from huffleraft.scripts.cluster import addressed
 from tests.core.building import (
     FIRST,
     append,
@@ -236,6 +238,7 @@ def writing() -> Server:
 
 def test_w13_a_leader_with_a_stalled_disk_steps_down_at_the_fourth_quorum_check() -> None:
     assert checks_survived(writing(), "n2", "n3") == 3
+    assert checks_survived(writing(), "n2") == 3, "n2 and n3 may still reach each other"
 
 
 def test_w13_a_leader_waits_longer_for_the_write_of_a_snapshot() -> None:
@@ -243,7 +246,8 @@ def test_w13_a_leader_waits_longer_for_the_write_of_a_snapshot() -> None:
 
 
 def test_w13_a_leader_waits_for_its_disk_if_no_other_server_could_take_over() -> None:
-    assert checks_survived(writing(), "n2") == 30
+    pair, _ = take(durable(writing()), ConfigurationRequested(2, addressed(["n1", "n2"]), ()))
+    assert checks_survived(pair, "n2") == 30
     alone, _ = DiskImage.new("n1", {"n1": ""}).next_boot().recover()
     alone, _ = take(alone, TimerExpired(Timer.ELECTION))
     assert checks_survived(alone) == 30

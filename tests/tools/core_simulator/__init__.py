@@ -9,6 +9,7 @@ the core, so a bug can be planted before `run` is imported.
 
 Read the modules in this order: `conditions`, `machine` and `cluster` (the servers and their
 environment); `operations`, `requests` and `clients` (the workload and its history); `faults`,
-`healing` and `judging`; `simulation` (one run) and `running` (many).
+`healing` and `judging`; `simulation` (one run) and `running` (many); `progress` (a run in which
+most faults never heal).
 The event queue is in `tests.tools.timeline`.
 """

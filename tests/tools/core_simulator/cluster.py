@@ -23,6 +23,7 @@ from huffleraft.core import (
     Halt,
     InstallSnapshotRequest,
     Leader,
+    Log,
     NodeId,
     Persist,
     Persisted,
@@ -37,10 +38,11 @@ from huffleraft.core import (
     StorageFailed,
     Timer,
     TimerExpired,
+    Vote,
     WriteNumber,
     step,
 )
-from huffleraft.core.invariants import Cluster, require
+from huffleraft.core.invariants import Cluster, Image, require
 from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.tools.core_simulator.conditions import DRIFT, Conditions, duration
@@ -58,6 +60,8 @@ MOST_PACKETS = 2_000
 """The limit on messages in flight. A correct core stays far below it."""
 COPIES = 8
 """The number of snapshots that a node keeps, for streams that start late."""
+HEADER = 20
+"""The bytes that a message, and each entry in it, takes besides the commands."""
 
 
 class TooManySteps(Exception):  # noqa: N818  # our style omits the Error suffix
@@ -69,6 +73,8 @@ class SimulatedCluster(CoreCluster):
 
     *answered* is called with each reply to a client, and *told* with each step. A link delivers
     nothing while it is in ``cut`` or ``broken``. The nodes in ``hasty`` are the first to campaign.
+    ``slow_disks`` holds the time that a node takes for each batch of writes, and ``distant`` the
+    extra delay of its packets. The next message of the class ``to_lose`` is lost.
     """
 
     def __init__(
@@ -95,6 +101,10 @@ class SimulatedCluster(CoreCluster):
         self.cut: set[tuple[NodeId, NodeId]] = set()
         self.broken: set[tuple[NodeId, NodeId]] = set()
         self.hasty: set[NodeId] = set()
+        self.slow_disks: dict[NodeId, int] = {}
+        self.distant: dict[NodeId, int] = {}
+        self.to_lose: type | None = None
+        self._links: dict[tuple[NodeId, NodeId], float] = {}
         self.paused: dict[NodeId, int] = {}
         self.fuses: dict[NodeId, int] = {}
         self.deadlines: dict[NodeId, dict[Timer, int]] = {node: {} for node in ids}
@@ -130,6 +140,13 @@ class SimulatedCluster(CoreCluster):
     def fill_disk(self, node: NodeId, milliseconds: int) -> None:
         """Delay all further writes of *node*, as a full disk does (rule W13)."""
         self._disks[node] = max(self._disks[node], self.timeline.now) + milliseconds
+
+    def wipe(self, node: NodeId) -> None:
+        """Restart *node* with an empty disk, against obligation O6."""
+        self.fail_power(node)
+        self.nodes[node].disk, self.nodes[node].rows = Image(Vote(), None, Log()), ()
+        self.saved[node] = Machine({}, {})
+        self.power_on(node)
 
     def break_disk(self, node: NodeId) -> None:
         """Report a disk failure to *node*, which must reply to its pending requests and halt."""
@@ -256,6 +273,8 @@ class SimulatedCluster(CoreCluster):
             case Reply(ref=ref) | ReadReady(ref=ref):
                 self.asked.pop(ref, None)
                 self.answered(node, effect)
+            case Halt():
+                self.deadlines[node].clear()
             case _:
                 pass
 
@@ -299,7 +318,11 @@ class SimulatedCluster(CoreCluster):
         """Start a disk write, which completes after all earlier ones (rule O2)."""
         began = max(self.timeline.now, self._disks[node])
         self._disks[node] = began + self.dice.randint(0, self.conditions.disk)
-        wait = self._disks[node] - self.timeline.now
+        if period := self.slow_disks.get(node):  # it joins the batch after the one in flight
+            done = max(self._disks[node], (self.timeline.now // period + 2) * period)
+        else:
+            done = self._disks[node]
+        wait = done - self.timeline.now
         self.timeline.after(wait, partial(self._written, node, self.nodes[node].boot, write))
 
     def _written(self, node: NodeId, boot: int, write: WriteNumber) -> None:
@@ -368,12 +391,27 @@ class SimulatedCluster(CoreCluster):
     def _set_out(self, packet: Packet) -> None:
         """Choose at random whether *packet* arrives, arrives twice or is lost."""
         times = sorted(self._delay() for _ in range(1 + (self._happens(self.conditions.repeats))))
-        if self._happens(self.conditions.loss) or self._is_cut(packet):
+        extra = self._travel_time(packet)
+        times = [time + extra for time in times]
+        if is_chosen := type(packet.message) is self.to_lose:
+            self.to_lose = None
+        if self._happens(self.conditions.loss) or self._is_cut(packet) or is_chosen:
             self.timeline.after(times[0], partial(self._vanish, packet))
             return
         for time in times[:-1]:
             self.timeline.after(time, partial(self._arrive, packet, keep=True))
         self.timeline.after(times[-1], partial(self._arrive, packet, keep=False))
+
+    def _travel_time(self, packet: Packet) -> int:
+        """Return the delay that the size of *packet*, the link's queue and the distance add."""
+        message, link, now = packet.message, (packet.source, packet.to), self.timeline.now
+        if isinstance(message, InstallSnapshotRequest):
+            return self.conditions.snapshot_time
+        if not self.conditions.bandwidth:
+            return 0
+        size = sum(HEADER + entry.size for entry in getattr(message, "entries", ())) + HEADER
+        self._links[link] = max(self._links.get(link, 0), now) + size / self.conditions.bandwidth
+        return int(self._links[link] - now) + sum(self.distant.get(end, 0) for end in link)
 
     def _delay(self) -> int:
         slow = self._happens(self.conditions.slow)

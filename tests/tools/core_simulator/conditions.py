@@ -48,6 +48,8 @@ class Conditions:
     - ``snapshot_every``: the number of entries between snapshots.
     - ``lasts``: how long faults are injected. ``faults``: the mean time between two of them.
     - ``changes`` and ``transfers``: the weights of membership changes and transfers among faults.
+    - ``bandwidth``: the bytes per millisecond of each link, or 0 for no limit.
+    - ``snapshot_time``: how long a snapshot takes to send. Other messages pass it.
     """
 
     founders: int
@@ -67,6 +69,8 @@ class Conditions:
     changes: int
     transfers: int
     think: int
+    bandwidth: int = 0
+    snapshot_time: int = 0
 
     def calm(self) -> Conditions:
         """Return these conditions with a reliable network and fast disks."""

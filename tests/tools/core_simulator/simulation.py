@@ -7,7 +7,7 @@ from random import Random
 from huffleraft.core import NodeId
 from tests.tools.core_simulator.clients import Client, Clients
 from tests.tools.core_simulator.cluster import SimulatedCluster, Told
-from tests.tools.core_simulator.conditions import ELECTION_MAX, draw
+from tests.tools.core_simulator.conditions import ELECTION_MAX, Conditions, draw
 from tests.tools.core_simulator.faults import DiskFaults, Faults
 from tests.tools.core_simulator.healing import Healing
 from tests.tools.core_simulator.judging import Judgement, judge
@@ -26,12 +26,18 @@ class Simulation:
     """
 
     def __init__(
-        self, seed: int, *, check: bool, monitor: bool = False, told: Told | None = None
+        self,
+        seed: int,
+        *,
+        check: bool,
+        monitor: bool = False,
+        told: Told | None = None,
+        conditions: Conditions | None = None,
     ) -> None:
         dice = Random(f"simulation {seed}")
         self.check, self.monitor = check, monitor
         self.timeline = Timeline()
-        conditions = draw(dice)
+        conditions = conditions or draw(dice)
         requests = PendingRequests(self.timeline, dice)
         self.cluster = SimulatedCluster(
             conditions, self.timeline, dice, check=check, answered=requests.answered, told=told

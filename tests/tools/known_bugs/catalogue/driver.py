@@ -4,7 +4,7 @@ The bugs with a `Progress` check each take out one protection, in the driver or 
 """
 
 from tests.tools.known_bugs.bug import bug, core, patch
-from tests.tools.known_bugs.checks import Progress, promise
+from tests.tools.known_bugs.checks import Progress, RuleTest, promise
 
 _DRIVER = promise("driver")
 
@@ -72,11 +72,14 @@ BUGS = (
               "            self._catch_up()\n            if self.halted is None:\n",
               "            if self.halted is None:\n")),
     bug("a-leader-drops-what-a-returning-peer-needs", Progress("hosts", "did not catch up"),
+        Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_continues"),
         core("snapshot", "retain_entries(server, _compaction_base(server, index))",
              "server, _compaction_base(server, index)")),
     bug("a-leader-retains-entries-without-a-limit", Progress("hosts", "bytes of entries", 3),
+        RuleTest("§5.1", "retention", "5_1_a_peer_that"),
         core("retention", "return size <= server.limits.retained_bytes", "return True")),
     bug("an-outrun-peer-is-not-reported", Progress("hosts", "did not catch up", 3),
+        Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_that"),
         core("retention", "outrun=True", "outrun=False")),
     bug("a-peer-that-has-caught-up-is-still-reported", Progress("hosts", "member stayed", 3),
         core("retention", "retention.outrun and is_behind", "retention.outrun")),

@@ -122,6 +122,7 @@ BUGS = (
     bug("a-lost-read-request-waits-for-an-idle-heartbeat",
         RuleTest("W15", "follower_reads", "w15_a_busy_follower"),
         Progress("hosts", "a read whose request was lost", 2),
+        Progress("core", "a lost request held up", seed=12),
         core("forwarded_reads", "() if appends else (_send", "() if True else (_send")),
     bug("read-index-request-is-resent-without-limit",
         RuleTest("W15", "follower_reads", "w15_a_follower_eventually"),
