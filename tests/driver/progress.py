@@ -237,12 +237,13 @@ class Run:
                 steps_per_write, deadline = 10, world.now + RECOVERY  # as the report advises
             # By then a leader that lacks a quorum has stepped down, and slow packets have arrived.
             if committed_by.get(leader, 0) > begin + 2 * RESPONSE:
+                is_prompt = world.now - committed_by[leader] < RESPONSE / 2
                 if leader.name not in world.healed:
                     # It has a quorum of its own, so a member that it cannot reach has to wait.
                     self.reached.add("leader outside the quorum")
                     leader.crash()
                     deadline = world.now + RECOVERY
-                elif not behind and not outrun and self.is_settled(leader):
+                elif is_prompt and not behind and not outrun and self.is_settled(leader):
                     break
             if world.now > deadline:
                 problem = "a report of an outrun member stayed" if outrun else "no steady commits"
@@ -368,10 +369,13 @@ class Run:
             self.serve(seconds + RESPONSE, "during a large snapshot in a file")
             assert not any(host.replica.is_saving_snapshot for host in hosts), "a save never ended"
             self.reached.add("large snapshot in a file")
-        if not (leader := world.leader()).has_files:
-            leader.take_snapshot()
-            self.response = seconds + RESPONSE  # its appends wait for the new journal
-            self.serve(self.response + RESPONSE, "during a large snapshot in the journal")
+        if hosts := [host for host in self.members() if not host.has_files]:
+            for host in self.rng.choice([hosts, self.rng.sample(hosts, 1)]):
+                host.take_snapshot()
+            self.response = seconds + RESPONSE  # their appends wait for the new journal
+            # A follower rejects a read that the leader cannot confirm for seconds.
+            during, readers = "during a large snapshot in the journal", [world.leader()]
+            self.serve(self.response + RESPONSE, during, readers=readers)
             self.reached.add("large snapshot in the journal")
         world.snapshot_size, self.takes_snapshots, self.response = SNAPSHOT_SIZE, True, RESPONSE
 

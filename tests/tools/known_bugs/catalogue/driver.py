@@ -87,6 +87,9 @@ BUGS = (
         patch("driver.replica", "        batch = self._driver.next_batch()\n",
               "        if self.is_saving_snapshot:\n            return None\n"
               "        batch = self._driver.next_batch()\n")),
+    bug("followers-are-silent-while-they-write-a-snapshot",
+        Progress("hosts", "deposed during a large snapshot in the journal", 4),
+        patch("driver.signs_of_life", "return last if timing", "return None if timing")),
     bug("only-a-leader-is-answered-at-its-new-address", Progress("hosts", "no steady commits", 26),
         patch("driver.replica", "self._addresses.of(to)",
               "self._addresses.of(to)[-1 if to == self.server.leader else 0 :][:1]")),
