@@ -11,6 +11,8 @@ from huffleraft.core import Leader
 from huffleraft.errors import OutcomeUnknown, Overloaded
 from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.requests.admission import Admission, Throughput
+from huffleraft.runtime.requests.pending import overloaded
+from huffleraft.settings import NodeSettings
 from tests.core.building import follower
 from tests.runtime.parts import (
     CALM,
@@ -95,3 +97,10 @@ def test_what_a_stall_held_up_keeps_nobody_waiting_once_it_is_committed() -> Non
 
     assert admission.room(idle) > 0
     assert admission.wait(0) == 0  # who is given that room is judged by this
+
+
+@pytest.mark.parametrize("wait, advised", [(0.0, 100), (2.0, 2_000), (18_000.0, 5_000)])
+def test_a_client_is_told_to_wait_from_a_heartbeat_up_to_a_request_timeout(
+    wait: float, advised: int
+) -> None:
+    assert overloaded(NodeSettings(heartbeat=0.1), wait).retry_after_ms == advised

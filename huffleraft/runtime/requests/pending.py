@@ -218,8 +218,11 @@ class PendingRequests:
 
 
 def overloaded(settings: NodeSettings, wait: float = 0.0) -> Overloaded:
-    """Build an Overloaded error. *wait* estimates the seconds until the node has spare capacity."""
-    return Overloaded(round(max(settings.heartbeat, wait) * 1000))
+    """Build an Overloaded error. *wait* estimates the seconds until the node has spare capacity.
+
+    The estimate grows to hours if nothing commits for some seconds, so the advice is capped.
+    """
+    return Overloaded(round(max(settings.heartbeat, min(wait, settings.request_timeout)) * 1000))
 
 
 def no_leader(settings: NodeSettings, *, soon: bool = False) -> NoLeader:

@@ -12,7 +12,8 @@ from tests.tools.node_simulator.disks import QUICK
 from tests.tools.node_simulator.members import ChangingCluster
 from tests.tools.node_simulator.tcp import both_ways
 
-SLOW_DISKS = (0.02, 0.3, 5.0)
+STALLING = 5.0
+SLOW_DISKS = (0.02, 0.3, STALLING)
 """The longest delays of a disk that stays slow, in seconds."""
 
 
@@ -28,7 +29,7 @@ class Healing:
         self._cluster, self._chance = cluster, chance
         self.healed: list[str] = []
         self.since = cluster.loop.now
-        """When a node was last healed, or told where the others are."""
+        """When a node was last healed, told where the others are, or stopped for being slow."""
 
     def __str__(self) -> str:
         hub = self._cluster.hub
@@ -60,6 +61,21 @@ class Healing:
                     await cluster.introduce(one, set(self.healed) - {one})
                     self.since = cluster.loop.now
             await asyncio.sleep(0.1)
+
+    def stop_slow_leader(self) -> None:
+        """Kill a leader that was not healed, and works at the pace of its slow disk or links.
+
+        Raft does not look for a faster leader. A leader whose disk stalls for seconds is left
+        running, because it must step down by itself.
+        """
+        cluster, leader = self._cluster, self._cluster.leader()
+        if leader is None or leader in self.healed:
+            return
+        slowness = cluster.nodes[leader].disk.slowness
+        is_slow = slowness > QUICK or any(source == leader for source, _ in cluster.hub.delays)
+        if is_slow and slowness < STALLING:
+            cluster.kill(leader)
+            self.since = cluster.loop.now
 
     def is_well(self, name: str) -> bool:
         """Return whether a node is running, and its disk works."""

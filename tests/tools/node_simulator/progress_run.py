@@ -39,6 +39,8 @@ from tests.tools.node_simulator.tally import Progressed
 FAULTS_SECONDS = 3.0
 BOUND_SECONDS = 30.0
 """The time after healing within which the last round must end: 25 maximum election timeouts."""
+SLOW_LEADER_SECONDS = 15.0
+"""How long rounds may fail under a slow leader that was not healed, before it is stopped."""
 ROUNDS = 3
 ROUND_SECONDS = 0.8
 """The shortest round. `ROUNDS` of them outlast a leader that has just lost its quorum."""
@@ -194,6 +196,8 @@ async def _require_progress(
         await pause
         passed = 0 if found or healing.since != since else passed + 1
         problem = found or problem
+        if found and cluster.loop.now > healing.since + SLOW_LEADER_SECONDS:
+            healing.stop_slow_leader()
         if cluster.loop.now > healing.since + BOUND_SECONDS:
             raise InvariantViolation("QuorumMakesProgress", f"{problem}\n{healing}\n{cluster}")
         if passed == ROUNDS:

@@ -73,6 +73,7 @@ BUGS = (
               "            if self.halted is None:\n")),
     bug("a-leader-drops-what-a-returning-peer-needs", Progress("hosts", "did not catch up"),
         Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_continues"),
+        Progress("nodes", "QuorumMakesProgress", 5),
         core("snapshot", "retain_entries(server, _compaction_base(server, index))",
              "server, _compaction_base(server, index)")),
     bug("a-leader-retains-entries-without-a-limit", Progress("hosts", "bytes of entries", 3),
