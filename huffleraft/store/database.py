@@ -20,8 +20,8 @@ from __future__ import annotations
 import ctypes
 import logging
 import sqlite3
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -80,6 +80,23 @@ _REFUSED_CODES = {
 """The SQLite error codes that report a failed system call without saying why it failed."""
 
 
+class _OnError:
+    """A reusable context manager that passes any exception to a function.
+
+    Every commit enters it, and it costs a fraction of a `contextmanager` generator.
+    """
+
+    def __init__(self, handle: Callable[[BaseException], None]) -> None:
+        self._handle = handle
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if error is not None:
+            self._handle(error)
+
+
 class Database:
     """The open database of one data directory."""
 
@@ -110,6 +127,7 @@ class Database:
         self._is_locked = is_locked
         self.failed_writes = 0
         """A counter that rises whenever a write may have stopped halfway or was rolled back."""
+        self._errors = _OnError(self._translate)
         self._engine: Engine = create_engine(
             "sqlite+pysqlite://",
             creator=self._connect,
@@ -257,7 +275,7 @@ class Database:
         """
         if self._padding_due:
             with self.errors():
-                self.pragma(f"user_version={self.pragma('user_version')}")
+                self.execute(f"PRAGMA user_version={self.pragma('user_version')}")
             self._frames += 1
             self._padding_due -= 1
         return self._padding_due > 0
@@ -299,16 +317,16 @@ class Database:
 
     # Translating SQLite's errors.
 
-    @contextmanager
-    def errors(self) -> Iterator[None]:
+    def errors(self) -> AbstractContextManager[None]:
         """Translate SQLite errors raised in the block into huffleraft's storage errors."""
-        try:
-            yield
-        except DBAPIError as error:
+        return self._errors
+
+    def _translate(self, error: BaseException) -> None:
+        if isinstance(error, DBAPIError):
             self.failed_writes += 1
             raise (self._while_running if self.running else self._while_opening)(error) from error
         # SQLite's error message can quote invalid UTF-8 from a damaged file.
-        except UnicodeDecodeError as error:
+        if isinstance(error, UnicodeDecodeError):
             raise StorageCorrupt(self.path.name, "its structure", str(error)) from error
 
     def _while_running(self, error: DBAPIError) -> HuffleraftError:

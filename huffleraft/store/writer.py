@@ -103,12 +103,14 @@ class Writer:
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
         """Have the event loop run *callback* soon, unless the loop has finished."""
-        with suppress(RuntimeError):
+        try:
             if self._loop is not None:
                 self._loop.call_soon_threadsafe(callback)
             else:
                 assert self._trio is not None
                 self._trio.run_sync_soon(callback)
+        except RuntimeError:  # Every job passes here, and `suppress` would be slower.
+            pass
 
     async def stop(self) -> None:
         """Stop the thread once all previously queued jobs have finished."""
