@@ -18,6 +18,7 @@ from huffleraft.core.state import (
     Leader,
     Probe,
     Progress,
+    Replicate,
     Retention,
     Server,
 )
@@ -31,6 +32,9 @@ SILENT_CHECKS = 4
 
 SILENT_CHECKS_WHILE_STORING = 50
 """The same for a peer that has a whole snapshot, and cannot respond until that is durable (W11)."""
+
+BYTES_PER_SILENT_CHECK = 4096
+"""A peer cannot respond before it has a whole append, so it gets one more check for this much."""
 
 
 def start_retention(progress: Progress) -> Progress:
@@ -71,8 +75,12 @@ def retain_entries(server: Server, base: LogIndex) -> tuple[Server, LogIndex]:
 
 
 def _is_waited_for(progress: Progress, retention: Retention) -> bool:
-    # A peer is probed from the end of the stream until it acknowledges the snapshot.
-    limit = SILENT_CHECKS_WHILE_STORING if isinstance(progress.mode, Probe) else SILENT_CHECKS
+    mode, limit = progress.mode, SILENT_CHECKS
+    if isinstance(mode, Probe):  # from the end of the stream until the snapshot is acknowledged
+        limit = SILENT_CHECKS_WHILE_STORING
+    elif isinstance(mode, Replicate) and mode.in_flight:
+        last, size = mode.in_flight[0]
+        limit += (size + ENTRY_OVERHEAD * (last - progress.match_index)) // BYTES_PER_SILENT_CHECK
     return progress.recently_active or retention.silent_checks < limit
 
 

@@ -47,9 +47,10 @@ _PEERS_MAX: Final = 256
 _FROM_A_LEADER: Final = (core.AppendEntriesRequest, SnapshotChunk)
 
 _ADVICE: Final = (
-    "Give every initial member the same members, and the same initial state if there is one. Omit "
-    "the members on a node that joins a running cluster. On each node that was started wrongly, "
-    "delete the journal and the files that belong to it. Restart the others as they are"
+    "Give every initial member the same members, and the same initial state and index if there are "
+    "any. Omit the members on a node that joins a running cluster. If a node that was started "
+    "wrongly has ever been part of that cluster, replace it with one that has a new id. Otherwise "
+    "delete its journal and the files that belong to it. Restart the other nodes as they are"
 )
 
 

@@ -288,7 +288,8 @@ class Snapshots:
             is_over |= now - time >= self._driver.timing.election_max  # pause before a retry
             if self._unreadable != reader.name:
                 self._unreadable = reader.name
-                reason = f"the snapshot cannot be sent to {peer}, so take a new one: {error}"
+                advice = f"so take a new one at an index after {index}"
+                reason = f"the snapshot cannot be sent to {peer}, {advice}: {error}"
                 self._store.report(SnapshotFailed(index, reason))
         if is_over:
             self._end_upload(peer, now, ok=False)

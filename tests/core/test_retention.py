@@ -76,6 +76,16 @@ def test_5_1_nothing_is_retained_for_a_peer_that_stopped_responding(is_delivered
     assert outrun_peers(server) == ()
 
 
+def test_5_1_a_peer_is_waited_for_longer_while_a_large_append_is_in_flight() -> None:
+    server = written(sending(room=1000), 100)
+    server, _ = take(server, SnapshotSent("n2", ok=True))
+    server, _ = receive(server, InstallSnapshotResponse("n2", 2, match=4))
+    server = checked(server, SILENT_CHECKS + 3)  # 100 entries count as three times 4,096 bytes
+
+    assert written(server, 10).log.base.index == 4
+    assert written(checked(server, 1), 10).log.base.index == 114
+
+
 def test_5_1_a_peer_that_needs_more_than_the_limit_is_reported_until_it_has_caught_up() -> None:
     assert written(sending(room=10), 10).log.base.index == 4, "just enough for this snapshot"
 
