@@ -1,7 +1,7 @@
 """A coverage.py plugin that counts only the code reached through `step` and `recover`.
 
 Those are the core's only entry points. Code that runs on import also counts, as do the methods that
-construct, compare, print and pickle the core's values.
+construct, compare, print and pickle the core's values, and the functions that report on a server.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from coverage.plugin_support import Plugins
 from coverage.types import TConfigurable
 
 WAYS_IN = {"step", "recover"}
-OF_VALUES = {"__post_init__", "of", "address_of"}
+OF_VALUES = {"__post_init__", "of", "address_of", "outrun_peers", "explain_outrun"}
 
 
 class Reach(CoveragePlugin):

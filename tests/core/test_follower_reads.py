@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import count
 
-import pytest
-
 from huffleraft.core import (
     ORIGIN,
     Apply,
@@ -152,40 +150,38 @@ def test_w15_a_read_index_request_is_not_resent_on_an_append_that_advances_the_c
     assert request(1) not in sent(effects, "n2")
 
 
-@pytest.mark.parametrize("load", ["entries", "commits", "rounds"])
-def test_w15_a_busy_follower_resends_its_request_at_every_fourth_append(load: str) -> None:
-    log = [f"{index}:2" for index in range(2, 103)]
-    server, _ = receive(following(), append(*log[: 1 if load == "entries" else None], term=2))
-    server, _ = take(server, ReadRequested((1,)))
-    resent = []
+def test_w15_a_busy_follower_resends_its_request_at_every_fourth_append() -> None:
+    for load in ("entries", "commits", "rounds"):
+        log = [f"{index}:2" for index in range(2, 103)]
+        server, _ = receive(following(), append(*log[: 1 if load == "entries" else None], term=2))
+        server, _ = take(server, ReadRequested((1,)))
+        resent = []
 
-    for number in range(1, 101):
-        busy = {
-            "entries": append(log[number - 1], log[number], term=2),
-            "commits": append(log[-1], term=2, commit=2 + number),
-            "rounds": append(log[-1], term=2, round_=number),
-        }
-        server, effects = receive(server, busy[load])
-        resent += [number] * sent(effects).count(request(1))
+        for number in range(1, 101):
+            busy = {
+                "entries": append(log[number - 1], log[number], term=2),
+                "commits": append(log[-1], term=2, commit=2 + number),
+                "rounds": append(log[-1], term=2, round_=number),
+            }
+            server, effects = receive(server, busy[load])
+            resent += [number] * sent(effects).count(request(1))
 
-    assert resent == list(range(4, 101, 4))
+        assert resent == list(range(4, 101, 4))
 
 
-@pytest.mark.parametrize("beat", [("2:2",), ("1:1", "2:2")], ids=["heartbeat", "repeated probe"])
-def test_w15_a_follower_eventually_rejects_reads_if_its_leader_never_responds(
-    beat: tuple[str, ...],
-) -> None:
-    server, refs, replies = following(), count(1), []
-    for _ in range(10 * REPEATS):
-        server, _ = take(server, ReadRequested((next(refs),)))
-        server, effects = receive(server, append(*beat, term=2, commit=2))
-        replies += [one for one in effects if isinstance(one, Reply)]
-        assert isinstance(server.role, Follower)
-        assert len(server.role.reads.refs()) <= REPEATS + 1
+def test_w15_a_follower_eventually_rejects_reads_if_its_leader_never_responds() -> None:
+    for beat in [("2:2",), ("1:1", "2:2")]:  # a heartbeat, and a repeated probe
+        server, refs, replies = following(), count(1), []
+        for _ in range(10 * REPEATS):
+            server, _ = take(server, ReadRequested((next(refs),)))
+            server, effects = receive(server, append(*beat, term=2, commit=2))
+            replies += [one for one in effects if isinstance(one, Reply)]
+            assert isinstance(server.role, Follower)
+            assert len(server.role.reads.refs()) <= REPEATS + 1
 
-    refusal = Rejected(Reason.NOT_LEADER, "n2")
-    assert replies == [Reply(ref, refusal) for ref in range(1, len(replies) + 1)]
-    assert len(replies) > 8 * REPEATS
+        refusal = Rejected(Reason.NOT_LEADER, "n2")
+        assert replies == [Reply(ref, refusal) for ref in range(1, len(replies) + 1)]
+        assert len(replies) > 8 * REPEATS
 
 
 def test_w15_a_read_index_response_that_does_not_match_the_request_is_ignored() -> None:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from huffleraft.core import (
     AppendEntriesRequest,
     Follower,
@@ -40,18 +38,18 @@ def reminder(server: Server) -> Message:
     return replace(message, source="n2")
 
 
-@pytest.mark.parametrize("log", [LOG[:1], LOG[:3], (*LOG[:3], "4:2"), (*LOG[:3], "4:2", "5:2")])
-def test_3_8_a_server_that_lost_acknowledged_entries_halts(log: tuple[str, ...]) -> None:
-    server, peer = acknowledged(), follower(*log, term=2)
+def test_3_8_a_server_that_lost_acknowledged_entries_halts() -> None:
+    for log in (LOG[:1], LOG[:3], (*LOG[:3], "4:2"), (*LOG[:3], "4:2", "5:2")):
+        server, peer = acknowledged(), follower(*log, term=2)
 
-    (beat,) = sent(take(server, TimerExpired(Timer.HEARTBEAT))[1], "n2")
-    peer, effects = receive(peer, replace(beat, source="n2"))
-    (rejection,) = sent(effects)
-    (message,) = sent(receive(server, replace(rejection, source="n2"))[1], "n2")
-    _, effects = receive(peer, replace(message, source="n2"))
+        (beat,) = sent(take(server, TimerExpired(Timer.HEARTBEAT))[1], "n2")
+        peer, effects = receive(peer, replace(beat, source="n2"))
+        (rejection,) = sent(effects)
+        (message,) = sent(receive(server, replace(rejection, source="n2"))[1], "n2")
+        _, effects = receive(peer, replace(message, source="n2"))
 
-    assert isinstance(effects[-1], Halt)
-    assert f"n1 {LOST_ENTRIES} to n2, up to index 4" in effects[-1].reason
+        assert isinstance(effects[-1], Halt)
+        assert f"n1 {LOST_ENTRIES} to n2, up to index 4" in effects[-1].reason
 
 
 def test_3_8_a_server_that_lost_entries_is_noticed_while_later_ones_are_in_flight() -> None:

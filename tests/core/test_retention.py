@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from huffleraft.core import (
     ClientRequested,
     InstallSnapshotResponse,
@@ -65,15 +63,15 @@ def test_5_1_retained_entries_are_dropped_as_the_peer_acknowledges_them() -> Non
     assert written(server, 1).log.base.index == 9
 
 
-@pytest.mark.parametrize("is_delivered", [False, True])
-def test_5_1_nothing_is_retained_for_a_peer_that_stopped_responding(is_delivered: bool) -> None:
-    server = take(sending(), SnapshotSent("n2", ok=True))[0] if is_delivered else sending()
-    server = checked(server, SILENT_CHECKS_WHILE_STORING if is_delivered else SILENT_CHECKS)
+def test_5_1_nothing_is_retained_for_a_peer_that_stopped_responding() -> None:
+    for is_delivered in (False, True):
+        server = take(sending(), SnapshotSent("n2", ok=True))[0] if is_delivered else sending()
+        server = checked(server, SILENT_CHECKS_WHILE_STORING if is_delivered else SILENT_CHECKS)
 
-    assert written(server, 10).log.base.index == 3
-    server = written(checked(server, 1), 10)
-    assert server.log.base.index == 14
-    assert outrun_peers(server) == ()
+        assert written(server, 10).log.base.index == 3
+        server = written(checked(server, 1), 10)
+        assert server.log.base.index == 14
+        assert outrun_peers(server) == ()
 
 
 def test_5_1_a_peer_is_waited_for_longer_while_a_large_append_is_in_flight() -> None:
