@@ -30,6 +30,7 @@ SITUATIONS = (
 # The bounds, in seconds. The timeouts are the defaults, so the longest election timeout is 1.2.
 RECOVERY = 15
 RESPONSE = 1
+STUCK_SNAPSHOT = 16 * 1.2  # how long a leader waits for a disk that is writing a snapshot
 
 BANDWIDTH = 40_000  # bytes per second, for each direction of each link
 DISK_SPEED = 1_000_000
@@ -47,6 +48,12 @@ LIMITS = core.Limits(
     appends_in_flight=4,
     promotion_lag=5,
 )
+
+
+def is_writing_snapshot(host):
+    """Whether *host* has a snapshot that its journal does not have yet."""
+    server = host.replica.server
+    return server.snapshot is not None and server.disk.snapshot_index < server.snapshot.id.index
 
 
 class Run:
@@ -235,6 +242,8 @@ class Run:
             elif world.now > unexplained_at + REPORT and steps_per_write == 1:
                 self.reached.add("outrun member")
                 steps_per_write, deadline = 10, world.now + RECOVERY  # as the report advises
+            if leader and leader.name not in world.healed and is_writing_snapshot(leader):
+                deadline = max(deadline, begin + STUCK_SNAPSHOT + RECOVERY)
             # By then a leader that lacks a quorum has stepped down, and slow packets have arrived.
             if committed_by.get(leader, 0) > begin + 2 * RESPONSE:
                 is_prompt = world.now - committed_by[leader] < RESPONSE / 2
