@@ -33,6 +33,7 @@ from tests.tools.node_simulator.disks import QUICK
 from tests.tools.node_simulator.faults import Faults
 from tests.tools.node_simulator.healing import Healing
 from tests.tools.node_simulator.members import ChangingCluster
+from tests.tools.node_simulator.ordering import fix_order
 from tests.tools.node_simulator.running import ENDED, simulate, watch
 from tests.tools.node_simulator.tally import Progressed
 
@@ -90,6 +91,7 @@ def _settings(chance: Random) -> NodeSettings:
 
 
 async def _run(folder: Path, chance: Random) -> Progressed:
+    fix_order(asyncio.get_running_loop())
     names = [f"n{number}" for number in range(1, chance.choice([3, 3, 3, 4, 5]) + 1)]
     cluster = ChangingCluster(
         names, _settings(chance), folder, chance, bandwidth=chance.choice(BANDWIDTHS)
