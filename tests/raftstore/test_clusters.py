@@ -107,7 +107,12 @@ async def test_a_leader_tells_how_far_the_others_are_and_who_is_silent() -> None
 
         progress = (await leader.status())["progress"]
         assert progress[silent]["match_index"] < index
-        assert progress[follower] == {"match_index": index, "answers": True, "installing": False}
+        assert progress[follower] == {
+            "match_index": index,
+            "answers": True,
+            "installing": False,
+            "problem": "",
+        }
         assert (await cluster.running[follower].status())["progress"] == {}
 
 
