@@ -28,8 +28,10 @@ async def test_a_node_that_was_down_catches_up_by_one_install(root: Path | None)
     async with stores(root, settings=SMALL) as cluster:
         down = (await cluster.followers())[0].node_id
         await cluster.close(down)
-        await write_keys(next(iter(cluster.running.values())), 2_000)
         leader = await cluster.leader()
+        # The leader would keep entries for a peer that has responded recently.
+        await cluster.until(lambda: not dict(leader.server.role.progress)[down].is_heard)
+        await write_keys(leader, 2_000)
         base = leader.server.log.base.index
         assert base > 1_000
 
