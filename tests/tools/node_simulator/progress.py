@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import json
 import os
+import signal
 import subprocess
 import sys
 from functools import cache, partial
@@ -61,6 +62,7 @@ def _child(bug: str) -> subprocess.Popen[str]:
 
 
 def _serve(bug: str) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # a simulation would survive KeyboardInterrupt
     if bug:
         plant(bug, BUGS[bug].patches)
     clock = install()
