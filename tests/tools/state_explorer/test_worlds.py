@@ -29,7 +29,7 @@ DISTINCT = {
     "membership": 37_199,
     "snapshot": 9_279,
     "reads": 15_739,
-    "follower-reads": 440_531,  # 77,061, and 19,130 for each further time a question is repeated
+    "follower-reads": 767_532,  # most differ only in how often a request was resent
 }
 
 

@@ -13,7 +13,8 @@ from dataclasses import replace
 from itertools import combinations
 from typing import NamedTuple, TypeAlias
 
-from huffleraft.core import Leader, Received
+from huffleraft.core import Follower, Leader, Received
+from huffleraft.core.lost_entries import is_reminder
 from tests.tools.state_explorer.bounds import SPENT_ON, Bounds
 from tests.tools.state_explorer.ghost import Ghost, asked, check_nodes, check_replies, forgotten
 from tests.tools.state_explorer.moves import (
@@ -244,7 +245,11 @@ class World:
 
     def _posted(self, letters: Sequence[Envelope]) -> int:
         at_once = self.bounds.at_once
-        return self.post.posted(one for one in letters if not isinstance(one.message, at_once))
+        return self.post.posted(
+            one
+            for one in letters
+            if not (isinstance(one.message, at_once) or is_reminder(one.message))
+        )
 
     def _number(self, node: Node) -> int:
         """Return the id of *node*'s state, ignoring fields that cannot matter in this search."""
@@ -256,6 +261,10 @@ class World:
                 for peer, one in role.progress
             )
             node = replace(node, server=replace(node.server, role=replace(role, progress=progress)))
+        if isinstance(role, Follower) and role.reads.appends:
+            # This count only leads to a copy of a request that is in the network anyway.
+            role = replace(role, reads=replace(role.reads, appends=0))
+            node = replace(node, server=replace(node.server, role=role))
         return self.nodes.number(tidy(node))
 
 
