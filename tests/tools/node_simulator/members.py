@@ -11,7 +11,7 @@ from random import Random
 
 from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, Effect, Event, Server
-from huffleraft.errors import HuffleraftError, MemberRemoved, SeedsSilent
+from huffleraft.errors import HuffleraftError, MemberRemoved, SeedsSilent, StorageFull
 from huffleraft.raftstore.lifecycle.opening import OpenOptions
 from huffleraft.settings import NodeSettings
 from tests.tools.node_simulator.cluster import Gone, NodeCluster, SimulatedNode
@@ -70,6 +70,8 @@ class ChangingCluster(NodeCluster):
         if isinstance(error, MemberRemoved) and node.name in self._leaving:
             self.removed.add(node.name)
             return True
+        if isinstance(error, StorageFull) and node.store is None:
+            return True  # a node cannot start on a full disk (exit code 18)
         return isinstance(error, SeedsSilent) or super()._may_exit(node, error)
 
     def _observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
