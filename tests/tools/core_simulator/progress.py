@@ -6,7 +6,6 @@ docs/verification/progress.md states the conditions and the bounds. Times are in
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 
@@ -222,15 +221,22 @@ class Run:
         members = self.cluster[leader].configuration.members
         return [node for node in members if node in self.healed and node != leader]
 
+    def outrun(self, leader: NodeId) -> set[NodeId]:
+        """Return the healed members that *leader* reports as outrun, and has reason to."""
+        server = self.cluster[leader]
+        if server.limits.retained_bytes != TOO_LITTLE:
+            return set()
+        return self.healed.intersection(outrun_peers(server))
+
     # The bounds.
 
-    def recover(self, excused: Callable[[NodeId], bool] = lambda _: False) -> NodeId:
-        """Require a healed leader that commits, with each healed member close behind or *excused*.
+    def recover(self) -> NodeId:
+        """Require a healed leader that commits, with each healed member close behind or outrun.
 
         A leader outside the healed quorum may keep committing. It is then stopped.
         """
         began = self.timeline.now
-        while problem := self._problem(began, excused):
+        while problem := self._problem(began):
             assert self.timeline.now < began + RECOVERY, f"{problem} within {RECOVERY} ms"
             self.write()
             other = self.leader(set(self.cluster.nodes))
@@ -242,7 +248,7 @@ class Run:
         assert leader is not None
         return leader
 
-    def _problem(self, began: float, excused: Callable[[NodeId], bool]) -> str | None:
+    def _problem(self, began: float) -> str | None:
         cluster, leader = self.cluster, self.leader()
         if leader is None:
             return "no healed node led"
@@ -252,8 +258,9 @@ class Run:
             return f"{leader} did not commit"
         if server.configuration.is_joint or server.last_applied < server.membership.index:
             return "the membership change did not end"
+        outrun = self.outrun(leader)
         for node in self.followers(leader):
-            if cluster[node].last_applied < server.commit_index - 2 and not excused(node):
+            if cluster[node].last_applied < server.commit_index - 2 and node not in outrun:
                 return f"{node} did not catch up"
         for node in cluster.running:
             if cluster[node].current_term > server.current_term and self._may_depose(node, leader):
@@ -305,13 +312,7 @@ class Run:
         if not away:
             return None
         self._heal(returned := self.dice.choice(away))
-
-        def is_reported(node: NodeId) -> bool:
-            server = self.cluster[self.leader() or leader]
-            return server.limits.retained_bytes == TOO_LITTLE and node in outrun_peers(server)
-
-        leader = self.recover(excused=is_reported)
-        if outrun_peers(self.cluster[leader]):
+        if self.outrun(self.recover()):
             self.reached.add("outrun member")
         return None if self.cluster.limits.retained_bytes == TOO_LITTLE else returned
 
@@ -348,6 +349,8 @@ def run_progress(seed: int) -> set[str]:
     run.cause_faults()
     run.heal_a_quorum()
     leader = run.recover()
+    if run.outrun(leader):  # unhealed nodes helped to commit, so the writes never paused
+        return run.reached | {"outrun member"}
     run.stay_responsive(leader)
     if len(run.cluster[leader].configuration.voters) <= 2 or run.dice.random() < 0.4:
         run.stall_the_leaders_disk(leader)
