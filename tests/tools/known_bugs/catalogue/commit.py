@@ -31,7 +31,7 @@ BUGS = (
         core("follower", "min(request.leader_commit, last_matched)",
              "min(request.leader_commit, last_matched if request.entries else log.last_index)")),
     bug("C06", "the commit index is taken from unsorted match indexes", safety("openraft #1802"),
-        History(seed=55),
+        History(seed=178),
         core("quorum", "sorted((reached(voter) for voter in voters), reverse=True)",
              "[reached(voter) for voter in voters]")),
     bug("C07", "a leader counts itself before its write is durable",

@@ -11,7 +11,7 @@ from tests.tools.known_bugs.checks import History, control, safety
 
 BUGS = (
     bug("X01", "a retried command is executed again",
-        safety("jraft #1014; thesis 6.3", layers=("history",)), History(seed=1),
+        safety("jraft #1014; thesis 6.3", layers=("history",)), History(seed=2),
         patch("machine.transitions", "    if stamp.sequence > held.sequence:", "    if True:")),
     bug("X04", "snapshots omit sessions", safety("thesis 6.3", layers=("history",)),
         History(seed=12),
@@ -19,7 +19,7 @@ BUGS = (
               "{one: row for one, row in held if row is not None}",
               "{one: row for one, row in held if row is None}")),
     bug("X06", "an expired session restarts at any sequence number",
-        safety("dragonboat, sessions", layers=("history",)), History(seed=16),
+        safety("dragonboat, sessions", layers=("history",)), History(seed=21),
         patch("machine.limits", "SESSIONS_MAX: Final = 16_384", "SESSIONS_MAX: Final = 3"),
         patch("machine.transitions", "        return Applied(encode(SessionUnknown()))",
               "        held = SessionRow(0, index, b'')")),

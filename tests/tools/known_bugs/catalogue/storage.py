@@ -60,7 +60,7 @@ BUGS = (
         safety("redisraft #23; openraft 43dd8b6",
                monitor="the protocol has no replies to clients' commands"),
         RuleTest("W14", "durability", "w14"),
-        History(seed=1),
+        History(seed=97),
         *playground("X03")),
     bug("send-waits-for-the-term-but-not-the-vote", RuleTest("W1", "durability", "w1"),
         core("durability", "if disk.vote != server.vote:",
