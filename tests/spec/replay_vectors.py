@@ -35,6 +35,7 @@ from huffleraft.core import (
     step,
 )
 from huffleraft.core.invariants import check_step
+from huffleraft.core.lost_entries import is_reminder
 from huffleraft.core.state import Transfer
 from huffleraft.spec.refinement import (
     LIMITS,
@@ -117,7 +118,9 @@ def differences(told: JsonObject, *, next_index: int = 1) -> Iterator[str]:
 
 def _of_sends(told: JsonObject, server: Server, sends: Sequence[Send]) -> Iterator[str]:
     """Rounds ride on appends, whatever else these say; any other message is told exactly."""
-    said = {_spec_send(server, one) for one in sends if not _is_append(one)}
+    said = {
+        _spec_send(server, one) for one in sends if not (_is_append(one) or _reminds(server, one))
+    }
     wanted = {(_text(one["message"]), one["after"]) for one in told["sends"]}
     rounds = {one for one in wanted if '"RoundRequest"' in one[0]}
     if said != wanted - rounds:
@@ -243,6 +246,13 @@ def _is_allowed(server: Server, send: Send) -> bool:
         and message.entries == server.log.between(prev.index + 1, prev.index + len(message.entries))
         and (message.term, message.leader_commit) == (server.current_term, server.commit_index)
     )
+
+
+def _reminds(server: Server, send: Send) -> bool:
+    """Whether a leader reminds a peer of what it has acknowledged, which Trace.tla allows too."""
+    if not (is_reminder(send.message) and isinstance(server.role, Leader)):
+        return False
+    return send.message.read_index <= dict(server.role.progress)[send.to].match_index
 
 
 def _is_held(server: Server, send: SendSnapshot) -> bool:

@@ -27,7 +27,7 @@ FIXED_SEED = 20_000
 def test_the_real_core_passes_all_checks_with_a_fixed_seed() -> None:
     tally = Tally()
 
-    found = run(FIXED_SEED, 60, Judge.BOTH, runs=12, tally=tally)
+    found = run(FIXED_SEED, 60, Judge.BOTH, runs=16, tally=tally)
 
     assert found is None, f"{found.broken}\n{found.seen}\nto reproduce: {found.command}"
     assert tally.operations > 1_000, "clients have to be heard for the judge to be worth something"

@@ -45,7 +45,7 @@ def test_the_result_for_a_caught_bug_is_saved_and_reused(tmp_path: Path) -> None
         ("E01", "simulation", "VoteBeforeMessage"),
         ("E01", "worlds", "VoteTruth in election"),
         ("E02", "schedules", "DiskWillAgree"),
-        ("X01", "history", "history: once"),
+        ("X01", "history", "history: linearizable"),
     ],
 )
 def test_each_kind_of_test_catches_a_typical_bug(row: str, layer: str, by: str) -> None:
