@@ -153,6 +153,7 @@ simulation: with-test ## run the simulators of the core, of nodes and of clients
 	$(BIN)/python -m tests.tools.client_simulator --count 1000000 --seconds $(CPU) --seed $(or $(SEED),$$RANDOM)
 
 progress: with-test ## check that a connected quorum makes progress while all other faults stay (SIMULATORS=, SEED=, COUNT= runs of each)
+	$(if $(strip $(SIMULATORS)),,$(error SIMULATORS is empty; choose from core, hosts and nodes))
 	@status=0; for simulator in $(SIMULATORS); do \
 		$(BIN)/python -m tests.tools.progress --simulator $$simulator --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS) || status=$$?; \
 		[ $$status -ne 130 ] || break; \
