@@ -3,7 +3,7 @@
 import pytest
 
 from huffleraft.driver import Replica
-from tests.driver.hosts import World
+from tests.driver.world import World
 
 
 class Cluster(World):

@@ -4,8 +4,8 @@ from collections import Counter
 
 import pytest
 
-from tests.driver.hosts import INITIAL, World, simulate
 from tests.driver.progress import run_progress
+from tests.driver.world import INITIAL, World, simulate
 from tests.seed import SEED, seed_on_failure
 
 REACHED = {

@@ -7,8 +7,8 @@ import pytest
 from huffleraft import core
 from huffleraft.driver import ApplyCommand, Replica, RestoreState
 from huffleraft.driver.packets import ChunkReceived, SnapshotChunk, decode_packet
-from tests.driver.hosts import INITIAL, LIMITS, World
 from tests.driver.test_obligations import flush, sole_leader
+from tests.driver.world import INITIAL, LIMITS, World
 
 CHUNK, CHUNKS = 2000, 20
 

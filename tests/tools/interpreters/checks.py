@@ -15,7 +15,7 @@ from pathlib import Path
 
 from huffleraft.driver import decode_journal, encode_image, now
 from huffleraft.scripts.scenario import Scenario, run_script
-from tests.driver.hosts import simulate
+from tests.driver.world import simulate
 from tests.tools.interpreters.driven import DrivenCluster
 
 TESTS = Path(__file__).parents[2]

@@ -39,8 +39,8 @@ def core(judge: str = "both", steps: bool = False) -> Prepared:
 
 
 def hosts() -> Prepared:
-    from tests.driver.hosts import simulate
     from tests.driver.test_simulated_hosts import REACHED
+    from tests.driver.world import simulate
 
     return Prepared(lambda seed, _: Result(simulate(seed).reached), REACHED)
 
