@@ -24,6 +24,7 @@ from huffleraft.driver import (
 from huffleraft.driver.packets import decode_packet
 
 IMPORT_INDEX = 7
+INJECTED_ERROR = "the disk failed"  # a replica must quote this in what it reports
 RESTART_DELAY = 0.5  # seconds from a halt to the automatic restart
 read_disk = lru_cache(maxsize=16)(decode_journal)
 
@@ -143,7 +144,7 @@ class Host:
     def finish_write(self):
         write, world = self.write, self.world
         if world.has_faults(self.name) and world.rng.random() < 0.004:
-            self.replica.write_failed("the disk failed", world.now)
+            self.replica.write_failed(INJECTED_ERROR, world.now)
             return
         self.journal = write.data if write.replaces else self.journal + write.data
         self.write = None
@@ -156,7 +157,7 @@ class Host:
         """Carry out a task on the snapshot files, and report it once the disk has finished."""
         world, data, size = self.world, b"", 0
         if world.has_faults(self.name) and world.rng.random() < 0.02:
-            self.fail_task(task, "the disk failed")
+            self.fail_task(task, INJECTED_ERROR)
             return
         try:
             match task:
@@ -290,7 +291,7 @@ class Host:
             case SnapshotFailed() if self.lost_files:
                 self.later(0.1, self.take_snapshot)
             case SnapshotFailed(_, reason):
-                assert "the disk failed" in reason, f"{self.name}: {reason}"
+                assert INJECTED_ERROR in reason, f"{self.name}: {reason}"
             case core.ReadReady(ref):
                 assert len(self.state) >= self.pending.pop(ref), "a stale read"
                 self.answers[ref] = world.now, result
@@ -313,7 +314,7 @@ class Host:
             return self.world.has_two_origins and self.replica.server.log.last_id.term <= 1
         if halt.cause is core.HaltCause.ENTRIES_LOST:
             return self.has_lost_data
-        return "the disk failed" in halt.reason
+        return halt.cause is core.HaltCause.STORAGE_FAILED and INJECTED_ERROR in halt.reason
 
     def halt(self, cause):
         """Exit, and restart as under a supervisor. Beside a healed quorum, a bad disk stays bad."""

@@ -6,12 +6,13 @@ import pytest
 
 from huffleraft import core
 from huffleraft.core.progress import STALLED_CHECKS
-from huffleraft.driver import Timing, downloads, drafts
+from huffleraft.driver import DiskImage, Driver, Timing, downloads, drafts
 from huffleraft.driver.downloads import Download
 from huffleraft.driver.drafts import Draft
 from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.packets import ChunkReceived, SnapshotChunk
 from huffleraft.driver.readers import FileReader
+from huffleraft.driver.snapshots import Snapshots
 from huffleraft.driver.uploads import Upload
 
 K = 4096  # the smallest chunk
@@ -150,6 +151,20 @@ def test_a_download_drops_chunks_that_are_far_ahead_of_the_others_or_of_the_disk
     monkeypatch.setattr(downloads, "BACKLOG_BYTES", 10)
     assert receive([(0, 5), (14, 1), (15, 1), (5, 9)]) == 15
     assert receive([(offset, 1) for offset in range(30)], Draft("file")) == 20
+
+
+@pytest.mark.parametrize("term, size, digest", [(1, 9, b"one"), (2, 8, b"one"), (2, 9, b"two")])
+def test_a_chunk_of_another_snapshot_is_refused_and_the_download_continues(term, size, digest):
+    disk, sent = DiskImage.new("b").next_boot(), []
+    snapshots = Snapshots(Driver(disk, 0), disk, None, lambda *one: sent.append(one), is_new=True)
+    first = SnapshotChunk(REQUEST, 9, 0, b"abc", b"one")
+    other = SnapshotChunk(replace(REQUEST, term=term), size, 3, b"wxyz", digest)
+    for chunk in (first, other, replace(first, offset=3)):
+        snapshots.receive_chunk(chunk, 0)
+    assert sent[1:] == [
+        ("a", ChunkReceived("b", term, 5, 0, 3, digest)),
+        ("a", ChunkReceived("b", 2, 5, 6, 3, b"one")),
+    ]
 
 
 def test_a_reader_holds_the_blocks_of_its_window_and_one_more(monkeypatch):

@@ -35,6 +35,7 @@ from huffleraft.driver.packets import (
     encode_packet,
     encode_route,
 )
+from huffleraft.driver.values import decode, encode, encode_parts, encoder
 from tests.codec import strategies
 from tests.driver.test_hostile_packets import SENDER
 
@@ -71,11 +72,11 @@ def test_changed_contents_are_refused_or_are_the_encoding_of_another_message(mes
 
 @given(messages, messages, st.lists(st.tuples(st.text(max_size=1), st.booleans())))
 def test_the_encoder_that_remembers_bodies_gives_the_same_packets(first, second, sends):
-    encoder = PacketEncoder()
+    remembering = PacketEncoder()
     for to, is_first in sends:
         route, body = ("shop", to, f"not {to}"), first if is_first else second
         expected = encode_packet(Packet(*route, body, SENDER))
-        assert encoder.encode(encode_route(*route, SENDER), body) == expected
+        assert remembering.encode(encode_route(*route, SENDER), body) == expected
 
 
 def test_every_flipped_bit_and_every_truncation_of_a_message_is_refused():
@@ -257,3 +258,15 @@ def test_an_installed_snapshot_may_replace_entries_of_an_older_term():
     base = core.EntryId(4, 2)
     write = core.Persist(1, core.Vote(4), core.Snapshot(2, 4, MEMBERS), base, 3, ())
     assert disk.after(write).log == core.Log(base)
+
+
+@pytest.mark.parametrize("value", [(), (1, 2), "text", None])
+def test_a_union_may_have_a_generic_member(value):
+    kind = tuple[int, ...] | str | None
+    assert decode(kind, encode(kind, value)) == value
+
+
+def test_a_value_that_cannot_be_encoded_is_named_by_its_type():
+    for attempt in (encoder(str), lambda value: encode_parts(str, value)):
+        with pytest.raises(TypeError, match="cannot encode this float: AttributeError"):
+            attempt(1.5)

@@ -22,6 +22,17 @@ def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
 
 
+def test_a_host_restarts_after_a_write_of_which_only_the_first_half_reached_the_disk():
+    world = World(1, is_faulty=False, initial={"n1": INITIAL["n1"]})
+    world.run(1)
+    world.propose(host := world.leader(), size=100)
+    data, host.write = host.write.data, None
+    host.journal += data[: len(data) // 2].ljust(len(data), b"\0")
+    host.restart()
+    world.run(1)
+    assert (world.leader(), host.state) == (host, [])
+
+
 @pytest.mark.long
 def test_a_healed_quorum_makes_progress_while_the_other_faults_stay():
     assert {"snapshot transfer", "lost read request", "lost entries"} <= run_progress(seed=1)

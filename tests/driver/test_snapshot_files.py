@@ -422,3 +422,12 @@ def test_a_snapshot_inside_the_journal_is_copied_once_to_save_it_and_once_to_rea
         assert tracemalloc.get_traced_memory()[1] < 2.5 * len(data)
     finally:
         tracemalloc.stop()
+
+
+@pytest.mark.parametrize("found", [b"ab", b"abcd"])
+def test_a_file_whose_size_changed_between_two_writes_is_named_and_not_continued(tmp_path, found):
+    files = SnapshotFiles(tmp_path / "journal")
+    name = files.add(b"abc").name
+    files.path(name).write_bytes(found)
+    with pytest.raises(OSError, match=f"{name} was changed by another program"):
+        files.perform(WriteSnapshot(name, 3, iter([b"def"])))

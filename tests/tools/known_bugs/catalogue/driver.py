@@ -30,7 +30,7 @@ BUGS = (
     bug("H07", "a lease lasts longer than stickiness (O5)", _DRIVER,
         patch("driver.timers", "(1 - self.clock_drift)", "(1 + self.clock_drift)")),
     bug("H08", "a restart reuses the boot number (O6)", _DRIVER,
-        patch("driver.replica", "disk.next_boot(),", "disk if journal else disk.next_boot(),")),
+        patch("driver.replica", "disk.next_boot(),", "disk if disk.boot else disk.next_boot(),")),
     bug("H09", "a packet is sent before the boot number is durable (O6)", _DRIVER,
         patch("driver.peers", "if self._is_started:", "if True:")),
     bug("H10", "held messages are sent after a halt (O7)", _DRIVER,
