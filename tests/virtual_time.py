@@ -11,6 +11,8 @@ import anyio
 import pytest
 from trio.testing import MockClock
 
+from huffleraft.runtime.clock import BoottimeClock
+
 
 class LoopClock:
     """The time of the running event loop."""
@@ -43,3 +45,9 @@ def anyio_backend(request):
     if request.param == "trio":
         return "trio", {"clock": MockClock(autojump_threshold=0)}
     return "asyncio", {"loop_factory": InstantLoop}
+
+
+@pytest.fixture(autouse=True)
+def virtual_clock(monkeypatch):
+    """Make whole nodes follow the event loop's time, in each module that imports this fixture."""
+    monkeypatch.setattr(BoottimeClock, "now", staticmethod(LoopClock.now))

@@ -23,6 +23,7 @@ from huffleraft.runtime.requests.forwarded_outcomes import decode_outcome, encod
 from huffleraft.runtime.requests.pending import LocalRequest
 from huffleraft.store.memory import MemoryStore
 from tests.raftstore.stores import PATIENCE, write_keys
+from tests.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
 
@@ -34,7 +35,7 @@ UNKNOWN = errors.OutcomeUnknown(f"the request timed out, and {FULL.cause}", FULL
 async def until(holds: Callable[[], object]) -> None:
     with anyio.fail_after(PATIENCE):
         while not holds():  # noqa: ASYNC110
-            await anyio.sleep(0.005)
+            await anyio.sleep(0.005)  # in virtual time
 
 
 async def until_reported(node: RaftStore, *, full: bool) -> None:

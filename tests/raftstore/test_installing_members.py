@@ -7,17 +7,11 @@ import pytest
 
 from huffleraft.codec.peer_messages import Restoring
 from huffleraft.errors import TransferRefused, TransferUndecided
-from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.store.memory import MemoryStore
 from tests.raftstore.lagging import hold_chunks, lagging_cluster
-from tests.virtual_time import LoopClock, anyio_backend  # noqa: F401
+from tests.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = [pytest.mark.anyio, pytest.mark.long]
-
-
-@pytest.fixture(autouse=True)
-def virtual_clock(monkeypatch):
-    monkeypatch.setattr(BoottimeClock, "now", staticmethod(LoopClock.now))
 
 
 async def test_a_transfer_fails_if_its_peer_responds_but_takes_no_data():

@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-import anyio
 import pytest
 
 from huffleraft.codec.snapshots import pack_configuration, unpack_configuration
@@ -137,8 +136,7 @@ async def test_a_new_passport_arrives_before_the_next_message():
         give_log(two.network.gate, "n2", THEIRS)
         assert one.network.send("n2", a_message(term=2))
         while not two.inbox.lost:
-            with anyio.move_on_after(0.1):
-                await two.inbox.change()
+            await two.inbox.change()
 
         assert "founded separately" in two.network.gate.refused["n1"]
         assert ("n1", a_message(term=2)) not in two.inbox.received

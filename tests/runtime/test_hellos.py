@@ -35,7 +35,6 @@ def body_of(first: Hello | Welcome | Refusal) -> bytes:
 
 
 def test_two_members_of_a_cluster_welcome_each_other() -> None:
-
     said = answer(ME, decode_hello(body_of(HER.hello())), known_boot=4)
 
     assert said == Welcome(VERSIONS[-1], "c1", "n1", 3, known_boot=4)
@@ -74,7 +73,6 @@ def test_who_does_not_understand_the_clusters_level_is_refused_by_name() -> None
     ids=["cluster", "own id"],
 )
 def test_strangers_are_refused_and_told_why(hello: Hello, why: str) -> None:
-
     said = answer(ME, hello)
 
     assert isinstance(said, Refusal)

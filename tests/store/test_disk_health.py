@@ -38,10 +38,27 @@ def hang(monkeypatch):
     event.set()
 
 
-async def until(condition):
+def next_call(thread, name):
+    """Return an event that is set once the writer's callback *name* has run from start to end."""
+    callback, has_run = getattr(thread, name), anyio.Event()
+
+    def notifying(*arguments):
+        setattr(thread, name, callback)
+        result = callback(*arguments)
+        thread.call_on_loop(has_run.set)
+        return result
+
+    setattr(thread, name, notifying)
+    return has_run
+
+
+async def until(store, condition):
+    """Wait until *condition* holds after a new check of the disk's health."""
     with anyio.fail_after(20):
-        while not condition():  # noqa: ASYNC110  # another thread changes it
-            await anyio.sleep(0.005)
+        while True:
+            await next_call(store._opened.store._writer, "on_watch").wait()
+            if condition():
+                return
 
 
 def metrics(store):
@@ -69,7 +86,7 @@ async def test_a_slow_disk_is_reported_by_a_node_that_stays_ready(node, monkeypa
     async with RaftStore.open(node, listen=None) as store:
         for key in "abc":
             await store.set(key, b"1")
-        await until(lambda: "huffleraft_disk_slow 1" in metrics(store))
+        await until(store, lambda: "huffleraft_disk_slow 1" in metrics(store))
         shown, facts = await store.status(), store.local_api.facts()
     assert shown["ready"]
     assert shown["disk_slow"] == f"the disk of {node} is slow: a write takes 0.50 s"
@@ -82,18 +99,20 @@ async def test_a_hung_disk_is_reported_until_it_responds(where, node, hang, capl
     caplog.set_level(logging.INFO)
     async with RaftStore.open(node, listen=None) as store:
         await store.set("a", b"1")
-        thread, has_begun = store._opened.store._writer, threading.Event()
+        thread, has_begun = store._opened.store._writer, anyio.Event()
 
         def stall():
-            has_begun.set()
+            thread.call_on_loop(has_begun.set)
             hang.wait()
 
-        thread.on_idle = stall
+        if where == "idle work":
+            thread.on_idle = stall
         thread.submit(stall if where == "a job" else int)
-        await until(lambda: has_begun.is_set() and "huffleraft_disk_stalled 1" in metrics(store))
+        await has_begun.wait()
+        await until(store, lambda: "huffleraft_disk_stalled 1" in metrics(store))
         shown = await store.status()
         hang.set()
-        await until(lambda: "huffleraft_disk_stalled 0" in metrics(store))
+        await until(store, lambda: "huffleraft_disk_stalled 0" in metrics(store))
         await store.set("a", b"2")
     assert not shown["ready"]
     assert shown["disk_stalled"].startswith(f"the disk of {node} has not responded")
@@ -105,7 +124,8 @@ async def test_a_hung_disk_is_reported_until_it_responds(where, node, hang, capl
 @pytest.mark.parametrize("anyio_backend", ["asyncio", "trio"])
 @pytest.mark.parametrize("is_removed", [False, True])
 async def test_a_hung_disk_does_not_keep_a_node_from_stopping(is_removed, node, hang, monkeypatch):
-    with monkeypatch.context() as patch, pytest.raises((StorageFailed, MemberRemoved)):  # noqa: PT012
+    expected = MemberRemoved if is_removed else StorageFailed
+    with monkeypatch.context() as patch, pytest.raises(expected):  # noqa: PT012
         async with RaftStore.open(node, listen=None) as store:
             await store.set("a", b"1")
             await store._opened.machine.flush()
@@ -128,7 +148,7 @@ async def test_a_node_names_the_path_that_it_waits_for_and_can_be_stopped(node):
         async with RaftStore.open(node, listen=None, settings=UNFLUSHED) as store:
             await store.set("a", b"1")
             node.rename(node.with_name("moved"))
-            await until(lambda: "No such file" in str(store._opened.store.health.stalled))
+            await until(store, lambda: "No such file" in str(store._opened.store.health.stalled))
             shown = await store.status()
     assert not shown["ready"]
     assert f"{node}/huffleraft.db" in shown["disk_stalled"]
@@ -143,21 +163,21 @@ def test_metrics_do_not_wait_for_file_sizes_that_hang(hang, monkeypatch):
 
 @pytest.mark.parametrize("has_reads", [False, True])
 async def test_the_last_write_is_padded_only_after_a_pause_in_writes(has_reads, node, monkeypatch):
-    now, rests = 100.0, []
+    now = 100.0
     for module in (writer, sqlite):
         monkeypatch.setattr(module, "monotonic", lambda: now)
     monkeypatch.setattr(writer, "_IDLE_AFTER", 0.001)
     monkeypatch.setattr(writer, "_QUIET_EVERY", 3600 if has_reads else 0.002)
     store, _ = await sqlite.open_sqlite(node, found=FOUNDING)
     await append(store, 2)
-    frames, on_idle = wal.scan(node / WAL).good, store._writer.on_idle
-    store._writer.on_idle = lambda: rests.append(on_idle())
+    frames, rested = wal.scan(node / WAL).good, next_call(store._writer, "on_idle")
     await store.fetch(["a"])
-    await until(lambda: rests)
+    await rested.wait()
     assert wal.scan(node / WAL).good == frames
+    settled = next_call(store._writer, "on_quiet")  # it follows the idle work of a quiet store
     now += 3600
     if has_reads:
         await store.fetch(["a"])
-    await until(lambda: not store._database._padding_due)
+    await settled.wait()
     assert wal.scan(node / WAL).good == frames + 3
     await store.close()
