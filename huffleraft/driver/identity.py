@@ -1,7 +1,7 @@
 """The rules by which members recognize each other, for `Replica` and for the node. O6; decision 25
 
 Each side of a connection or packet presents a `Passport`. `check_passport` compares it with the
-identities in the configuration, and `identities_to_record` tells a leader what to add to those.
+identities in the configuration, and `identities_to_record` returns those that a leader must add.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def random_identity() -> int:
 
 @dataclass(frozen=True, slots=True)
 class Passport:
-    """Who a process is, and whom it believes that it is talking to."""
+    """The identities of a process, and the one that it expects its peer to have."""
 
     cluster: ClusterIdentity | None
     """The cluster's identity, if the sender's log has one."""
@@ -53,7 +53,7 @@ class Mismatch(Enum):
     """Why two processes must not exchange messages."""
 
     OTHER_CLUSTER = "other-cluster"
-    """They belong to clusters that were founded separately."""
+    """They belong to clusters that were bootstrapped separately."""
     PEER_REPLACED = "peer-replaced"
     """The peer has a member's id, but not that member's storage."""
     SELF_REPLACED = "self-replaced"

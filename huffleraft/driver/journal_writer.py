@@ -64,7 +64,7 @@ class JournalWriter:
             raise ObligationError("O2", "this write is not in flight; report each one exactly once")
 
     def finish(self) -> None:
-        """Tell the driver that the write in flight is durable."""
+        """Report to the driver that the write in flight is durable."""
         assert self._in_flight is not None, "`check` comes first"
         if (batch := self._in_flight[1]) is not None:
             self._driver.written(batch)

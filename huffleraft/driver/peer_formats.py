@@ -25,7 +25,7 @@ _ANSWERS_WITHOUT_GREETING: Final = 5
 
 @dataclass(slots=True)
 class PeerFormat:
-    """What the packets of one peer have shown about its release."""
+    """The evidence about one peer's release, gathered from its packets."""
 
     version: int | None = None
     answers: int = 0

@@ -1,4 +1,4 @@
-"""Decides whose packets a `Replica` accepts, and says in each of its own who sent it. O6"""
+"""Decides whose packets a `Replica` accepts, and names the sender in each one that it sends. O6"""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _REFUSAL_TIMEOUTS: Final = 10
 
 @dataclass(slots=True)
 class _Peer:
-    """What is known about the processes that use one node id."""
+    """A record of the processes that use one node id."""
 
     format: PeerFormat = field(default_factory=PeerFormat)
     unsent: Body | None = None  # the last message that waits for the format
@@ -167,7 +167,7 @@ class Peers:
     def _is_rival(self, node: NodeId, peer: _Peer, packet: Packet, nonce: int) -> bool:
         """Whether *packet* is from a second process, at another address, while the first runs.
 
-        Followers have nothing to tell each other, so the first is asked whether it runs. A member
+        Followers send each other no messages, so the first is asked whether it runs. A member
         that has just moved looks like a rival at first, so one is reported only if both persist.
         """
         timing, configured = self._driver.timing, self._configuration.address_of(node)

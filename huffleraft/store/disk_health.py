@@ -23,7 +23,7 @@ _FORGOTTEN_AFTER: Final = 60.0
 
 
 class DiskHealth:
-    """What is known about the disk of the data directory *path*. Any thread may read it."""
+    """The health of the disk that holds the data directory *path*. Any thread may read it."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -46,7 +46,7 @@ def possible_configurations(run):
 
 
 def heal_a_quorum(run):
-    """Heal a set of hosts from which none could be left out, and damage the others for good."""
+    """Heal a set of hosts from which none could be left out, and leave the others damaged."""
     world, configurations = run.world, possible_configurations(run)
     world.in_service()
     quorum, leader = set(run.hosts), world.leader()

@@ -3,7 +3,7 @@
 Identities make a mistake harmless only under a condition, so the operator keeps to these:
 
 - A member is wiped only after all who could hear from it have applied an entry with its storage
-  identity. A member without that entry cannot tell the empty storage from the real one.
+  identity. A member without that entry cannot distinguish the empty storage from the real one.
 - A wrong list of initial members names no joining node that is running. Such a node belongs to the
   first cluster that reaches it.
 - A copy runs beside its original only while one leader stays and hears from the original.

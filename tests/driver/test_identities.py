@@ -1,4 +1,4 @@
-"""Replicas tell their own cluster and members from others with the same names. O6"""
+"""Replicas distinguish their own cluster and members from others with the same names. O6"""
 
 from itertools import count, product
 
@@ -56,7 +56,7 @@ def test_every_member_stores_the_identities_of_the_cluster_and_of_all_storages()
 
 
 def stalled_at(index):
-    """Return a new cluster and its leader, whose entry at *index* has reached nobody."""
+    """Return a new cluster and its leader, whose entry at *index* has reached no peer."""
     cluster = Cluster()
     cluster.passes = lambda *seen: all(one.index < index for one in getattr(seen[2], "entries", ()))
     for name in "abc":
@@ -163,7 +163,7 @@ def test_a_members_own_log_shows_which_storage_is_wrong():
 
 @pytest.mark.parametrize("has_twin", [False, True])
 @pytest.mark.parametrize("leader", ["b", "d"])
-def test_a_survivor_refuses_a_second_founding_and_keeps_running(leader, has_twin):
+def test_a_survivor_refuses_a_second_bootstrap_and_keeps_running(leader, has_twin):
     cluster = working()
     del cluster.up["a"]
     journal = cluster.journals["a"]
@@ -183,7 +183,7 @@ def test_a_survivor_refuses_a_second_founding_and_keeps_running(leader, has_twin
     assert "founded separately" in cluster.up[leader].refused_peers["a"]
 
 
-def test_a_second_founding_cannot_halt_a_member_whose_data_has_no_identity():
+def test_a_second_bootstrap_cannot_halt_a_member_whose_data_has_no_identity():
     cluster = working()
     cluster.journals["a"] = working(kind=EarlierRelease).journals["a"]
     cluster.start("a")

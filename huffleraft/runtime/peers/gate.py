@@ -38,7 +38,7 @@ _NONCES_KEPT: Final = 16
 
 @dataclass(slots=True)
 class _Peer:
-    """What the admitted processes of one node id have shown since this node started."""
+    """A record of the processes that were admitted under one node id since this node started."""
 
     latest: Introduction | None = None
     boot: int = 0
@@ -88,7 +88,7 @@ class Gate:
     def _server(self) -> Server:
         return self._driver.server
 
-    # What this node knows.
+    # Queries.
 
     @property
     def storages(self) -> dict[NodeId, int]:
@@ -107,7 +107,7 @@ class Gate:
         return self._peers[peer].boot if peer in self._peers else 0
 
     def admitted(self, peer: NodeId) -> int | None:
-        """Return the nonce of the one process that may speak for *peer*, if there is one."""
+        """Return the nonce of the one process that is admitted as *peer*, if there is one."""
         return nonce_of(self._peers[peer].latest) if peer in self._peers else None
 
     def introduce(self, peer: NodeId) -> Introduction:
@@ -203,7 +203,7 @@ class Gate:
     # Recording the outcome.
 
     def admit(self, shown: Hello | Welcome) -> None:
-        """Let the sender of *shown* speak for its node id, instead of any earlier process."""
+        """Admit the sender of *shown* under its node id, in place of any earlier process."""
         peer, theirs = shown.node_id, shown.introduction
         nonce, known = nonce_of(theirs), self._recall(peer)
         is_new = nonce != self.admitted(peer)

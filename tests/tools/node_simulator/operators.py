@@ -48,7 +48,7 @@ def _isolate(site, machine):
         site.links.cuts.update(both_ways(machine.name, other.name))
 
 
-async def _halts_for_good(site, machine):
+async def _keeps_halting(site, machine):
     await site.until(lambda: machine.exits, "ImpostorsHalt")
     _isolate(site, machine)
     await site.until(lambda: len(machine.exits) > 2, "HaltsOutlastRestarts")
@@ -67,7 +67,7 @@ async def wipe_a_member(site):
         _isolate(site, victim)
         await site.until(lambda: victim.store, "MembersStart")
         site.links.heal()
-        await _halts_for_good(site, victim)
+        await _keeps_halting(site, victim)
 
 
 async def wipe_a_majority(site):
@@ -114,7 +114,7 @@ async def clone_a_member(site):
     require(address == original.address, "AddressIsKept", "{}", address)
     clone.may_exit = errors.EntriesLost
     await site.all_serve()
-    await _halts_for_good(site, clone)
+    await _keeps_halting(site, clone)
     site.kill(clone)
     site.machines.remove(clone)
     await site.restart(original)
@@ -133,7 +133,7 @@ async def restore_an_old_copy(site):
     async with _without_data(site, [victim], errors.EntriesLost):
         shutil.copytree(old, victim.data_dir)
         site.start(victim)
-        await _halts_for_good(site, victim)
+        await _keeps_halting(site, victim)
     site.start(*down)
 
 

@@ -52,7 +52,7 @@ def schedule(
 ) -> Iterator[tuple[NodeId, str]]:
     """Yield each server that acts, with a timer or "propose". *server* returns a current state.
 
-    Nobody campaigns while the quorum has a leader, because that could hide a leader that is stuck.
+    No server campaigns while the quorum has a leader, because that could hide a stuck leader.
     """
     for name in [*quorum] * _TURNS:
         if not any(isinstance(server(one).role, Leader) for one in quorum):

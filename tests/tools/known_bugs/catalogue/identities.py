@@ -6,12 +6,12 @@ from tests.tools.known_bugs.checks import Hosts, promise
 _DRIVER = promise("driver")
 
 BUGS = (
-    bug("H71", "a second founding is taken for the first (O6)",
+    bug("H71", "a second bootstrap is taken for the first (O6)",
         promise("driver", source="Consul #3216"),
         patch("driver.identity", "return one.number == other.number or", "return True or")),
     bug("H72", "a member with new storage keeps running (O6)", _DRIVER,
         patch("driver.identity", "if passport.receiver_storage in (0, storage):", "if True:")),
-    bug("H73", "a second founding halts a member with data", _DRIVER,
+    bug("H73", "a second bootstrap halts a member with data", _DRIVER,
         patch("driver.identity", "if is_same_cluster or is_empty else", "if True else")),
     bug("H74", "a removed id is added again (O6)", promise("driver", source="openraft #2002"),
         Hosts("added again", 2),
