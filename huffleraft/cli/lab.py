@@ -2,24 +2,39 @@
 
 from __future__ import annotations
 
+import signal
 import sys
 import traceback
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from itertools import count
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
 from huffleraft.system.platforms import shell_command
 from huffleraft.system.standard_streams import exit_codes_text
 
+if TYPE_CHECKING:
+    from huffleraft.lab.interface import ServerClass
+    from huffleraft.lab.rules import Stage
+    from huffleraft.lab.stages import Outcome
+    from huffleraft.lab.workers import Workers
+
 app = typer.Typer(
     name="lab",
-    help="Write your own Raft, and have it tested. See docs/book/labs.md.",
+    help="Write your own Raft, and have it tested. `huffleraft lab book labs` explains how.",
     no_args_is_help=True,
     rich_markup_mode=None,
 )
 
 _INTERRUPTED = {130: "stopped by Ctrl-C"}
+
+_Lab = Annotated[
+    Path,
+    typer.Argument(metavar="[DIR]", help="A lab's folder, or a Python file with the class Server."),
+]
 
 
 @app.command(
@@ -29,28 +44,45 @@ _INTERRUPTED = {130: "stopped by Ctrl-C"}
 )
 def new(
     directory: Annotated[Path, typer.Argument(metavar="DIR", help="Where to write the files.")],
+    language: Annotated[
+        Literal["python", "go", "rust", "javascript", "other"],
+        typer.Option(help="The language of the server. For another, you write an adapter too."),
+    ] = "python",
 ) -> None:
     """Write the skeleton of a Raft server, and its tests. No file is ever overwritten."""
-    from huffleraft.lab.files import write_lab
+    from huffleraft.lab.files import SERVER_FILES, write_lab
 
     try:
-        write_lab(directory)
+        write_lab(directory, language)
     except OSError as error:
         raise typer.BadParameter(f"cannot write {error.filename!r}: {error.strerror}") from None
-    print(f"Fill in {directory / 'raft.py'}. To see what to do first, run:\n")
-    print(f"    pip install pytest\n    {shell_command(['cd', str(directory)])}\n    pytest")
+    page = "lab-protocol" if language == "other" else "labs"
+    print(f"Fill in {directory / SERVER_FILES[language]}. To read how, and to test it, run:\n")
+    print(f"    huffleraft lab book {page}")
+    print(f"    {shell_command(['cd', str(directory)])}\n    huffleraft lab run")
 
 
 @app.command(
     epilog=exit_codes_text(
-        {0: "no rule was broken", 1: "a rule was broken, or the file raised", 2: "a usage error"}
+        {0: "the server was built", 1: "the build failed", 2: "a usage error"} | _INTERRUPTED
+    )
+)
+def build(path: _Lab = Path()) -> None:
+    """Build a server without testing it. target.py does that before the last step."""
+    with _reporting_errors():
+        _build(path)
+
+
+@app.command(
+    epilog=exit_codes_text(
+        {0: "no rule was broken", 1: "a rule was broken, or the build failed", 2: "a usage error"}
         | _INTERRUPTED
     )
 )
 def run(
-    file: Annotated[Path, typer.Argument(metavar="FILE", help="The file with the class Server.")],
+    path: _Lab = Path(),
     stage: Annotated[
-        int | None, typer.Option(min=1, max=5, help="Test only this stage. Default: all of them.")
+        int | None, typer.Option(min=1, max=6, help="Test only this stage. Default: all of them.")
     ] = None,
     seed: Annotated[
         int | None, typer.Option(min=0, help="Perform only the run with this number.")
@@ -59,38 +91,100 @@ def run(
         int | None,
         typer.Option(min=1, help="Perform this many runs in each stage, from --seed or from 0."),
     ] = None,
+    jobs: Annotated[
+        int | None,
+        typer.Option(
+            min=1, max=60, help="Use this many processes. Default: one per core, up to 8."
+        ),
+    ] = None,
 ) -> None:
-    """Test a server as pytest does, repeat one run, or search for longer."""
-    from rich.console import Console
-    from rich.progress import track
-
-    from huffleraft.lab import check_stage
-    from huffleraft.lab.files import NoServer, load_server
+    """Build a server and test it, repeat one run, or search for longer."""
     from huffleraft.lab.rules import Stage
+    from huffleraft.lab.stages import has_clients
+    from huffleraft.lab.workers import Workers, default_jobs
+
+    # The learner's program has its own process group, so it must be stopped however this one ends.
+    for number in (signal.SIGTERM, getattr(signal, "SIGHUP", signal.SIGTERM)):
+        if signal.getsignal(number) is signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)
+    seeds = None if seed is None and runs is None else range(seed or 0, (seed or 0) + (runs or 1))
+    advised: set[str] = set()
+    with (
+        _reporting_errors(),
+        closing(Workers(server := _build(path), path, jobs or default_jobs())) as workers,
+    ):
+        for one in Stage if stage is None else (Stage(stage),):
+            name = f"stage {one.value}, {one.name.lower()}"
+            if one is Stage.CLIENTS and stage is None and not has_clients(server):
+                print(f"{name}: not tested, because the class Server has no method on_read")
+                return
+            outcome = _test_stage(workers, one, seeds, name)
+            if outcome.explanation:
+                print(f"{name}: FAILED\n\n{outcome.explanation}")
+                raise typer.Exit(1)
+            advice = [text for topic, text in outcome.advice.items() if topic not in advised]
+            print(f"{name}: passed", *advice, sep="\n    Advice: ", flush=True)
+            advised.update(outcome.advice)
+
+
+def _test_stage(workers: Workers, stage: Stage, seeds: range | None, name: str) -> Outcome:
+    """Perform the runs of *stage*, and show their progress on a terminal."""
+    from rich.console import Console
+    from rich.progress import Progress
+
+    from huffleraft.lab.stages import STEPS, total, usual_runs
+
+    if seeds is None:
+        outcomes, size = usual_runs(workers.outcomes(stage, count()), stage), STEPS[stage]
+    else:
+        outcomes, size = workers.outcomes(stage, seeds), seeds.stop - seeds.start
+    console = Console(file=sys.stderr)
+    if size == 1 or not console.is_terminal:
+        return total(outcomes)
+    with Progress(console=console, transient=True) as progress:
+        task = progress.add_task(name, total=size)
+
+        def counted(outcome: Outcome) -> Outcome:
+            progress.advance(task, outcome.steps if seeds is None else 1)
+            return outcome
+
+        return total(map(counted, outcomes))
+
+
+def _build(path: Path) -> ServerClass:
+    """Build or import the server in *path*."""
+    from rich.console import Console
+
+    from huffleraft.lab.errors import BuildFailed, NoServer
+    from huffleraft.lab.files import load_server
+    from huffleraft.lab.programs.program import Program
     from huffleraft.lab.watchdog import is_learners
 
     try:
-        server = load_server(file)
+        server = load_server(path)
+    except NoServer:
+        raise
+    except (Exception, SystemExit) as error:  # noqa: BLE001  # it is the learner's
+        frames = traceback.extract_tb(error.__traceback__)[1:]
+        lines = traceback.format_list([one for one in frames if is_learners(one.filename)])
+        raise BuildFailed(
+            "".join([*lines, *traceback.format_exception_only(error)]).rstrip()
+        ) from None
+    if isinstance(server, Program):
+        with Console(stderr=True).status("building", spinner="line"):
+            server.folder.build()
+        server.folder.locate(server.folder.run_command)
+    return server
+
+
+@contextmanager
+def _reporting_errors() -> Iterator[None]:
+    from huffleraft.lab.errors import BuildFailed, NoServer, WorkerDied
+
+    try:
+        yield
     except NoServer as error:
         raise typer.BadParameter(str(error)) from None
-    except Exception as error:  # noqa: BLE001  # it is the learner's
-        frames = [
-            one
-            for one in traceback.extract_tb(error.__traceback__)[1:]
-            if is_learners(one.filename)
-        ]
-        print(
-            *traceback.format_list(frames), *traceback.format_exception_only(error), sep="", end=""
-        )
+    except (BuildFailed, WorkerDied) as error:
+        print(error)
         raise typer.Exit(1) from None
-    console = Console(file=sys.stderr)
-    for one in Stage if stage is None else (Stage(stage),):
-        name, seeds = f"stage {one.value}, {one.name.lower()}", None
-        if seed is not None or runs is not None:
-            numbers = range(seed or 0, (seed or 0) + (runs or 1))
-            is_quiet = len(numbers) == 1 or not console.is_terminal
-            seeds = track(numbers, name, console=console, transient=True, disable=is_quiet)
-        if explanation := check_stage(server, one, seeds):
-            print(f"{name}: FAILED\n\n{explanation}")
-            raise typer.Exit(1)
-        print(f"{name}: passed", flush=True)

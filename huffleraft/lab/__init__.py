@@ -1,15 +1,20 @@
 """Write your own Raft, and have it tested. See docs/book/labs.md.
 
-`interface` has what a learner's server uses, `template/` the files of `huffleraft lab new`, and
-`solution` a whole Raft. The tests are in these modules, from the bottom up:
+`interface` has what a learner's server uses, and `template/` the files of `huffleraft lab new`.
+`solution` is a whole Raft, and `solution_with_clients` adds stage 6. The tests are in these
+modules, from the bottom up:
 
 - `rules` names what can go wrong, and where the book explains it.
 - `logs` works out the servers' logs from their messages, and `known` remembers their promises.
-- `elections` checks votes, `commits` knows what is really committed, and `saves` checks the disks.
+- `elections` checks votes, `commits` knows what is really committed, `saves` checks the disks,
+  and `clients` checks replies and reads.
 - `referee` checks every action of a server, with the help of those.
+- `host` records a server's calls, and `programs` passes on those of a server in another language.
 - `world` runs the servers one step at a time, and `watchdog` interrupts an endless step.
 - `clock` puts the steps in order, `storm` adds faults, and `calm` checks for progress.
-- `search` tries many schedules and shrinks one that fails, and `report` explains it.
+- `search` performs a run, `shrink` shortens one that fails, and `repeats` checks that it repeats.
+- `report` explains a failure, with `diagram`, `descriptions` and `stalls`. `advice` finds waste.
+- `stages` performs the runs of a stage, and `workers` spreads them over several processes.
 
 `node` runs a server as a real process.
 """
@@ -24,8 +29,9 @@ from huffleraft.lab.interface import (
     RequestVoteResponse,
     Saved,
     Snapshot,
+    stamp_of,
 )
-from huffleraft.lab.report import check_stage
+from huffleraft.lab.stages import check_stage
 
 __all__ = [
     "AppendEntries",
@@ -38,4 +44,5 @@ __all__ = [
     "Saved",
     "Snapshot",
     "check_stage",
+    "stamp_of",
 ]

@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Container, Iterator
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from huffleraft.lab.clock import LATENCY_MS, Clock
 from huffleraft.lab.rules import Rule, Stage, Stalled
-from huffleraft.lab.world import Step, World
+from huffleraft.lab.storm import CLIENTS
+from huffleraft.lab.world import ActionKind, Step, World
 
 STABLE_MS: Final = 2_000
 """A leader is stable after this long, or after three times the longest timer if that is more."""
 
-PATIENCE: Final = 20
-"""How long the calm waits for progress, as a multiple of the time that shows a stable leader."""
+
+class Patience(NamedTuple):
+    """How long a leader must be *stable*, and the *limit* of a calm, as multiples of that time."""
+
+    stable: float
+    limit: float
+
+
+PATIENT: Final = Patience(1, 20)
 
 CALM_MESSAGES_MAX: Final = 50_000
 
@@ -30,28 +38,66 @@ class Calm:
         self._clock = Clock(world, lambda _: [random.uniform(*latency)])
         self._clock.stopped = set(world.nodes) - set(connected)
         self._messages = 0
+        self._command: object = None
+        self._unanswered = ""
+        self.first_step = len(world.steps)
+        self.first_timers = {node: dict(world.timers[node]) for node in self._connected}
+        self.terms = -1
+        """How often the highest term has risen."""
         for known in world.referee.known.values():
             known.refusal = ""
         self._elections = len(world.referee.leaders)
 
-    def demand_progress(self, patience: float = PATIENCE) -> None:
-        """Raise `Stalled` unless a leader emerges and stays, and a command reaches every server."""
+    @property
+    def milliseconds(self) -> float:
+        """How long the calm has lasted."""
+        return self._clock.now
+
+    def demand_progress(self, patience: Patience = PATIENT) -> None:
+        """Raise `Stalled` unless a leader emerges and stays, and meets the demands of the stage."""
         referee, clock = self._world.referee, self._clock
-        term, since, command = -1, 0.0, None
-        while clock.now < patience * self._stable_ms() and (step := clock.advance()):
+        term, since = -1, 0.0
+        demands: Iterator[bool] | None = None
+        while clock.now < patience.limit * self._stable_ms() and (step := clock.advance()):
             self._count_messages(step)
             if (highest := max(referee.known[node].term for node in self._connected)) != term:
-                term, since, command = highest, clock.now, None
+                term, since, demands = highest, clock.now, None
+                self._command, self._unanswered = None, ""
+                self.terms += 1
             leader = next((one for one in self._connected if referee.known[one].leads == term), 0)
-            if not (term and leader) or clock.now - since < self._stable_ms():
+            if not (term and leader) or clock.now - since < patience.stable * self._stable_ms():
                 continue
-            if self._world.stage == Stage.ELECTIONS:
+            demands = demands or self._demand(term, leader)
+            if not next(demands, False):
                 return
-            if command not in referee.accepted - {None}:
-                command = self._propose(leader)
-            if not (self._lagging(term, command) or self._not_compacted()):
-                return
-        raise self._explain(term, command)
+        raise self._explain(term, self._command)
+
+    def _demand(self, term: int, leader: int) -> Iterator[bool]:
+        """Make the stage's requests of a stable leader. Yield True while one is in progress."""
+        stage, clients = self._world.stage, self._world.referee.clients
+        if stage >= Stage.CLIENTS:
+            read = self._ask("read", leader)
+            yield from self._await(clients.reads, leader, read, f"served read {read}")
+        if stage == Stage.ELECTIONS:
+            return
+        self._command = command = self._ask("command", leader, client=f"zoe{term}")
+        while self._lagging(term, command) or self._not_compacted():
+            yield True
+        if stage >= Stage.CLIENTS:
+            yield from self._await(clients.waiting, leader, command, f"replied to {command!r}")
+            # One client has missed its reply, and the others may have waited since the storm.
+            for client, age in {f"zoe{term}": 1, **dict.fromkeys(CLIENTS, 0)}.items():
+                command = self._ask("command", leader, client=client, age=age)
+                what = f"replied to {'the retry of ' * age}{command!r}"
+                yield from self._await(clients.waiting, leader, command, what)
+
+    def _await(
+        self, waiting: Container[tuple[int, Any]], leader: int, request: object, what: str
+    ) -> Iterator[bool]:
+        self._unanswered = f"the leader n{leader} never {what}."
+        while (leader, request) in waiting:
+            yield True
+        self._unanswered = ""
 
     def _stable_ms(self) -> float:
         return max(STABLE_MS, 3 * self._clock.longest_timer)
@@ -65,15 +111,17 @@ class Calm:
                 "faults, so messages are causing each other without end.",
             )
 
-    def _propose(self, leader: int) -> Any:
-        command = self._clock.take("command", leader).given
-        if command not in self._world.referee.accepted:
+    def _ask(self, kind: ActionKind, leader: int, **details: Any) -> Any:
+        """Give *leader* a command or a read, which it must accept. Return that request."""
+        step = self._clock.take(kind, leader, **details)
+        if not step.is_accepted:
+            has_clients = self._world.stage >= Stage.CLIENTS
             raise Stalled(
-                Rule.LOGS_CONVERGE,
-                f"n{leader} has been the leader for {self._stable_ms() / 1000:g} s, but its "
-                "on_command did not return True.",
+                Rule.CLIENTS_GET_ANSWERS if has_clients else Rule.LOGS_CONVERGE,
+                f"n{leader} has been the leader for {self._stable_ms() / 1000:g} s, but did not "
+                f"accept the {kind} {step.given!r} by returning true.",
             )
-        return command
+        return step.given
 
     def _lagging(self, term: int, command: object) -> list[int]:
         """Return the servers that have not acknowledged *command*, or later have not applied it."""
@@ -100,6 +148,8 @@ class Calm:
             return Stalled(
                 Rule.ELECTION_ENDS, f"None of {names} has a timer set, so nothing more will happen."
             )
+        if self._unanswered:
+            return Stalled(Rule.CLIENTS_GET_ANSWERS, f"{calm} {self._unanswered}")
         idle = [
             f" n{one} has no timer set." for one in self._connected if not self._world.timers[one]
         ]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 import itertools
 from collections.abc import Callable, Collection, Iterable
-from typing import Final
+from typing import Any, Final
 
 from huffleraft.lab.world import Action, ActionKind, Packet, Step, World
 
@@ -30,17 +30,16 @@ class Clock:
             1 + max((one.action.number for one in world.steps), default=0)
         )
         for node, timers in world.timers.items():
-            for name, milliseconds in timers.items():
+            for name, milliseconds in sorted(timers.items()):
                 self._set_timer(node, name, milliseconds)
 
-    def take(
-        self, kind: ActionKind, node: int, timer: str = "", packet: Packet | None = None
-    ) -> Step:
+    def take(self, kind: ActionKind, node: int, timer: str = "", **details: Any) -> Step:
         """Take a step now, and schedule its timers and packets."""
-        step = self.world.take(Action(next(self._numbers), kind, node, timer, packet))
-        for effect in step.effects:
-            if effect.method == "set_timer":
-                self._set_timer(node, *effect.arguments)
+        step = self.world.take(Action(next(self._numbers), kind, node, timer, **details))
+        step.time = self.now
+        timers = dict(one.arguments for one in step.effects if one.method == "set_timer")
+        for name in sorted(timers):
+            self._set_timer(node, name, timers[name])
         for sent in step.packets:
             for delay in self._route(sent):
                 heapq.heappush(self._queue, (self.now + delay, next(self._order), sent.to, sent))

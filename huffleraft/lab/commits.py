@@ -15,7 +15,7 @@ class Commits:
     def __init__(self, size: int, logs: Logs) -> None:
         self.log: Log = ()
         self.majority = size // 2 + 1
-        self._size, self._logs = size, logs
+        self.size, self._logs = size, logs
         self._copies: dict[int, dict[int, int]] = defaultdict(dict)
 
     def copied(self, term: int, node: int) -> int:
@@ -29,7 +29,7 @@ class Commits:
             self.log = max(self.log, self._committed(term, self._copies[term]), key=len)
 
     def _committed(self, term: int, copies: dict[int, int]) -> Log:
-        lengths = sorted([*copies.values(), *[0] * (self._size - len(copies))], reverse=True)
+        lengths = sorted([*copies.values(), *[0] * (self.size - len(copies))], reverse=True)
         log = self._logs.of_leader(term, lengths[self.majority - 1])
         # An entry of an earlier term is safe only if no server lacks it.
         return log if log[-1:] == (term,) else log[: lengths[-1]]
@@ -52,7 +52,7 @@ class Commits:
         if len(holders) < self.majority:
             return Broken(
                 Rule.MAJORITY_OF_COPIES,
-                f"{who}, but in this term only {names} of {self._size} servers vouched for "
+                f"{who}, but in this term only {names} of {self.size} servers vouched for "
                 f"entry {entry}.",
             )
         return Broken(
@@ -68,6 +68,8 @@ class Commits:
 
     def check_snapshot(self, node: int, verb: str, snapshot: Snapshot) -> None:
         """Raise `Broken` unless a state machine can have taken *snapshot*."""
-        if snapshot != self.snapshot_at(snapshot.last_included_index):
+        # The learner may have added fields.
+        plain = Snapshot(snapshot.last_included_index, snapshot.last_included_term, snapshot.data)
+        if plain != self.snapshot_at(snapshot.last_included_index):
             sentence = f"n{node} {verb} {snapshot}, which no state machine has taken."
             raise Broken(Rule.SNAPSHOT_IS_NEWS, sentence)

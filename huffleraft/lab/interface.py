@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from random import Random
-from typing import Protocol, TypeAlias
+from typing import Final, NamedTuple, Protocol, TypeAlias
 
 
 def _require(value: object, kind: type | tuple[type, ...], *names: str) -> None:
@@ -140,6 +140,28 @@ class InstallSnapshot:
         _require(self, Snapshot, "snapshot")
 
 
+MESSAGES: Final = (
+    RequestVote,
+    RequestVoteResponse,
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+)
+
+
+class Stamp(NamedTuple):
+    """The *client* that sent a command, and the command's *number*, which a retry repeats."""
+
+    client: str
+    number: int
+
+
+def stamp_of(command: str | None) -> Stamp | None:
+    """Return the stamp of a command such as "ada#3". Only those of stage 6 have one."""
+    client, mark, number = (command or "").partition("#")
+    return Stamp(client, int(number)) if mark and number.isdecimal() else None
+
+
 class Host(Protocol):
     """A server's only way to affect the world.
 
@@ -172,9 +194,15 @@ class Host(Protocol):
     def restore(self, snapshot: Snapshot) -> None:
         """Replace the state machine's state with *snapshot*."""
 
+    def reply(self, command: str) -> None:
+        """Tell the client of *command*, if it is waiting here, that it has taken effect."""
+
+    def serve_read(self, read: int) -> None:
+        """Answer *read* from this server's state machine, as it is now."""
+
 
 class Server(Protocol):
-    """The methods that a host calls. The skeleton describes them."""
+    """The methods that a host calls. The skeleton describes them, and `on_read` for stage 6."""
 
     def on_timeout(self, timer: str) -> None:
         """Handle the expiry of a timer."""

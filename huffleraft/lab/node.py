@@ -1,7 +1,8 @@
 """Run a lab's server as a real process: `python -m huffleraft.lab.node raft.py`.
 
 The process is a Maelstrom node for the workload lin-kv. See docs/jepsen-lite/maelstrom.md. It puts
-every request into the log, even a read, and responds when the request is applied.
+each request into the log, and responds when the request is applied. A read goes to the server's
+`on_read` instead, if that accepts it. Given a lab's folder, the node runs the program in it.
 """
 
 from __future__ import annotations
@@ -15,14 +16,17 @@ import time
 import uuid
 import zlib
 from base64 import b64decode, b64encode
+from itertools import count
 from pathlib import Path
 from random import Random
 from typing import Any, Final
 
 from huffleraft.errors import UnsupportedPlatform
+from huffleraft.lab.errors import NoServer
 from huffleraft.lab.files import load_server
+from huffleraft.lab.host import RecordingHost
 from huffleraft.lab.interface import Entry, Saved, ServerClass, Snapshot
-from huffleraft.lab.world import RecordingHost
+from huffleraft.lab.rules import Broken
 from huffleraft.system.platforms import refuse_on_windows
 
 SNAPSHOT_EVERY: Final = 50
@@ -41,6 +45,8 @@ class Node:
         self._name, self._names = name, names
         self._store: dict[str, object] = {}
         self._waiting: dict[str, dict[str, Any]] = {}
+        self._reads: dict[int, dict[str, Any]] = {}
+        self._read_numbers = count(time.time_ns() // 1000)  # They keep rising after a restart.
         self._applied: Entry | None = None
         self._snapshot_index = 0
         self._host = RecordingHost(names.index(name) + 1, len(names), Random())
@@ -53,11 +59,16 @@ class Node:
         if body["type"] == "raft":  # The sender runs the same file, so it is trusted.
             value = pickle.loads(b64decode(body["data"]))  # noqa: S301
             self._server.on_message(self._names.index(message["src"]) + 1, value)
+        elif body["type"] == "read" and self._accepts_read(read := next(self._read_numbers)):
+            self._reads[read] = message
         elif self._server.on_command(command := json.dumps(body | {"id": uuid.uuid4().hex})):
             self._waiting[command] = message
         else:
             respond(message, {"type": "error", "code": _NOT_LEADER})
         self._carry_out()
+
+    def _accepts_read(self, read: int) -> bool:
+        return hasattr(self._server, "on_read") and bool(self._server.on_read(read))
 
     def expire_timer(self) -> None:
         """Tell the server about the earliest timer, if that has expired."""
@@ -86,6 +97,11 @@ class Node:
                 case "restore":
                     self._store = json.loads(first.data or "{}")
                     self._applied, self._snapshot_index = None, first.last_included_index
+                case "reply":
+                    pass  # These clients never retry, so `_apply` has responded.
+                case "serve_read":
+                    if request := self._reads.pop(first, None):
+                        respond(request, self._execute(request["body"]))
         if (last := self._applied) and last.index >= self._snapshot_index + SNAPSHOT_EVERY:
             self._snapshot_index = last.index
             self._server.on_snapshot(Snapshot(last.index, last.term, json.dumps(self._store)))
@@ -179,4 +195,11 @@ if __name__ == "__main__":
         sys.stderr.write(f"huffleraft: {error}\n")
         sys.exit(error.exit_code)
     sys.stdout = sys.stderr  # What the server prints goes to the node's log.
-    serve(load_server(Path(sys.argv[1])))
+    try:
+        serve(load_server(Path(sys.argv[1]), is_attached=True))
+    except NoServer as error:
+        sys.exit(f"huffleraft: {error}")
+    except Broken as broken:
+        sys.exit(
+            "\n    ".join([broken.sentence, *(f"{path}:{line}" for path, line in broken.places)])
+        )

@@ -6,11 +6,11 @@ as a second vote, and does not wait for the harm. Each such action is wrong in a
 
 from __future__ import annotations
 
-from typing import Final
-
+from huffleraft.lab.clients import Clients
 from huffleraft.lab.commits import Commits
 from huffleraft.lab.elections import Elections
 from huffleraft.lab.interface import (
+    MESSAGES,
     AppendEntries,
     AppendEntriesResponse,
     Entry,
@@ -34,10 +34,6 @@ from huffleraft.lab.logs import (
 from huffleraft.lab.rules import Broken, Rule, Stage
 from huffleraft.lab.saves import check_saved
 
-_MESSAGES: Final = (
-    RequestVote | RequestVoteResponse | AppendEntries | AppendEntriesResponse | InstallSnapshot
-)
-
 
 class Referee:
     """Watches *size* servers. Its methods raise `Broken` for the rules of *stage* and before."""
@@ -50,6 +46,9 @@ class Referee:
         self._stage = stage
         self._logs = Logs()
         self.commits = Commits(size, self._logs)
+        self.clients = Clients(self.commits, self.commands)
+        self.applied_twice = ""
+        """A sentence on a command that was applied twice, which only stage 6 forbids."""
         self._elections = Elections(self.known, self._logs, stage)
         self.leaders = self._elections.leaders
 
@@ -75,7 +74,7 @@ class Referee:
 
     def on_send(self, node: int, to: int, message: object) -> None:
         """Check a message that *node* sends."""
-        if not isinstance(message, _MESSAGES):
+        if not isinstance(message, MESSAGES):
             return
         known = self.known[node]
         if message.term < known.term:
@@ -98,8 +97,6 @@ class Referee:
                 self._on_acknowledgement(node, to, message)
             case AppendEntriesResponse():
                 self._on_rejection(node)
-            case _:
-                pass
 
     # Replication.
 
@@ -163,7 +160,7 @@ class Referee:
             raise Broken(Rule.ENTRY_NAMES, f"{act}, but that entry has the command {first!r}.")
         if entry.command not in self.accepted:
             raise Broken(
-                Rule.ACCEPTS_COMMANDS, f"{act}, for which no on_command had returned True."
+                Rule.ACCEPTS_COMMANDS, f"{act}, which no server had accepted by returning true."
             )
 
     def _on_acknowledgement(self, node: int, leader: int, response: AppendEntriesResponse) -> None:
@@ -244,7 +241,10 @@ class Referee:
         if self._stage < Stage.COMMITMENT:
             return
         skipped = enumerate(self.commits.log[known.applied : entry.index - 1], known.applied + 1)
-        has_skipped, covered = any(map(self.commands.get, skipped)), _index_of(known.saved.snapshot)
+        has_skipped = any(
+            self.commands.get(one) and not self.clients.is_retry(*one) for one in skipped
+        )
+        covered = _index_of(known.saved.snapshot)
         if has_skipped and known.applied < covered:
             raise Broken(
                 Rule.SNAPSHOT_IS_NEWS,
@@ -260,8 +260,23 @@ class Referee:
         if log is None:
             raise Broken(Rule.APPLIES_COMMITTED, f"n{node} {act}, which no leader has sent.")
         self._check_commit(node, act, log)
-        self._check_command(node, "applied", entry)
         known.applied = entry.index
+        if not self.clients.is_retry(entry.index, entry.term):
+            self._check_command(node, "applied", entry)
+        elif entry.command is not None:  # A server may turn a retry into a no-op.
+            self._check_command(node, "applied", entry)
+            self._on_applied_twice(node, entry)
+
+    def _on_applied_twice(self, node: int, entry: Entry) -> None:
+        first = self.clients.first_index(entry.command)
+        self.applied_twice = (
+            f"n{node} applied the command {entry.command!r} twice: at index {first}, and again at "
+            f"index {entry.index}."
+        )
+        if self._stage >= Stage.CLIENTS:
+            is_covered = first <= _index_of(self.known[node].saved.snapshot)
+            hint = " The first one is in its snapshot. Did the sessions travel with that?"
+            raise Broken(Rule.APPLIES_ONCE, self.applied_twice + hint * is_covered)
 
     # Disks and snapshots.
 

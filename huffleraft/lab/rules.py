@@ -4,6 +4,11 @@ from __future__ import annotations
 
 import re
 from enum import Enum, IntEnum
+from typing import Final
+
+from huffleraft.lab.watchdog import Place
+
+NOT_WRITTEN: Final = "reached a part of your code that you have not written yet"
 
 
 class Stage(IntEnum):
@@ -14,6 +19,7 @@ class Stage(IntEnum):
     COMMITMENT = 3
     CRASHES = 4
     SNAPSHOTS = 5
+    CLIENTS = 6
 
 
 class Rule(Enum):
@@ -109,8 +115,38 @@ class Rule(Enum):
         "11-snapshots",
         "The rule",
     )
+    APPLIES_ONCE = (
+        "A command is applied only if its number is higher than the last one of its client.",
+        "09-clients",
+        "Trying again",
+    )
+    TRUE_REPLIES = (
+        "A server reports success only for a command that is committed.",
+        "09-clients",
+        "Three outcomes",
+    )
+    CLIENTS_GET_ANSWERS = (
+        "A stable leader serves every read, and replies to every command, even to a retry.",
+        "labs",
+        "Stage 6: clients",
+    )
+    CONFIRMS_READS = (
+        "A read waits until a majority has responded to messages that were sent after it arrived.",
+        "10-reads",
+        "Ask whether you still lead",
+    )
+    FRESH_READS = (
+        "A read sees every command that had finished before the read began.",
+        "10-reads",
+        "A leader that is too new",
+    )
+    PROTOCOL = (
+        "A program writes one line of JSON to stdout for each event, and nothing else.",
+        "lab-protocol",
+        "The conversation",
+    )
     ACCEPTS_COMMANDS = (
-        "on_command returns False only for a command that will never be applied.",
+        "A server refuses only a command that will never be applied.",
         "labs",
         "How a server runs",
     )
@@ -121,16 +157,24 @@ class Rule(Enum):
     )
 
     def __init__(self, statement: str, page: str, section: str) -> None:
-        anchor = re.sub(r"[^a-z -]", "", section.lower()).replace(" ", "-")
-        self.statement, self.link = statement, f"docs/book/{page}.md#{anchor}"
+        anchor = re.sub(r"[^a-z0-9 -]", "", section.lower()).replace(" ", "-")
+        self.statement, self.link = statement, f"{page}#{anchor}"
 
 
 class Broken(Exception):  # noqa: N818  # our style omits the Error suffix
     """A server broke *rule*. The *sentence* says how. *places* are lines of the learner's code."""
 
-    def __init__(self, rule: Rule, sentence: str, places: tuple[tuple[str, int], ...] = ()) -> None:
+    def __init__(self, rule: Rule, sentence: str, places: tuple[Place, ...] = ()) -> None:
         super().__init__(sentence)
         self.rule, self.sentence, self.places = rule, sentence, places
+
+
+class Hung(Broken):
+    """A call of the server *node* did not return."""
+
+    def __init__(self, node: int, places: tuple[Place, ...]) -> None:
+        sentence = f"Your code on n{node} hangs: it is in an endless loop, or waits for something."
+        super().__init__(Rule.RETURNS, sentence, places)
 
 
 class Stalled(Broken):

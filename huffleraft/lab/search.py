@@ -1,39 +1,23 @@
-"""Try schedules until one breaks a rule, and then shrink it to the steps that matter."""
+"""Turn a seed into a run, and perform it."""
 
 from __future__ import annotations
 
 import random as global_random
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, redirect_stdout
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, redirect_stdout
 from dataclasses import dataclass, field, replace
-from itertools import count
 from random import Random
-from typing import Any, Final
+from typing import Any
 
-from huffleraft.lab.calm import PATIENCE, Calm
+from huffleraft.lab.calm import PATIENT, Calm, Patience
 from huffleraft.lab.interface import ServerClass
+from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Broken, Stage, Stalled
-from huffleraft.lab.storm import Storm, can_snapshot
+from huffleraft.lab.storm import Storm
 from huffleraft.lab.watchdog import watching
-from huffleraft.lab.world import NEVER_RETURNS, Action, Packet, World
-
-STEPS: Final = {
-    Stage.ELECTIONS: 50_000,
-    Stage.REPLICATION: 70_000,
-    Stage.COMMITMENT: 140_000,
-    Stage.CRASHES: 70_000,
-    Stage.SNAPSHOTS: 120_000,
-}
-"""How many steps each stage takes by default. It counts steps, so that every machine agrees."""
-
-SHRINK_STEPS: Final = 120_000
-HASTY_PATIENCE: Final = 2
-"""A replay for shrinking waits less for progress. See `PATIENCE`."""
-
-CAREFUL_STEPS: Final = 3_000
-"""What one try costs, in steps, if it ends in an endless loop."""
+from huffleraft.lab.world import Action, World
 
 
 @dataclass(frozen=True)
@@ -50,36 +34,31 @@ class Run:
 
 
 @dataclass(frozen=True)
-class Failure:
-    """A *run*, the rule that it broke, and the *world* in which it did."""
+class Result:
+    """A *run*, the *world* in which it happened, and the rule that it broke, if any."""
 
     run: Run
-    broken: Broken
     world: World
-    is_repeatable: bool = True
+    calm: Calm | None
+    broken: Broken | None = None
 
 
 @dataclass
 class Search:
-    """Tests the class *server* against the rules of *stage*."""
+    """Performs runs of the class *server* under the rules of *stage*, inside `guarded`."""
 
     server: ServerClass
     stage: Stage
     steps: int = field(default=0, init=False)
     _world: World | None = field(default=None, init=False)
+    _is_hasty: bool = field(default=False, init=False)
 
-    def find(self, seeds: Iterable[int] | None = None) -> Failure | None:
-        """Try *seeds*, or the stage's usual ones. Return the first failure, after shrinking it."""
-        with self._isolated():
-            for seed in count() if seeds is None else seeds:
-                if failure := self._try(seed):
-                    return self._shrink(failure)
-                if seeds is None and self.steps >= STEPS[self.stage]:
-                    break
-        return None
+    def guarded(self) -> AbstractContextManager[None]:
+        """Return a context in which a server that hangs is interrupted."""
+        return self.server.watching() if isinstance(self.server, Program) else self._confined()
 
     @contextmanager
-    def _isolated(self) -> Iterator[None]:
+    def _confined(self) -> Iterator[None]:
         """Discard what the servers print, and keep them from waiting or changing `random`."""
         state, sleep, thread = global_random.getstate(), time.sleep, threading.get_ident()
 
@@ -90,115 +69,73 @@ class Search:
 
         try:
             time.sleep = refuse
-            with redirect_stdout(None), watching(lambda: self._world and self._world.running):
+            with (
+                redirect_stdout(None),
+                watching(lambda: self._world and self._world.running, lambda: self._is_hasty),
+            ):
                 yield
         finally:
             time.sleep = sleep
             global_random.setstate(state)
 
-    def _new_world(self, run: Run, *, detailed: bool = False, careful: bool = False) -> World:
-        global_random.seed(run.seed)
+    def new_world(
+        self, run: Run, *, detailed: bool = False, hangs: bool = False, is_isolated: bool = False
+    ) -> World:
+        """Return a world for *run*. If that *hangs*, the world notices it sooner."""
+        self._is_hasty, careful = hangs and not detailed, hangs
+        if isinstance(self.server, Program):
+            self.server.begin_run(is_isolated=is_isolated, is_hasty=self._is_hasty)
+            careful = False
+        else:
+            global_random.seed(run.seed)
         self._world = World(
             self.server, self.stage, run.size, run.seed, detailed=detailed, careful=careful
         )
         return self._world
 
-    def _perform(
-        self, run: Run, world: World, storm: Callable[[], None], patience: float = PATIENCE
-    ) -> Failure | None:
+    def perform(
+        self, run: Run, world: World, storm: Callable[[], None], patience: Patience = PATIENT
+    ) -> Result:
         """Start the servers, call *storm*, and demand progress if *run* has a calm."""
-        length = None
+        calm = None
         try:
             for node in world.nodes:
                 world.take(Action(-node, "start", node))
             storm()
-            length = len(world.steps)
             if run.calm:
-                Calm(world, run.calm, Random(run.seed)).demand_progress(patience)
+                calm = Calm(world, run.calm, Random(run.seed))
+                calm.demand_progress(patience)
         except Broken as broken:
             # A step that breaks a rule in the calm can be shrunk like those of the storm.
             if not isinstance(broken, Stalled):
-                run, length = replace(run, calm=()), None
-            actions = tuple(step.action for step in world.steps[run.size : length])
-            return Failure(replace(run, actions=actions), broken, world)
+                run, calm = replace(run, calm=()), None
+            steps = world.steps[run.size : calm.first_step if calm else None]
+            return Result(
+                replace(run, actions=tuple(one.action for one in steps)), world, calm, broken
+            )
         finally:
             active = sum(bool(step.packets or step.action.packet) for step in world.steps)
             self.steps += active + (len(world.steps) - active) // 10 + 1
-        return None
+        return Result(run, world, calm)
 
-    def _try(self, seed: int) -> Failure | None:
+    def try_seed(self, seed: int, *, is_isolated: bool = False) -> Result:
         """Perform the run that *seed* stands for. The first runs are the simplest."""
         random = Random(seed)
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
         nodes = range(1, size + 1)
         length = min(10 * seed, random.choice((100, 200, 400, 800)))
-        calm = (
-            random.choice((nodes, sorted(random.sample(nodes, size // 2 + 1)))) if seed else nodes
-        )
+        majority = sorted(random.sample(nodes, size // 2 + 1)) if seed else nodes
+        calm = random.choice((nodes, majority)) if seed else nodes
         has_calm = seed < 10 or random.random() < 0.2
-        run = Run(seed, size, calm=tuple(calm) if has_calm else ())
-        world = self._new_world(run)
-        return self._perform(run, world, lambda: Storm(world, random).rage(length))
+        # In a bare majority, no healthy server can cover for one that is stuck.
+        is_bare = not has_calm and (self.stage == Stage.ELECTIONS or seed % 3 == 0)
+        run = Run(seed, size, calm=tuple(calm if has_calm else majority if is_bare else ()))
+        world = self.new_world(run, is_isolated=is_isolated)
 
-    def _shrink(self, failure: Failure) -> Failure:
-        """Return a shorter run that breaks the same rule, with the details for a diagram."""
-        run, rule = failure.run, failure.broken.rule
-        careful = NEVER_RETURNS in failure.broken.sentence
+        def rage() -> None:
+            storm = Storm(world, random)
+            storm.rage(length)
+            if is_bare and seed % 2 == 0:
+                storm.split_vote(majority)
 
-        def replay(actions: Sequence[Action], *, hasty: bool) -> Failure | None:
-            self.steps += CAREFUL_STEPS * careful
-            world = self._new_world(run, detailed=not hasty, careful=careful)
-            patience = HASTY_PATIENCE if hasty else PATIENCE
-            again = self._perform(run, world, lambda: _replay(world, actions), patience)
-            return again if again and again.broken.rule is rule else None
-
-        def remaining(actions: Sequence[Action]) -> Sequence[Action] | None:
-            again = replay(actions, hasty=True) if self.steps < limit else None
-            return None if again is None else again.run.actions
-
-        limit = self.steps + SHRINK_STEPS
-        shortest = _minimize(run.actions, remaining)
-        # A hasty replay can mistake slow servers for stalled ones.
-        detailed = replay(shortest, hasty=False) or replay(run.actions, hasty=False)
-        return detailed or replace(failure, is_repeatable=False)
-
-
-def _minimize(
-    actions: Sequence[Action], remaining: Callable[[Sequence[Action]], Sequence[Action] | None]
-) -> Sequence[Action]:
-    """Remove ever smaller pieces of *actions*, until nothing more can go.
-
-    *remaining* returns the actions that took place in a replay, or None if the replay did not fail.
-    """
-    while True:
-        before = len(actions)
-        halves = [before >> shift for shift in range(before.bit_length())]
-        for size in sorted({*halves, 3, 2, 1}, reverse=True):
-            end = len(actions)
-            while end > 0:
-                start = max(0, end - size)
-                shorter = remaining([*actions[:start], *actions[end:]])
-                if shorter is not None and len(shorter) < len(actions):
-                    actions = shorter
-                end = min(start, len(actions))
-        if len(actions) == before:
-            return actions
-
-
-def _replay(world: World, actions: Sequence[Action]) -> None:
-    """Take those of *actions* that are still possible, now that earlier ones may be missing."""
-    by_origin: dict[tuple[int, tuple[int, int]], Packet] = {}
-    by_type: dict[tuple[int, int, type], Packet] = {}
-    for action in actions:
-        packet, node = action.packet, action.node
-        if packet is not None:
-            # If its cause is gone, the latest message of the same type may do as well.
-            latest = by_type.get((packet.sender, node, type(packet.message)))
-            if (packet := by_origin.get((node, packet.origin), latest)) is None:
-                continue
-        if action.kind == "timeout" and action.timer not in world.timers[node]:
-            continue
-        if action.kind == "snapshot" and not can_snapshot(world, node):
-            continue
-        for sent in world.take(action._replace(packet=packet)).packets:
-            by_origin[sent.to, sent.origin] = by_type[node, sent.to, type(sent.message)] = sent
+        return self.perform(run, world, rage)

@@ -131,7 +131,8 @@ class Server:
         """Vote at most once in a term, and only for a log that is as up-to-date as ours.
 
         A committed entry is on a majority, and a winner needs a majority. So one of its voters has
-        the entry, and would have refused if the winner lacked it (section 5.4.1).
+        the entry. The winner's log ends in the same term as that voter's and is as long, or comes
+        from a later leader, which had the entry for the same reason (sections 5.4.1 and 5.4.3).
         """
         theirs = (request.last_log_term, request.last_log_index)
         ours = (self.term_at(self.last_index()), self.last_index())
@@ -289,7 +290,11 @@ class Server:
         return self.entry_at(index).term
 
     def has(self, index: int, term: int) -> bool:
-        """Return whether we have an entry of the current leader. It has all committed ones."""
+        """Return whether we have the entry that the current leader has at *index*.
+
+        We no longer know the terms inside our snapshot. But those entries are committed, and a
+        leader has every committed entry, so they match.
+        """
         if index < self.snapshot.last_included_index:
             return True
         return index <= self.last_index() and self.term_at(index) == term

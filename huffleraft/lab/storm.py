@@ -9,7 +9,8 @@ from random import Random
 from typing import Final, NamedTuple
 
 from huffleraft.lab.clock import LATENCY_MS, Clock
-from huffleraft.lab.interface import AppendEntriesResponse
+from huffleraft.lab.interface import MESSAGES, AppendEntriesResponse, RequestVote
+from huffleraft.lab.programs.values import type_of
 from huffleraft.lab.rules import Stage
 from huffleraft.lab.world import Packet, World
 
@@ -29,6 +30,8 @@ class Reign(NamedTuple):
     commands: int
     tail: int = 0
 
+
+CLIENTS: Final = ("ada", "bob", "eve")
 
 _BURSTS: Final = (1, 1, 1, 2, 3, 6)
 
@@ -85,14 +88,18 @@ class Storm:
         if world.stage >= Stage.SNAPSHOTS:
             faults[self._snapshot] = (0, 0.02, 0.05, 0.2)
             faults[self._snapshot_early] = (0, 0.5)
+        if world.stage >= Stage.CLIENTS:
+            faults[self._read] = (0, 0.02, 0.1)
+            faults[self._read_early] = (0, 1, 1)
         self._faults = [(fault, random.choice(odds)) for fault, odds in faults.items()]
         self._cut: set[tuple[int, int]] = set()
         self._held: list[Packet] = []
         self._last_sent: dict[tuple[int, int, object], Packet] = {}
-        self._history: dict[tuple[int, int], dict[type, list[Packet]]] = defaultdict(dict)
+        self._history: dict[tuple[int, int], dict[str, list[Packet]]] = defaultdict(dict)
         self._rejections = random.choice((1, 18) if self._has_reigns else (1, 1, 4))
         self._rejected: set[tuple[int, int]] = set()
-        self._commands = 0
+        self._commands = self._elections = 0
+        self._is_jammed = False
 
     def rage(self, length: int) -> None:
         """Run until about *length* steps have sent or received a message."""
@@ -110,6 +117,23 @@ class Storm:
             self._run(length)
         if has_snapshots and self._random.choice((True, False)):
             self._outrun_leader()
+
+    def split_vote(self, candidates: Sequence[int]) -> None:
+        """Let each of *candidates* time out and vote for itself, before it hears the others."""
+        nodes = self._world.nodes
+        self._faults, self._loss, self._delays, self._cut = [], 0, 0, set()
+        self._is_jammed = True
+        self._clock = Clock(self._world, self._route)  # The messages in flight are lost.
+
+        def has_asked() -> bool:
+            latest = self._world.steps[begun:][-1:]
+            return any(
+                isinstance(sent.message, RequestVote) for one in latest for sent in one.packets
+            )
+
+        for node in candidates:
+            begun, self._clock.dozing = len(self._world.steps), set(nodes) - {node}
+            self._run(3 * len(nodes), until=has_asked)
 
     def _run(self, length: int, until: Callable[[], bool] = lambda: False) -> int:
         """Take up to *length* steps that involve a message, with faults. Return how many."""
@@ -178,7 +202,7 @@ class Storm:
         self._clock.dozing, self._cut = set(nodes) - {leader}, set()
         self._run(4 * len(nodes))
         self._cut = {(follower, leader)}
-        self._clock.take("command", leader)
+        self._send_command(leader)
         self._run(6 * len(nodes))
         self._snapshot(follower)
 
@@ -191,9 +215,13 @@ class Storm:
                     self._clock.take("deliver", leader, packet=packet)
 
     def _route(self, packet: Packet) -> list[float]:
+        if self._is_jammed and isinstance(packet.message, MESSAGES):
+            return []  # Other messages pass, so that a server with PreVote becomes a candidate too.
         random, is_cut = self._random, (packet.sender, packet.to) in self._cut
         self._last_sent[packet.sender, packet.to, getattr(packet.message, "term", 0)] = packet
-        self._history[packet.sender, packet.to].setdefault(type(packet.message), []).append(packet)
+        self._history[packet.sender, packet.to].setdefault(type_of(packet.message), []).append(
+            packet
+        )
         if random.random() < self._copies and not (is_cut and self._has_reigns):
             self._held.append(packet)
         if random.random() < self._delays:
@@ -239,7 +267,7 @@ class Storm:
     def _hurry_timer(self) -> None:
         node = self._random.choice(self._world.nodes)
         if timers := self._world.timers[node]:
-            self._clock.take("timeout", node, self._random.choice(list(timers)))
+            self._clock.take("timeout", node, self._random.choice(sorted(timers)))
 
     def _release(self) -> None:
         if self._held:
@@ -261,8 +289,23 @@ class Storm:
         node = node or self._leader()
         count = self._random.choice(_BURSTS) if count is None else count
         for _ in range(min(count, COMMANDS_MAX - self._commands)):
-            step = self._clock.take("command", node)
-            self._commands += step.given in self._world.referee.accepted
+            self._commands += self._send_command(node)
+
+    def _send_command(self, node: int) -> bool:
+        """Return whether *node* accepts a command. In stage 6, that is often a retry."""
+        if self._world.stage < Stage.CLIENTS:
+            return self._clock.take("command", node).is_accepted
+        client, age = self._random.choice(CLIENTS), self._random.choice((0, 0, 0, 0, 1, 2))
+        return self._clock.take("command", node, client=client, age=age).is_accepted
+
+    def _read(self) -> None:
+        self._clock.take("read", self._leader())
+
+    def _read_early(self) -> None:
+        """Read from a new leader, which does not know yet what is committed."""
+        if len(leaders := self._world.referee.leaders) > self._elections:
+            self._elections = len(leaders)
+            self._clock.take("read", next(reversed(leaders.values())))
 
     def _crash(self) -> None:
         latest = self._world.steps[-1].action.node

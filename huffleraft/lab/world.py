@@ -3,30 +3,23 @@
 from __future__ import annotations
 
 import io
-import math
-import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stdout
 from dataclasses import dataclass, field
-from itertools import takewhile
 from random import Random
-from traceback import walk_stack, walk_tb
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from traceback import walk_tb
+from typing import Any, Literal, NamedTuple, TypeAlias
 
-from huffleraft.lab.interface import Entry, Saved, Server, ServerClass, Snapshot
+from huffleraft.lab.errors import NoServer
+from huffleraft.lab.host import Effect, RecordingHost
+from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.logs import Log
+from huffleraft.lab.programs.values import own_text
 from huffleraft.lab.referee import Referee
-from huffleraft.lab.rules import Broken, Rule, Stage
-from huffleraft.lab.watchdog import Endless, Place, counting_lines, places_in
+from huffleraft.lab.rules import NOT_WRITTEN, Broken, Hung, Rule, Stage
+from huffleraft.lab.watchdog import Endless, counting_lines, places_in
 
-EFFECTS_MAX: Final = 10_000
-"""A step that asks its host for more than this is taken to be endless."""
-
-NEVER_RETURNS: Final = "is in an endless loop, or waits for something"
-
-
-ActionKind: TypeAlias = Literal["start", "timeout", "deliver", "command", "snapshot"]
-Method: TypeAlias = Literal["send", "set_timer", "cancel_timer", "save", "apply", "restore"]
+ActionKind: TypeAlias = Literal["start", "timeout", "deliver", "command", "snapshot", "read"]
 
 
 class Packet(NamedTuple):
@@ -46,14 +39,10 @@ class Action(NamedTuple):
     node: int
     timer: str = ""
     packet: Packet | None = None
-
-
-class Effect(NamedTuple):
-    """A call of the host's *method*. *places* are known only in a detailed world."""
-
-    method: Method
-    arguments: tuple[Any, ...]
-    places: tuple[Place, ...]
+    client: str = ""
+    """Who sends the command, in stage 6."""
+    age: int = 0
+    """0 for the client's command in flight, 1 for a copy of the one before, and so on."""
 
 
 @dataclass(slots=True)
@@ -62,66 +51,16 @@ class Step:
 
     action: Action
     given: object = None
-    """The command, the snapshot or the saved state that the server was given."""
+    """The command, the read, the snapshot or the saved state that the server was given."""
+    is_accepted: bool = False
+    requested: Sequence[Effect] = ()
+    """All its effects, including those after a broken rule."""
+    time: float = 0.0
     effects: list[Effect] = field(default_factory=list)
     packets: list[Packet] = field(default_factory=list)
     printed: str = ""
     logs: dict[int, Log] = field(default_factory=dict)
     leaders: frozenset[int] = frozenset()
-
-
-class RecordingHost:
-    """A `Host` that checks the arguments of each call, and adds the call to `effects`."""
-
-    def __init__(self, node: int, size: int, random: Random, *, detailed: bool = False) -> None:
-        self.id = node
-        self.peers = tuple(one for one in range(1, size + 1) if one != node)
-        self.random = random
-        self.effects: list[Effect] = []
-        self._detailed = detailed
-
-    def send(self, to: int, message: object) -> None:
-        """See `Host.send`."""
-        if to not in self.peers:
-            raise ValueError(f"server {self.id} can send to {self.peers}, but not to {to!r}")
-        self._record("send", to, message)
-
-    def set_timer(self, name: str, milliseconds: float) -> None:
-        """See `Host.set_timer`."""
-        if not 1 <= milliseconds < math.inf:
-            raise ValueError(f"a timer needs at least 1 millisecond, not {milliseconds!r}")
-        self._record("set_timer", _checked(name, str), milliseconds)
-
-    def cancel_timer(self, name: str) -> None:
-        """See `Host.cancel_timer`."""
-        self._record("cancel_timer", _checked(name, str))
-
-    def save(self, saved: Saved) -> None:
-        """See `Host.save`."""
-        self._record("save", _checked(saved, Saved))
-
-    def apply(self, entry: Entry) -> None:
-        """See `Host.apply`."""
-        self._record("apply", _checked(entry, Entry))
-
-    def restore(self, snapshot: Snapshot) -> None:
-        """See `Host.restore`."""
-        self._record("restore", _checked(snapshot, Snapshot))
-
-    def _record(self, method: Method, *arguments: object) -> None:
-        if len(self.effects) >= EFFECTS_MAX:
-            raise Endless
-        places: tuple[Place, ...] = ()
-        if self._detailed:
-            frames = walk_stack(sys._getframe())  # noqa: SLF001  # it is documented
-            places = places_in(takewhile(lambda one: one[0].f_code is not _CALL, frames))[::-1]
-        self.effects.append(Effect(method, arguments, places))
-
-
-def _checked(value: object, kind: type) -> object:
-    if not isinstance(value, kind):
-        raise TypeError(f"the host needs a value of the type {kind.__name__}, not {value!r}")
-    return value
 
 
 class World:
@@ -149,23 +88,26 @@ class World:
         self.running: Step | None = None
         """The step whose server is running right now, if one is."""
         self._class = server
-        self._servers: dict[int, Server] = {}
+        self._servers: dict[int, Any] = {}
         self._hosts = {
             node: RecordingHost(node, size, Random(f"{seed}/{node}"), detailed=detailed)
             for node in self.nodes
         }
         self._detailed, self._careful = detailed, careful
         self._commands = 0
+        self._reads: list[int] = []
+        """The position in `steps` at which each read began."""
 
     def take(self, action: Action) -> Step:
         """Let *action* happen, and carry out its effects. Raise `Broken` if that breaks a rule."""
         step = Step(action)
         self.steps.append(step)
         try:
-            effects = self._react(step)
-            for effect in effects:
+            step.requested = self._react(step)
+            for effect in step.requested:
                 step.effects.append(effect)
                 self._carry_out(step, effect)
+            step.packets = _packets(step)
         finally:
             if self._detailed:
                 known = self.referee.known
@@ -196,9 +138,19 @@ class World:
                 self._call(step, lambda: self._servers[node].on_message(sender, message))
             case "command":
                 self._commands += 1
-                step.given = command = f"c{self._commands}"
+                step.given = command = (
+                    referee.clients.send_command(node, action.client, action.age)
+                    if self.stage >= Stage.CLIENTS
+                    else f"c{self._commands}"
+                )
                 if self._call(step, lambda: self._servers[node].on_command(command)):
+                    step.is_accepted = True
                     referee.accepted.add(command)
+            case "read":
+                self._reads.append(len(self.steps) - 1)
+                step.given = read = len(self._reads)
+                referee.clients.send_read(node, read)
+                step.is_accepted = bool(self._call(step, lambda: self._servers[node].on_read(read)))
             case "snapshot":
                 step.given = snapshot = referee.commits.snapshot_at(referee.known[node].applied)
                 referee.known[node].snapshot_given = snapshot.last_included_index
@@ -214,9 +166,17 @@ class World:
                 return method()
             with redirect_stdout(output), counting_lines() if self._careful else nullcontext():
                 return method()
+        except NoServer:
+            raise
+        except Broken as broken:  # A program in another language has failed.
+            broken.sentence += self._hint(step) * (broken.rule is Rule.RETURNS)
+            raise
         except (Exception, SystemExit, Endless) as error:  # noqa: BLE001  # it is the learner's
             self.running = None
-            places = places_in(walk_tb(error.__traceback__))
+            places = self._hosts[step.action.node].places
+            places = places_in(walk_tb(error.__traceback__)) if places is None else places
+            if isinstance(error, Endless):
+                raise Hung(step.action.node, places) from None
             raise Broken(
                 Rule.RETURNS, _describe(step.action.node, error) + self._hint(step), places
             ) from None
@@ -240,10 +200,6 @@ class World:
             match effect.method:
                 case "send":
                     referee.on_send(node, first, rest[0])
-                    position = sum(one.to == first for one in step.packets[-len(self.nodes) * 8 :])
-                    step.packets.append(
-                        Packet(node, first, rest[0], (step.action.number, position))
-                    )
                 case "set_timer":
                     self.timers[node][first] = rest[0]
                 case "cancel_timer":
@@ -254,17 +210,46 @@ class World:
                     referee.on_apply(node, first)
                 case "restore":
                     referee.on_restore(node, first)
+                case "reply":
+                    if self.stage >= Stage.CLIENTS:
+                        referee.clients.on_reply(node, first)
+                case "serve_read":
+                    if (node, first) in referee.clients.reads:
+                        witnesses = _witnesses(self.steps[self._reads[first - 1] :])
+                        referee.clients.on_serve(
+                            node, first, referee.known[node].applied, witnesses
+                        )
         except Broken as broken:
             broken.places = effect.places
             raise
 
 
-_CALL: Final = World._call.__code__  # noqa: SLF001  # the learner's frames are above this one
+def _packets(step: Step) -> list[Packet]:
+    """Return what *step* has sent, in an order that no loop over a hash map can change."""
+    sends = [effect.arguments for effect in step.effects if effect.method == "send"]
+    if len(sends) > 1:
+        sends.sort(key=lambda send: (send[0], own_text(send[1])))
+    packets: list[Packet] = []
+    for to, message in sends:
+        position = packets[-1].origin[1] + 1 if packets and packets[-1].to == to else 0
+        packets.append(Packet(step.action.node, to, message, (step.action.number, position)))
+    return packets
+
+
+def _witnesses(steps: Sequence[Step]) -> frozenset[int]:
+    """Return the servers on any chain of messages from the first of *steps* to the last."""
+    first = steps[0].action.node
+    by_node = {first: frozenset({first})}
+    by_step: dict[int, frozenset[int]] = {}
+    for action in (step.action for step in steps):
+        known = by_node.get(action.node, frozenset())
+        if action.packet and (carried := by_step.get(action.packet.origin[0])):
+            known = by_node[action.node] = known | carried | {action.node}
+        by_step[action.number] = known
+    return by_node[first]
 
 
 def _describe(node: int, error: BaseException) -> str:
-    if isinstance(error, Endless):
-        return f"Your code on n{node} {NEVER_RETURNS}."
     if isinstance(error, NotImplementedError):
-        return f"n{node} reached a part of your code that you have not written yet."
+        return f"n{node} {NOT_WRITTEN}."
     return f"Your code on n{node} raised {type(error).__name__}: {error}".removesuffix(": ")

@@ -2,10 +2,23 @@
 
 from pathlib import Path
 
-from huffleraft.lab import solution
+from huffleraft.lab import solution, solution_with_clients
 from huffleraft.lab.files import load_server
 
 SOURCE = Path(solution.__file__).read_text(encoding="utf-8")
+_CLIENTS = Path(solution_with_clients.__file__).read_text(encoding="utf-8")
+
+
+def with_clients(basic=SOURCE):
+    """Return one file in which the solution to stage 6 extends the server in the text *basic*."""
+    rebased = ("solution.Server", "Server", "from huffleraft.lab.solution import Role\n", "")
+    return basic + edited(rebased, _CLIENTS)
+
+
+def mistaken(mistake):
+    """Return the source of the solution with a value of `MISTAKES` planted in it."""
+    stage, _, *replacements = mistake
+    return edited(replacements, with_clients() if stage == 6 else SOURCE)
 
 
 def edited(replacements, source=SOURCE):

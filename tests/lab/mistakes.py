@@ -6,7 +6,15 @@ public bug report where we know one. The rest are rules of the paper, left out.
 """
 
 from huffleraft.lab.rules import Rule
-from tests.lab.variants import EMPTY_HEARTBEATS, VARIANTS
+from tests.lab.variants import (
+    CONFIRMED,
+    EMPTY_HEARTBEATS,
+    LACKS_OWN_ENTRY,
+    READ_INDEX,
+    REPLIES,
+    SESSIONS,
+    VARIANTS,
+)
 
 SAVE_VOTE = "            self.persist()  # Otherwise, we could vote again after a crash.\n"
 SAVE_ENTRIES = "            self.persist()  # The leader will count this copy.\n"
@@ -27,6 +35,11 @@ MISTAKES = {
         "        self.reset_election_timer()  # If nobody wins, we try again.\n", ""),
     "vote-not-cleared-in-a-new-term": (1, Rule.ELECTION_ENDS,
         "Role.FOLLOWER, term, None", "Role.FOLLOWER, term, self.voted_for"),
+    "asks-again-in-the-same-term": (1, Rule.ELECTION_ENDS,
+        "        self.role = Role.CANDIDATE\n        self.current_term += 1\n",
+        "        self.current_term += self.role is Role.FOLLOWER\n        self.role = Role.CANDIDATE\n"),
+    "waits-for-a-vote-too-many": (1, Rule.ELECTION_ENDS,
+        "len(self.votes) < self.majority", "len(self.votes) <= self.majority"),
     "only-one-heartbeat": (1, Rule.LEADER_STAYS,
         '        self.host.set_timer("heartbeat", HEARTBEAT_MS)\n', ""),
     "heartbeats-do-not-reset-the-timer": (1, Rule.LEADER_STAYS,
@@ -88,7 +101,14 @@ MISTAKES = {
         "        self.advance_commit_index()\n        return True\n", ""),
     "never-backs-up": (2, Rule.LOGS_CONVERGE,
         "min(before, response.match_index + 1)", "before"),
+    "refusals-restart-a-fixed-timer": (2, Rule.ELECTION_ENDS,
+        "self.host.random.uniform(*ELECTION_MS)", "100 + 70 * self.host.id",
+        SEND_VOTE, SEND_VOTE + "        self.reset_election_timer()  # after any request\n"),
+    "old-leader-has-no-timer": (2, Rule.ELECTION_ENDS,
+        "self.reset_election_timer()  # A leader lets", "pass  # A leader lets"),
     # Commitment.
+    "waits-for-a-copy-too-many": (3, Rule.COMMANDS_COMMIT,
+        "copies[self.majority - 1]", "copies[self.majority]"),
     "no-election-restriction": (3, Rule.UP_TO_DATE,
         " and theirs >= ours", ""),
     "longer-log-wins": (3, Rule.UP_TO_DATE,
@@ -177,5 +197,56 @@ MISTAKES = {
     "voter-forgets-its-snapshot": (5, Rule.UP_TO_DATE,
         "ours = (self.term_at(self.last_index()), self.last_index())",
         "ours = (self.log[-1].term, self.log[-1].index) if self.log else (0, 0)"),
+    # Clients. These edit the solution with clients.
+    "applies-every-retry": (6, Rule.APPLIES_ONCE,
+        "stamp.number > self.sessions", "stamp.number >= self.sessions"),
+    "remembers-only-the-last-command": (6, Rule.APPLIES_ONCE,
+        "stamp.number > self.sessions", "stamp.number != self.sessions"),
+    "sessions-are-not-loaded": (6, Rule.APPLIES_ONCE,
+        "self.sessions_in_snapshot()  # the", "{}  # the"),
+    "sessions-are-not-installed": (6, Rule.APPLIES_ONCE,
+        "if self.last_applied > before:", "if False:"),
+    "sessions-come-from-an-old-snapshot": (6, Rule.APPLIES_ONCE,
+        "if self.last_applied > before:", "if True:"),
+    "one-session-for-all-clients": (6, None,
+        "self.sessions.get(stamp.client, 0)", "max(self.sessions.values(), default=0)"),
+    "retry-gets-no-reply": (6, Rule.CLIENTS_GET_ANSWERS,
+        f"            {REPLIES}", f"            else:\n                continue\n            {REPLIES}"),
+    "replies-to-a-retry-that-is-in-the-log": (6, Rule.TRUE_REPLIES,
+        SESSIONS,
+        "    def on_command(self, command):\n"
+        "        if self.role is Role.LEADER and any(one.command == command for one in self.log):\n"
+        "            self.host.reply(command)\n"
+        "        return super().on_command(command)\n"),
+    "replies-when-the-index-is-applied": (6, Rule.TRUE_REPLIES,
+        "        self.reads: dict", "        self.asked = {}\n        self.reads: dict",
+        "its disk.\n", "its disk.\n        self.asked[self.last_index()] = command\n",
+        REPLIES, "if entry.index in self.asked:",
+        "self.host.reply(entry.command)", "self.host.reply(self.asked[entry.index])"),
+    "reads-without-confirmation": (6, Rule.CONFIRMS_READS,
+        CONFIRMED, "True"),
+    "any-response-confirms-a-read": (6, Rule.CONFIRMS_READS,
+        "            case Confirm():\n",
+        "            case AppendEntriesResponse() if message.term == self.current_term:\n"
+        "                for read in self.reads.values():\n"
+        "                    read.confirmed_by.add(sender)\n"
+        "            case Confirm():\n"),
+    "counts-a-duplicated-confirmation": (6, Rule.CONFIRMS_READS,
+        ".confirmed_by.add(sender)", ".confirmed_by.add(object())"),
+    "rounds-start-again-in-each-term": (6, Rule.CONFIRMS_READS,
+        "Confirm(self.current_term, read))", "Confirm(self.current_term, len(self.rounds)))",
+        "        self.reads: dict", "        self.rounds = []\n        self.reads: dict",
+        "        is_current = self.term_at", "        self.rounds.append(read)\n        is_current = self.term_at",
+        "if message.read in self.reads:", "if message.term == self.current_term:",
+        "self.reads[message.read].confirmed_by.add(sender)",
+        "for one in self.reads.keys() & self.rounds[: message.read]:\n"
+        "                    self.reads[one].confirmed_by.add(sender)",
+        "self.reads.clear()", "self.reads, self.rounds = {}, []"),
+    "new-leader-reads-too-early": (6, Rule.FRESH_READS,
+        READ_INDEX, "Read(self.commit_index)"),
+    "deposed-leader-keeps-its-reads": (6, Rule.FRESH_READS,
+        "        self.reads.clear()\n", ""),
+    "read-waits-for-a-command": (6, Rule.CLIENTS_GET_ANSWERS,
+        LACKS_OWN_ENTRY, "if False:"),
 }
 # fmt: on

@@ -13,9 +13,9 @@ from huffleraft.lab import check_stage, solution
 from huffleraft.lab.files import TEMPLATE, load_server, write_lab
 from huffleraft.lab.rules import Rule, Stage
 from huffleraft.lab.watchdog import Endless, watching
-from tests.lab.edits import SOURCE, edited, server_from
+from tests.lab.edits import SOURCE, edited, mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
-from tests.lab.variants import VARIANTS
+from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
 from tests.test_docs import headings
 
 BOOK = Path(__file__).parents[2] / "docs" / "book"
@@ -45,16 +45,21 @@ def test_the_solution_is_short_and_passes_the_first_runs(capsys):
 
 
 def test_every_edit_still_fits_the_solution():
-    for replacements in (*VARIANTS.values(), *(one[2:] for one in MISTAKES.values())):
+    for replacements in VARIANTS.values():
         assert edited(replacements) != SOURCE
+    for replacements in CLIENT_VARIANTS.values():
+        assert edited(replacements, with_clients()) != with_clients()
+    for mistake in MISTAKES.values():
+        assert mistaken(mistake) not in {SOURCE, with_clients()}
     assert len(MISTAKES) >= 20
 
 
 def test_every_rule_is_broken_by_a_mistake_and_has_its_section():
-    assert {one[1] for one in MISTAKES.values()} - {None} == set(Rule)
+    # Only a program can break the protocol. test_programs.py does that.
+    assert {one[1] for one in MISTAKES.values()} - {None} == set(Rule) - {Rule.PROTOCOL}
     for rule in Rule:
-        page, _, anchor = rule.link.removeprefix("docs/book/").partition("#")
-        assert anchor in headings(BOOK / page), rule
+        page, _, anchor = rule.link.partition("#")
+        assert anchor in headings(BOOK / f"{page}.md"), rule
 
 
 def test_the_failure_in_the_book_is_real(tmp_path):
@@ -62,11 +67,11 @@ def test_the_failure_in_the_book_is_real(tmp_path):
     [shown] = re.findall(r"```text\n(.*?)```", (BOOK / "labs.md").read_text("utf-8"), re.DOTALL)
     assert explanation.startswith(shown)
     assert "self.host.send(" in quoted_lines(explanation)[-1][1]
-    assert "Read: docs/book/07-disks.md#the-rule" in explanation
+    assert "Read: huffleraft lab book 07-disks#the-rule" in explanation
 
 
 def test_the_skeleton_points_at_what_to_write_first():
-    explanation = check_stage(load_server(TEMPLATE / "raft.py"), 1)
+    explanation = check_stage(load_server(TEMPLATE / "python"), 1)
     assert "not written yet" in explanation
     assert quoted_lines(explanation)[0][1] == "self.reset_election_timer()"
 
@@ -97,11 +102,12 @@ def test_an_exception_is_reported_with_its_line(line, sentence, tmp_path):
         "self.last_index()",
         "self.host.send(sender, response)",
         "__import__('select').select([], [], [], 0.01)",
+        "__import__('threading').Event().wait()",
         "try: self.last_index()\n                except Exception: pass",
     ],
 )
 def test_an_endless_loop_is_reported_with_its_line(body, tmp_path, monkeypatch):
-    monkeypatch.setattr("huffleraft.lab.watchdog.POLL_SECONDS", 0.1)
+    monkeypatch.setattr("huffleraft.lab.watchdog.CALL_SECONDS", 0.8)
     loop = f"            while sender:\n                {body}\n"
     explanation, _ = explain((COUNT_VOTE, loop), tmp_path)
     assert "endless loop" in explanation.splitlines()[0]
@@ -122,7 +128,7 @@ def test_an_interruption_that_hits_a_finalizer_is_repeated_without_a_warning(mon
         Slow()
         spin()
 
-    monkeypatch.setattr("huffleraft.lab.watchdog.POLL_SECONDS", 0.01)
+    monkeypatch.setattr("huffleraft.lab.watchdog.CALL_SECONDS", 0.1)
     unraisable = []
     monkeypatch.setattr(sys, "unraisablehook", unraisable.append)
     with pytest.raises(Endless), watching(lambda: call):

@@ -4,15 +4,15 @@ CI tries fewer runs wherever a pass is expected. Elsewhere, these tests use the 
 """
 
 import os
+import re
 
 import pytest
 
-from huffleraft.lab import check_stage, solution
+from huffleraft.lab import check_stage, solution, solution_with_clients
 from huffleraft.lab.rules import Stage
-from huffleraft.lab.search import Search
-from tests.lab.edits import edited, server_from
+from tests.lab.edits import edited, mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
-from tests.lab.variants import VARIANTS
+from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
 
 pytestmark = pytest.mark.deep
 
@@ -20,29 +20,37 @@ IN_CI = bool(os.environ.get("HUFFLERAFT_CI"))
 
 
 @pytest.mark.parametrize("stage", Stage)
-def test_the_solution_passes(stage):
-    assert check_stage(solution.Server, stage) is None
+def test_the_solution_passes_without_advice(stage):
+    module = solution_with_clients if stage is Stage.CLIENTS else solution
+    assert check_stage(module.Server, stage, advise=pytest.fail) is None
+
+
+@pytest.mark.parametrize("name", CLIENT_VARIANTS)
+def test_another_correct_way_to_serve_clients_passes(name, tmp_path):
+    server = server_from(edited(CLIENT_VARIANTS[name], with_clients()), tmp_path)
+    explanation = check_stage(server, Stage.CLIENTS, range(40) if IN_CI else None)
+    assert explanation is None, explanation
 
 
 @pytest.mark.parametrize("name", VARIANTS)
 def test_another_correct_raft_passes(name, tmp_path):
     server = server_from(edited(VARIANTS[name]), tmp_path)
-    for stage in [Stage.SNAPSHOTS] if IN_CI else Stage:
+    for stage in [Stage.SNAPSHOTS] if IN_CI else range(1, 6):
         explanation = check_stage(server, stage, range(40) if IN_CI else None)
         assert explanation is None, explanation
 
 
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_is_caught_in_its_stage_and_not_before(name, tmp_path, monkeypatch):
-    stage, rule, *replacements = MISTAKES[name]
-    server = server_from(edited(replacements), tmp_path)
+    stage, rule, *_ = MISTAKES[name]
+    server = server_from(mistaken(MISTAKES[name]), tmp_path)
     if IN_CI:
-        monkeypatch.setattr("huffleraft.lab.search.SHRINK_STEPS", 0)
+        monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
     for earlier in range(1, stage)[-1 if IN_CI else 0 :]:
         explanation = check_stage(server, earlier, range(12) if IN_CI else None)
         assert explanation is None, explanation
-    failure = Search(server, Stage(stage)).find()
-    assert failure is not None
-    assert failure.is_repeatable
-    assert rule in {None, failure.broken.rule}, failure.broken
-    assert IN_CI or len(failure.run.actions) <= 50
+    explanation = check_stage(server, stage)
+    assert explanation is not None
+    assert "had another result" not in explanation
+    assert rule is None or f"The rule: {rule.statement}" in explanation, explanation
+    assert IN_CI or len(re.findall(r" \d+\. n\d", explanation)) <= 50

@@ -139,4 +139,64 @@ VARIANTS = {
         "        self.next_index[peer] += len(entries)\n",
     ),
 }
+
+FORWARDS = (
+    "            return False\n        self.log.append(",
+    "            return self.forward(command)\n        self.log.append(",
+    "has lost.\n", "has lost.\n        self.leader = request.leader_id\n",
+    "            case RequestVote():\n",
+    "            case str() if self.role is Role.LEADER:\n"
+    "                self.on_command(message)\n"
+    "            case RequestVote():\n",
+    "    def persist(",
+    "    def forward(self, command):\n"
+    "        if hasattr(self, 'leader'):\n"
+    "            self.host.send(self.leader, command)\n"
+    "        return hasattr(self, 'leader')\n\n"
+    "    def persist(",
+)
+SESSIONS = "    # Sessions.\n"
+CONFIRMED = "len(read.confirmed_by) + 1 >= self.majority"
+READ_INDEX = "Read(self.commit_index if is_current else self.last_index())"
+LACKS_OWN_ENTRY = "if self.term_at(self.last_index()) != self.current_term:"
+REPLIES = "if entry.command and self.role is Role.LEADER:"
+
+# Edits of the solution with clients.
+CLIENT_VARIANTS = {
+    "forwards-commands": (*FORWARDS, REPLIES, "if entry.command:"),
+    "reads-through-the-log": (
+        LACKS_OWN_ENTRY, "if True:", READ_INDEX, "Read(self.last_index())", CONFIRMED, "True",
+        "self.host.send(peer, Confirm(self.current_term, read))", "pass",
+    ),
+    "applies-a-retry-as-a-no-op": (
+        f"            {REPLIES}",
+        f"            else:\n                self.host.apply(Entry(entry.index, entry.term, None))\n            {REPLIES}",
+    ),
+    "any-server-replies-to-a-finished-command": (
+        SESSIONS,
+        "    def on_command(self, command):\n"
+        "        if (stamp := stamp_of(command)) and stamp.number <= self.sessions.get(stamp.client, 0):\n"
+        "            self.host.reply(command)\n"
+        "            return True\n"
+        "        return super().on_command(command)\n",
+    ),
+    "half-of-four-confirm-a-read": (CONFIRMED, "2 * (len(read.confirmed_by) + 1) > len(self.host.peers)"),
+    "followers-serve-reads": (
+        'still lead."""\n        if self.role is not Role.LEADER:\n            return False\n',
+        'still lead."""\n        if self.role is not Role.LEADER:\n'
+        "            for peer in self.host.peers:\n"
+        "                self.host.send(peer, ('ask', read))\n"
+        "            return True\n",
+        "                self.host.serve_read(number)\n",
+        "                self.host.serve_read(number)\n"
+        "                for peer in self.host.peers:\n"
+        "                    self.host.send(peer, ('serve', number, read.index))\n",
+        "            case Confirm():\n",
+        "            case ('ask', number) if self.role is Role.LEADER:\n"
+        "                self.on_read(number)\n"
+        "            case ('serve', number, index) if self.last_applied >= index:\n"
+        "                self.host.serve_read(number)\n"
+        "            case Confirm():\n",
+    ),
+}
 # fmt: on

@@ -1,6 +1,6 @@
-"""My Raft. `pytest` tests it, and the book's page docs/book/labs.md describes the five stages.
+"""My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the stages.
 
-The names are those of Figure 2 in the Raft paper. Only `Server`, its constructor and its four
+The names are those of Figure 2 in the Raft paper. Only `Server`, its constructor and its five
 public `on_` methods are required, so change everything else as you like.
 
 The server does no I/O. It tells `self.host` what to do, which happens in the same order:
@@ -11,6 +11,8 @@ The server does no I/O. It tells `self.host` what to do, which happens in the sa
     host.apply(entry)                    stage 3: each committed entry, once and in order
     host.save(Saved(...))                stage 4: replaces what is on the disk
     host.restore(snapshot)               stage 5: replaces the state machine's state
+    host.reply(command)                  stage 6: tells the client that the command has taken effect
+    host.serve_read(read)                stage 6: answers a read from the state machine
 
 `host.id` and `host.peers` are the servers' numbers. Take random numbers from `host.random`.
 """
@@ -89,6 +91,10 @@ class Server:
     def on_snapshot(self, snapshot: Snapshot) -> None:
         """Stage 5: the state machine took *snapshot*. Save it in place of the entries it covers."""
         raise NotImplementedError
+
+    def on_read(self, read: int) -> bool:
+        """Stage 6: a leader returns True, and serves *read* once that cannot be stale."""
+        return False
 
     def reset_election_timer(self) -> None:
         """Stage 1: set a timer, after which we stop waiting for a leader."""

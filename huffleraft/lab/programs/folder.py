@@ -1,0 +1,75 @@
+"""Read a lab's `lab.toml`, and build its program."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from huffleraft.lab.errors import BuildFailed, NoServer
+from huffleraft.system.platforms import shell_command
+from huffleraft.system.text_files import read_text
+
+MANIFEST: Final = "lab.toml"
+
+
+class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
+    run: tuple[str, ...]
+    build: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Folder:
+    """The lab at the absolute *path*, and the commands that run and build its program."""
+
+    path: Path
+    run_command: tuple[str, ...]
+    build_command: tuple[str, ...]
+
+    @classmethod
+    def read(cls, path: Path) -> Folder:
+        """Read the manifest in the directory *path*. Raise `NoServer` if it is not valid."""
+        file = path / MANIFEST
+        try:
+            manifest = msgspec.convert(tomllib.loads(read_text(file)), _Manifest)
+        except (OSError, ValueError, msgspec.ValidationError) as error:
+            raise NoServer(f"cannot read {file}: {error}") from None
+        if not manifest.run:
+            raise NoServer(f"set `run` in {file} to the command that starts your program")
+        return cls(path.resolve(), manifest.run, manifest.build)
+
+    def build(self) -> None:
+        """Run the build command, if there is one. Raise `BuildFailed` with its output."""
+        if not self.build_command:
+            return
+        try:
+            done = subprocess.run(  # the learner's own command
+                self.locate(self.build_command),
+                cwd=self.path,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                check=False,
+            )
+        except OSError as error:
+            raise NoServer(f"cannot run {self.build_command[0]!r}: {error.strerror}") from None
+        if done.returncode:
+            raise BuildFailed(
+                f"{done.stdout.decode(errors='replace').rstrip()}\n\nThe build failed: "
+                f"`{shell_command(self.build_command)}` exited with code {done.returncode}."
+            )
+
+    def locate(self, command: tuple[str, ...]) -> list[str]:
+        """Return *command* with the full path of its program. Raise `NoServer` if there is none."""
+        name, *arguments = command
+        is_path = Path(name).name != name
+        wanted = str(self.path / name) if is_path else name
+        if found := shutil.which(wanted) or shutil.which(f"{wanted}.exe"):
+            return [str(Path(found).absolute()), *arguments]
+        problem = "is not an executable file" if is_path else "is not installed, or not on the PATH"
+        raise NoServer(f"{MANIFEST} needs {name!r}, which {problem}")

@@ -1,0 +1,48 @@
+"""Find the learner's lines in a stack trace of any language."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import defaultdict
+from functools import cache
+from pathlib import Path
+from typing import Final
+from urllib.parse import unquote
+
+from huffleraft.lab.watchdog import Place
+
+_PLACE: Final = re.compile(r'(?<![\w.-])([\w.-]+)(?::|"?,? line |:line )(\d{1,7})')
+_GENERATED: Final = frozenset({"build", "target", "node_modules", "runs"})
+
+
+def places_in_stack(stack: str, folder: Path) -> tuple[Place, ...]:
+    """Return the lines that *stack* names in the sources in *folder*, with the innermost last."""
+    places: list[Place] = []
+    for line in unquote(stack).replace("\\", "/").splitlines():
+        for found in _PLACE.finditer(line):
+            candidates = _sources(folder).get(found[1], ())
+            named = (one for one in candidates if _names(line[: found.end(1)], one))
+            places += [(str(one), int(found[2])) for one in named][:1]
+    return tuple(places if "most recent call last" in stack else reversed(places))
+
+
+def _names(text: str, source: Path) -> bool:
+    """Return whether *text* ends with the path of *source*, and not that of a library's file."""
+    written = re.split(r"""[\s("']""", text)[-1].removeprefix("./")
+    return text.endswith(source.as_posix()) or source.as_posix().endswith(f"/{written}")
+
+
+@cache
+def _sources(folder: Path) -> dict[str, list[Path]]:
+    """Return the learner's files, by their names."""
+
+    def is_own(name: str) -> bool:
+        return name not in _GENERATED and not name.lower().startswith((".", "adapter"))
+
+    found = defaultdict(list)
+    for parent, folders, files in os.walk(folder):
+        folders[:] = sorted(filter(is_own, folders))
+        for name in filter(is_own, files):
+            found[name].append(Path(parent, name))
+    return found

@@ -1,0 +1,108 @@
+"""Perform the runs of a stage, and collect their outcomes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from itertools import count
+from typing import Final, NamedTuple
+
+from huffleraft.lab.advice import find_waste
+from huffleraft.lab.interface import ServerClass
+from huffleraft.lab.programs.program import Program
+from huffleraft.lab.repeats import changed_class_attributes, find_difference
+from huffleraft.lab.report import explain
+from huffleraft.lab.rules import Stage
+from huffleraft.lab.search import Search
+from huffleraft.lab.shrink import shrink
+
+STEPS: Final = {
+    Stage.ELECTIONS: 68_000,
+    Stage.REPLICATION: 80_000,
+    Stage.COMMITMENT: 155_000,
+    Stage.CRASHES: 78_000,
+    Stage.SNAPSHOTS: 132_000,
+    Stage.CLIENTS: 70_000,
+}
+"""How many steps each stage takes by default. It counts steps, so that every machine agrees."""
+
+REPEATED_SEED: Final = 11
+"""This run is performed twice even if it passes, to see whether the server is deterministic."""
+
+
+class Outcome(NamedTuple):
+    """How many *steps* a run took, its *advice* by topic, and the *explanation* of its failure."""
+
+    steps: int
+    advice: dict[str, str]
+    explanation: str | None = None
+
+
+def check_stage(
+    server: ServerClass,
+    stage: int,
+    seeds: Iterable[int] | None = None,
+    *,
+    advise: Callable[[str], object] | None = None,
+) -> str | None:
+    """Test the class *server* in the lab *stage*, from 1 to 6. Explain its failure, or return None.
+
+    *seeds* are the runs to try instead of the usual ones. *advise* is called once for each kind of
+    waste that the runs show.
+    """
+    stage = Stage(stage)
+    outcomes = (check_run(server, stage, one) for one in (count() if seeds is None else seeds))
+    outcome = total(usual_runs(outcomes, stage) if seeds is None else outcomes)
+    if advise:
+        for sentence in outcome.advice.values():
+            advise(sentence)
+    return outcome.explanation
+
+
+def has_clients(server: ServerClass) -> bool:
+    """Return whether *server* was written for six stages. Version 0.4.0 had only five."""
+    return isinstance(server, Program) or hasattr(server, "on_read")
+
+
+def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
+    """Perform one run. If it fails, shrink it and explain it."""
+    search = Search(server, stage)
+    changed_class_attributes(server)
+    with search.guarded():
+        result = search.try_seed(seed)
+        steps = search.steps
+        if result.broken is None:
+            advice = find_waste(result.world, result.calm)
+            if seed == REPEATED_SEED and (difference := find_difference(search, result)):
+                advice["repeats"] = difference
+            return Outcome(steps, advice)
+        notes = [
+            f"All servers share {name}, which is set in the class. Set it in __init__."
+            for name in changed_class_attributes(server)
+        ]
+        notes += filter(None, [find_difference(search, result)])
+        shortest = shrink(search, result)
+    if shortest is None:
+        notes.append("The same events had another result in a replay, so the run is not shrunk.")
+    return Outcome(steps, {}, explain(server, shortest or result, notes))
+
+
+def usual_runs(outcomes: Iterable[Outcome], stage: Stage) -> Iterator[Outcome]:
+    """Yield *outcomes* until they add up to the usual number of steps of *stage*."""
+    steps = 0
+    for outcome in outcomes:
+        yield outcome
+        if (steps := steps + outcome.steps) >= STEPS[stage]:
+            return
+
+
+def total(outcomes: Iterable[Outcome]) -> Outcome:
+    """Return the first of *outcomes* that is a failure, or else their sum."""
+    steps = 0
+    advice: dict[str, str] = {}
+    for outcome in outcomes:
+        if outcome.explanation:
+            return outcome
+        steps += outcome.steps
+        for topic, sentence in outcome.advice.items():
+            advice.setdefault(topic, sentence)
+    return Outcome(steps, advice)
