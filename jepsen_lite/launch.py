@@ -10,6 +10,7 @@ import threading
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -18,6 +19,8 @@ from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import MalformedHistory
+from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.networks import NETWORKS
 from jepsen_lite.plan import (
     REPLAY,
@@ -46,6 +49,9 @@ from jepsen_lite.verdicts import check_run
 from jepsen_lite.workload.catalogue import Workload
 
 TIME_LIMIT_MAX: Final = 3600
+
+_MACHINE_FAULTS: Final = ("power-loss", "clock-jump", "disk")
+"""The faults that only some machines can inject."""
 
 
 def run_target(
@@ -167,6 +173,7 @@ def new_run(
             given=frozenset(name for name, value in given.items() if value is not None),
         )
         _check_plan(plan, instance.rate_max)
+        plan = _fit_to_machine(plan, instance)
         own: Run[Any] | None = instance.own_run(plan)
         if simulated and (own is None or not own.is_simulated):
             raise InvalidPlan("--simulated works only for huffleraft, with its own workload")
@@ -174,6 +181,8 @@ def new_run(
             raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
         if own is not None:
             own.warnings += misspelled_members(instance, Target)
+            if not isinstance(own, TargetRun):  # It may not know that it should report them.
+                own.warnings += plan.skipped
             own.invariants = _invariants_of(instance)
             return own
         _check_target(instance)
@@ -204,6 +213,23 @@ def load_target(
         raise InvalidPlan("options need a target's class or name, not an instance")
     name = name_of_class(type(target))
     return next((short for short, full in SHIPPED.items() if full == name), name), target
+
+
+def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
+    """Leave out the skippable faults that the machine cannot inject, unless no fault would remain.
+
+    Nothing is left out if the user chose the faults or a crash model.
+    """
+    _check_choice(target, "skippable_faults", _MACHINE_FAULTS)
+    if "faults" in plan.given or plan.crash_model is not None:
+        return plan
+    skipped = {}
+    for name in plan.faults:
+        kinds = kinds_named([name], target) if name in target.skippable_faults else ()
+        for reason in beyond_the_machine(kinds, kinds).values():
+            skipped[name] = f"The fault {name} was left out, because {reason}."
+    rest = tuple(name for name in plan.faults if name not in skipped)
+    return replace(plan, faults=rest, skipped=tuple(skipped.values())) if rest else plan
 
 
 def _invariants_of(target: Target) -> tuple[Invariant, ...]:
@@ -266,14 +292,14 @@ def _check_target(target: Target) -> None:
         seconds = getattr(target, attribute)
         if not (seconds is None or (isinstance(seconds, int | float) and seconds > 0)):
             raise TargetError(f"{name}.{attribute} must be None or a number of seconds above 0")
-    choices = {
-        "expected_failures": ("crash", "no-rejoin"),
-        "thorough_faults": ("power-loss", "clock-jump", "disk"),
-    }
-    for attribute, known in choices.items():
-        names = getattr(target, attribute)
-        if not (isinstance(names, tuple | list) and all(one in known for one in names)):
-            raise TargetError(f"{name}.{attribute} must be a tuple with some of {known}")
+    _check_choice(target, "expected_failures", ("crash", "no-rejoin"))
+    _check_choice(target, "thorough_faults", _MACHINE_FAULTS)
+
+
+def _check_choice(target: Target, attribute: str, known: tuple[str, ...]) -> None:
+    name, chosen = type(target).__name__, getattr(target, attribute)
+    if not (isinstance(chosen, tuple | list) and all(one in known for one in chosen)):
+        raise TargetError(f"{name}.{attribute} must be a tuple with some of {known}")
 
 
 @contextmanager

@@ -58,6 +58,8 @@ class RunPlan:
     """The path of the schedule that takes the place of the faults."""
     given: frozenset[str] = frozenset()
     """Which of `workload`, `faults` and `rate` the user gave. The others have their defaults."""
+    skipped: tuple[str, ...] = ()
+    """A sentence on each default fault that was left out, because the machine cannot inject it."""
 
     def command(self) -> str:
         """Return the command line that makes the same random choices as this run."""

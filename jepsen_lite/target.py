@@ -70,6 +70,8 @@ class Target:
     """The default workload."""
     faults: Sequence[str] = ("all",)
     """The default kinds of fault."""
+    skippable_faults: Sequence[str] = ()
+    """Those of `faults` that are left out, with a message, if the machine cannot inject them."""
     network: str = "proxy"
     """The default way to partition the nodes: `proxy` or `namespaces`."""
     consistency: str | None = None

@@ -76,6 +76,8 @@ class Thorough:
         given = self.new_run.keywords
         usual = fault_names(self.target.faults if given["faults"] is None else given["faults"])
         added = [one for one in self.target.thorough_faults if one not in usual]
+        if isinstance(first, TargetRun) and first.plan.skipped:
+            usual = first.plan.faults
         short = max(SHORT_SHARE * given["time_limit"], min(1, given["time_limit"]))
         rounds = ["", *added]
         is_long = short >= LOOK_SECONDS_MIN and usual != ("none",)

@@ -17,6 +17,7 @@ from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.disks.client import why_unavailable
 from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.errors import FaultUnavailable
+from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.plan import InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.target import Target
@@ -37,9 +38,17 @@ def crash_model_of(plan: RunPlan, target: Target, faults: Iterable[Kind]) -> Cra
     return None
 
 
-async def require_disks() -> None:
-    """Raise `FaultUnavailable` if this machine does not allow the disks."""
+async def require_disks(plan: RunPlan, target: Target) -> None:
+    """Raise `FaultUnavailable` if this machine does not allow the disks that *plan* needs."""
     if why := await asyncio.to_thread(why_unavailable):
+        others = [
+            name
+            for name in (() if plan.replay else plan.faults)
+            if not any(kind.needs_disks for kind in kinds_named([name], target))
+        ]
+        if others:
+            drop = "drop --crash-model and " if plan.crash_model else ""
+            why += f" To run without them, {drop}use --faults {','.join(others)}"
         raise FaultUnavailable(f"this machine does not allow power losses and disk faults: {why}")
 
 

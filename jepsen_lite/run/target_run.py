@@ -125,7 +125,7 @@ class TargetRun(Run[CommandCluster]):
         self._unwritten = ""
         self._writers = 0
         self._without_effect: tuple[str, ...] = ()
-        self._untested: list[str] = []
+        self._untested = list(plan.skipped)
         self._bypasses = Bypasses()
         self._no_recovery: NoRecovery | None = None
         self._data_elsewhere = ""
@@ -134,7 +134,9 @@ class TargetRun(Run[CommandCluster]):
     async def perform(self, folder: Path, progress: Progress) -> None:
         """Execute the run. If it changes clocks, first try the target with unchanged ones."""
         if self.crash_model is not None:
-            await require_disks()
+            await require_disks(self.plan, self.target)
+        for sentence in self.plan.skipped:
+            progress.say(sentence)
         async with AsyncExitStack() as stack:
             if self._jumps_clocks:
                 trying = tried_clocks(self.plan, self._new_trial, folder, progress)

@@ -31,6 +31,7 @@ def thorough(tmp_path, monkeypatch):
                 words=words,
                 seed=1,
                 heading="",
+                plan=SimpleNamespace(skipped=()),
                 other_workloads=lambda: others,
                 obstacle=lambda: "no data" * ("obstacle" in words),
                 has_started=lambda: "unstarted" not in words,

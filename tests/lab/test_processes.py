@@ -11,7 +11,6 @@ pytestmark = pytest.mark.deep
 
 
 def run(source, folder, faults):
-    require_disks()
     write_lab(folder)
     (folder / "raft.py").write_text(source, encoding="utf-8")
     target = f"{folder / 'target.py'}:MyRaft"
@@ -19,11 +18,21 @@ def run(source, folder, faults):
 
 
 def test_the_solution_survives_partitions_and_power_losses(tmp_path):
+    require_disks()
     result = run(SOURCE, tmp_path, "partition,power-loss-all")
     assert result.passed, result
 
 
 def test_a_server_that_never_saves_is_caught(tmp_path):
+    require_disks()
     forgetful = edited(("self.host.save(Saved(", "self.host.id or self.host.save(Saved("))
     result = run(forgetful, tmp_path, "power-loss-all")
     assert result.verdict is Verdict.FALSE, result
+
+
+def test_a_machine_without_disks_leaves_out_power_losses_and_reports_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "/nonexistent")
+    result = run(SOURCE, tmp_path, None)
+    assert result.passed, result
+    assert "not tested: The fault power-loss was left out, because" in result.summary
+    assert "--faults isolate,partition,kill " in result.repeat

@@ -109,6 +109,10 @@ class MaelstromCluster(BaseCluster):
                 finally:
                     self._disconnect(self.nodes)
 
+    def close(self) -> None:
+        """Close the record of processes, which is still open if the nodes were never started."""
+        self._process_events.close()
+
     def client(self, node: str) -> Client:
         """Return a new client of *node*."""
         return Client(node, self.proxy, self.mistakes, lambda: self._is_ready(node))

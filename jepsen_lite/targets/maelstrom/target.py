@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from contextlib import AbstractAsyncContextManager, ExitStack
+from contextlib import AbstractAsyncContextManager, ExitStack, closing
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -169,7 +169,8 @@ class MaelstromRun(TargetRun):
             folder,
             with_topology=issubclass(self.kind, Broadcast),
         )
-        await unless_stopped(super().perform(folder, progress), cluster.mistakes.found)
+        with closing(cluster):
+            await unless_stopped(super().perform(folder, progress), cluster.mistakes.found)
         cluster.mistakes.raise_first(lambda node: cluster.nodes[node].last_lines())
 
     def start_cluster(self) -> AbstractAsyncContextManager[Any]:

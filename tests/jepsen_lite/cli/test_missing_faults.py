@@ -5,6 +5,11 @@ import sys
 import pytest
 
 from jepsen_lite.cli import main
+from jepsen_lite.errors import FaultUnavailable, TargetError
+from jepsen_lite.launch import new_run, run_target
+from jepsen_lite.nemeses import machine
+from jepsen_lite.run import disk_use
+from jepsen_lite.targets.maelstrom import Maelstrom
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
 
@@ -28,3 +33,56 @@ def test_a_run_names_what_the_machine_lacks(
     assert exited.value.code == 254, message
     assert missing in message
     assert "error in the target" not in message
+
+
+class Strict(Maelstrom):
+    faults = ("isolate", "power-loss", "kill")
+
+    def __init__(self):
+        super().__init__(bin=sys.executable)
+
+
+class Lenient(Strict):
+    skippable_faults = ("power-loss",)
+
+
+@pytest.fixture
+def no_disks(monkeypatch):
+    for module in (machine, disk_use):
+        monkeypatch.setattr(module, "why_unavailable", lambda: "no FUSE.")
+
+
+def test_a_skippable_fault_is_kept_if_the_machine_allows_it(monkeypatch):
+    monkeypatch.setattr(machine, "why_unavailable", lambda: None)
+    plan = new_run(Lenient).plan
+    assert (plan.faults, plan.skipped) == (Strict.faults, ())
+
+
+def test_a_skippable_fault_is_left_out_with_the_reason(no_disks):
+    plan = new_run(Lenient).plan
+    assert "--faults isolate,kill " in plan.command()
+    assert plan.skipped == (
+        "The fault power-loss was left out, because this machine cannot run that: no FUSE.",
+    )
+
+
+@pytest.mark.parametrize(
+    "target, arguments, ending",
+    [
+        (Strict, {}, "them, use --faults isolate,kill"),
+        (Lenient, {"faults": "kill,power-loss"}, "them, use --faults kill"),
+        (Lenient, {"faults": "power-loss"}, "no FUSE."),
+        (Lenient, {"crash_model": "strict"}, "drop --crash-model and use --faults isolate,kill"),
+        (type("Alone", (Lenient,), {"faults": ("power-loss",)}), {}, "no FUSE."),
+    ],
+)
+def test_any_other_run_is_refused_with_the_faults_that_work(
+    no_disks, tmp_path, target, arguments, ending
+):
+    with pytest.raises(FaultUnavailable, match=f"{ending}$"):
+        run_target(target, runs=tmp_path, **arguments)
+
+
+def test_a_fault_that_every_machine_allows_is_not_skippable():
+    with pytest.raises(TargetError, match="skippable_faults must be a tuple with some of"):
+        new_run(type("Wrong", (Strict,), {"skippable_faults": ("kill",)}))

@@ -6,9 +6,6 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from jepsen_lite.clocks.library import adapted_library
-from jepsen_lite.disks.client import why_unavailable
-from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.nemeses.catalogue import (
     BRIDGE,
     CHURN,
@@ -21,6 +18,7 @@ from jepsen_lite.nemeses.catalogue import (
 )
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from jepsen_lite.nemeses.kinds import Kind, fits
+from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.power_losses import RESTARTING
 from jepsen_lite.nemeses.requests import CONNECTION_FAULTS
 from jepsen_lite.nemeses.tracks import spare
@@ -143,7 +141,7 @@ def choose_faults(
     adds_power_loss = power_loss and tuple(names) == DEFAULT
     wanted = (*select_kinds(names, known), *(DEFAULT_POWER_LOSSES if adds_power_loss else ()))
     if not simulated:
-        left_out |= _beyond_the_machine(wanted, select_kinds(known, known))
+        left_out |= beyond_the_machine(wanted, select_kinds(known, known))
     for name in names:
         kinds = select_kinds([name], known)
         if kinds and all(kind.name in left_out for kind in kinds):
@@ -159,19 +157,6 @@ def choose_faults(
         if kind not in chosen:
             left_out.setdefault(kind.name, _NOT_SELECTED)
     return FaultChoice(chosen, left_out)
-
-
-def _beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind]) -> dict[str, str]:
-    """Return why this machine cannot run some of *kinds*. Try only what the *wanted* ones need."""
-    reasons = {}
-    if any(kind.needs_disks for kind in wanted) and (reason := why_unavailable()):
-        reasons = {kind.name: reason.removesuffix(".") for kind in kinds if kind.needs_disks}
-    if CLOCK_JUMP in wanted:
-        try:
-            adapted_library()
-        except FaultUnavailable as error:
-            reasons[CLOCK_JUMP.name] = str(error)
-    return {name: f"this machine cannot run that: {why}" for name, why in reasons.items()}
 
 
 def _obstacle(kind: Kind, size: int, *, simulated: bool) -> str | None:

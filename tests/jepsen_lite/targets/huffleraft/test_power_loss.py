@@ -8,7 +8,7 @@ import pytest
 from jepsen_lite.canaries.__main__ import run_one
 from jepsen_lite.canaries.run import why_skipped
 from jepsen_lite.launch import new_run
-from jepsen_lite.nemeses import Kill, read_faults
+from jepsen_lite.nemeses import Kill, machine, read_faults
 from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps
 from jepsen_lite.support.jsonl import Lines
@@ -27,12 +27,12 @@ ONE = POWER_LOSSES[0]
 
 @pytest.fixture
 def with_disks(monkeypatch):
-    monkeypatch.setattr(choice, "why_unavailable", lambda: None)
+    monkeypatch.setattr(machine, "why_unavailable", lambda: None)
 
 
 @pytest.fixture
 def without_disks(monkeypatch):
-    monkeypatch.setattr(choice, "why_unavailable", lambda: REASON)
+    monkeypatch.setattr(machine, "why_unavailable", lambda: REASON)
 
 
 def plan_of(**arguments):

@@ -8,14 +8,14 @@ import pytest
 
 from jepsen_lite.campaign import plan_for_seed
 from jepsen_lite.cluster.process_events import UnexpectedEnd, read_processes
-from jepsen_lite.nemeses import FaultEffect, fault_names, read_faults
+from jepsen_lite.nemeses import FaultEffect, fault_names, machine, read_faults
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.kinds import View
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps, replay
 from jepsen_lite.report.untested import as_lines
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
-from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, choice
+from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.kinds import TRANSFER_LEADER
 from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
 from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
@@ -28,8 +28,8 @@ SERIES = {"crash", "freeze", "churn"}
 
 @pytest.fixture
 def capable_machine(monkeypatch):
-    monkeypatch.setattr(choice, "why_unavailable", lambda: None)
-    monkeypatch.setattr(choice, "adapted_library", lambda: b"")
+    monkeypatch.setattr(machine, "why_unavailable", lambda: None)
+    monkeypatch.setattr(machine, "adapted_library", lambda: b"")
 
 
 @pytest.fixture
