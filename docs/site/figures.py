@@ -41,7 +41,7 @@ def read(file: Path, options: list[str]) -> tuple[stories.Story, str | None, dic
     if story is None:
         raise SiteError(f"{file.name} is not one of the playground's stories")
     given = {name: value for name, _, value in (option.partition("=") for option in options)}
-    if unknown := given.keys() - {"bug", "at", "logs", "still"}:
+    if unknown := given.keys() - {"bug", "at", "logs", "still", "setup"}:
         raise SiteError(f"{min(unknown)} is not an option of a figure")
     bug = None if given.get("bug") == "none" else given.get("bug", story.bug)
     if bug is not None and bug not in BUGS:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from docs.site import figures
-from docs.site.book import BLOCK
+from docs.site.book import BLOCK, PREDICT
 from docs.site.excerpts import excerpt, language
 from docs.site.paths import SiteError, url
 from docs.site.sources import source_page
@@ -26,7 +26,6 @@ _LINK: Final = re.compile(
     re.MULTILINE,
 )
 _IMAGES: Final = (".png", ".svg")
-_PREDICT: Final = "\n> **Predict.**"
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +49,7 @@ class Copier:
 
         page = self.folder / self.pages[file]
         page.parent.mkdir(parents=True, exist_ok=True)
-        copy = _LINK.sub(replace, text).replace(_PREDICT, _PREDICT + "{ .predict }")
+        copy = _LINK.sub(replace, text).replace(PREDICT, PREDICT + "{ .predict }")
         page.write_text(copy, encoding="utf-8")
 
     def _replace(self, link: re.Match[str], file: Path) -> str:
