@@ -51,11 +51,23 @@ def playground(
 
     The page runs the real Raft core. It is served on 127.0.0.1 and needs no internet connection.
     """
-    fragment = _fragment(script, bug)
+    serve("The playground", _fragment(script, bug), {}, port=port, browser=browser)
+
+
+def serve(
+    name: str,
+    path: str,
+    files: dict[str, tuple[str, bytes]],
+    *,
+    port: int | None = None,
+    browser: bool = True,
+) -> None:
+    """Serve the playground and *files* until Ctrl-C, and open the page *name* at *path*."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt), _listen(port) as server:
-        url = server.url + fragment
-        print(f"The playground is at {url}\nPress Ctrl-C to stop it.", flush=True)
+        server.files |= files
+        url = server.url + path
+        print(f"{name} is at {url}\nPress Ctrl-C to stop it.", flush=True)
         if browser and _has_display():
             import webbrowser
 
@@ -71,7 +83,7 @@ def _fragment(file: Path | None, bug: str | None) -> str:
     from huffleraft.playground.bugs import BUGS
 
     if bug is not None and bug not in BUGS:
-        _fail(f"there is no bug {bug!r} in the playground; choose from {', '.join(BUGS)}")
+        fail(f"there is no bug {bug!r} in the playground; choose from {', '.join(BUGS)}")
     if file is None:
         about_bug = (one.id for one in stories.load().values() if bug and one.bug == bug)
         return next((f"#story={name}" for name in about_bug), "")
@@ -82,10 +94,10 @@ def _fragment(file: Path | None, bug: str | None) -> str:
     if error := run.get("error"):
         problem = f"{file}{':' + str(error['line']) if error['line'] else ''}: {error['message']}"
         if not run.get("frames"):
-            _fail(problem)
+            fail(problem)
         print(f"huffleraft: the script stops early at {problem}", file=sys.stderr)
     elif not run["frames"]:
-        _fail(f"{file} has no commands")
+        fail(f"{file} has no commands")
     return "#" + links.fragment(lines, bug, 0).removeprefix("#")
 
 
@@ -96,12 +108,12 @@ def _read(file: Path) -> str:
         with file.open("rb") as stream:
             data = stream.read(MAX_REQUEST_BYTES + 1)
         if len(data) > MAX_REQUEST_BYTES:
-            _fail(f"{file} is larger than {MAX_REQUEST_BYTES >> 20} MiB")
+            fail(f"{file} is larger than {MAX_REQUEST_BYTES >> 20} MiB")
         return data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
     except OSError as error:
-        _fail(f"cannot read {file}: {error.strerror}")
+        fail(f"cannot read {file}: {error.strerror}")
     except UnicodeError:
-        _fail(f"{file} is not a text file in UTF-8 or UTF-16")
+        fail(f"{file} is not a text file in UTF-8 or UTF-16")
 
 
 def _listen(port: int | None) -> PlaygroundServer:
@@ -113,7 +125,7 @@ def _listen(port: int | None) -> PlaygroundServer:
         # Windows reports EACCES for a port that is reserved or bound exclusively.
         if port is None and error.errno in {errno.EADDRINUSE, errno.EACCES}:
             return _listen(0)
-        _fail(f"cannot listen on 127.0.0.1:{port or _USUAL_PORT}: {error.strerror}", 15)
+        fail(f"cannot listen on 127.0.0.1:{port or _USUAL_PORT}: {error.strerror}", 15)
 
 
 def _has_display() -> bool:
@@ -122,6 +134,7 @@ def _has_display() -> bool:
     return not needs_variable or any(map(os.getenv, ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")))
 
 
-def _fail(message: str, code: int = 2) -> NoReturn:
+def fail(message: str, code: int = 2) -> NoReturn:
+    """Print *message*, and exit with *code*."""
     print(f"huffleraft: {message}", file=sys.stderr)
     raise typer.Exit(code)

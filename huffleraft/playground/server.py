@@ -127,6 +127,8 @@ class _Handler(BaseHTTPRequestHandler):
     def _respond(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
         self.send_response(status)
         headers = {**_HEADERS, "Content-Type": content_type, "Content-Length": str(len(body))}
+        if content_type == _TYPES[".svg"]:  # The book's pictures contain their own styles.
+            headers["Content-Security-Policy"] += "; style-src 'unsafe-inline'"
         if self.close_connection:
             headers["Connection"] = "close"
         for name, value in headers.items():
