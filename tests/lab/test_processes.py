@@ -3,7 +3,8 @@
 import pytest
 
 from huffleraft.lab.files import write_lab
-from jepsen_lite import Verdict, run_target
+from jepsen_lite import TargetError, Verdict, run_target
+from jepsen_lite.launch import load_target
 from tests.jepsen_lite.disks.machine import require_disks
 from tests.lab.edits import SOURCE, edited
 
@@ -32,7 +33,22 @@ def test_a_server_that_never_saves_is_caught(tmp_path):
 
 def test_a_machine_without_disks_leaves_out_power_losses_and_reports_it(tmp_path, monkeypatch):
     monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "/nonexistent")
-    result = run(SOURCE, tmp_path, None)
+    write_lab(tmp_path)
+    (tmp_path / "raft.py").write_text(SOURCE, encoding="utf-8")
+    _, target = load_target(f"{tmp_path / 'target.py'}:MyRaft", {})
+    target.faults = [
+        one for one in target.faults if one not in {"isolate", "kill"}
+    ]  # They are slow.
+    result = run_target(target, time_limit=1, seed=1, runs=tmp_path / "runs")
     assert result.passed, result
     assert "not tested: The fault power-loss was left out, because" in result.summary
-    assert "--faults isolate,partition,kill " in result.repeat
+    assert "--faults partition " in result.repeat
+
+
+def test_a_failed_build_is_reported_before_any_node_starts(tmp_path):
+    write_lab(tmp_path, "other")
+    build = '["sh", "-c", "echo line $((3 + 4)) is wrong; exit 1"]'
+    (tmp_path / "lab.toml").write_text(f'build = {build}\nrun = ["./raft"]\n')
+    with pytest.raises(TargetError, match="could not be built:\n\nline 7 is wrong"):
+        run_target(f"{tmp_path / 'target.py'}:MyRaft", runs=tmp_path / "runs")
+    assert not (tmp_path / "runs").exists()
