@@ -22,6 +22,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
+from urllib.parse import urljoin
 
 import pythons
 
@@ -41,6 +42,13 @@ import importlib, sys
 for name in sys.argv[1:]:
     file = importlib.import_module(name).__file__
     assert file.startswith(sys.prefix), f"{name} comes from {file}, and not from the wheel"
+"""
+
+OPEN_RULES = """
+from huffleraft.cli.lab_book import book
+from huffleraft.lab.rules import Rule
+for rule in Rule:
+    book(rule.link)
 """
 
 
@@ -207,6 +215,34 @@ def pass_a_crash_test(there: Installation) -> None:
         there.run("jepsen-lite", "crash-test", "--run", run, "--check", check)
 
 
+def write_every_skeleton(there: Installation) -> None:
+    """Check that a new lab has all the files that the checkout has for its language."""
+    for template in (ROOT / "huffleraft/lab/template").glob("[a-z]*"):
+        if not template.is_dir():
+            continue
+        lab = there.folder / f"lab-{template.name}"
+        there.run("huffleraft", "lab", "new", lab, "--language", template.name)
+        for file in template.rglob("*"):
+            if file.is_file() and file.suffix != ".pyc":
+                copy = lab / str(file.relative_to(template)).removesuffix(".txt")
+                if copy.read_bytes() != file.read_bytes():
+                    raise CheckError(f"{copy} differs from the one in the checkout")
+
+
+def read_the_book(there: Installation) -> None:
+    """Follow the advice of a failure, open the section of each rule, and fetch all pictures."""
+    with there.start("huffleraft", "lab", "run", "lab-python") as failure:
+        advice = failure.read_until(r"^Read: (.*)")[1]
+    expect("## ", there.run("sh", "-c", advice))
+    there.run("python", "-c", OPEN_RULES)
+    with there.start("env", "BROWSER=true", "huffleraft", "lab", "book", "--browser") as server:
+        url = server.read_until(r"http://127\.0\.0\.1:\S+")[0]
+        for file in ROOT.glob("docs/book/*.md"):
+            page = fetch(urljoin(url, file.stem)).decode()
+            for link in set(re.findall(r'(?:href|src)="([./][^"#]*)', page)):
+                fetch(urljoin(url, link))
+
+
 def pass_a_lab_stage(there: Installation) -> None:
     """Write a lab, and pass its first stage with the solution."""
     there.run("huffleraft", "lab", "new", "my-raft")
@@ -234,6 +270,8 @@ STEPS = (
     pass_a_simulated_run,
     pass_a_real_run,
     pass_a_crash_test,
+    write_every_skeleton,
+    read_the_book,
     pass_a_lab_stage,
     import_every_module,
 )

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import typer
 
+from huffleraft.cli import lab_book
 from huffleraft.system.platforms import shell_command
 from huffleraft.system.standard_streams import exit_codes_text
 
@@ -28,6 +29,7 @@ app = typer.Typer(
     no_args_is_help=True,
     rich_markup_mode=None,
 )
+app.add_typer(lab_book.app)
 
 _INTERRUPTED = {130: "stopped by Ctrl-C"}
 

@@ -9,21 +9,21 @@ import pytest
 from rich.console import Console
 from typer.testing import CliRunner
 
-from huffleraft.cli.lab_book import app
+from huffleraft.cli.lab import app
 from huffleraft.lab.book import pages, text, web
 from huffleraft.lab.rules import Rule
 from huffleraft.playground import stories
 
 
 def read(*words, code=0):
-    result = CliRunner().invoke(app, words, env={"FORCE_COLOR": None, "COLUMNS": "80"})
+    result = CliRunner().invoke(app, ["book", *words], env={"FORCE_COLOR": None, "COLUMNS": "80"})
     assert result.exit_code == code, result.output
     return result.output
 
 
 @pytest.mark.long
 def test_the_link_of_every_rule_opens_its_section():
-    for place in {rule.link.removeprefix(f"{pages.COMMAND} ") for rule in Rule}:
+    for place in {rule.link for rule in Rule}:
         assert read(place).startswith("##"), place
 
 
