@@ -14,6 +14,7 @@ from itertools import count
 from huffleraft.core import ClientRequested, Leader, Received
 from huffleraft.core.invariants import InvariantViolation, require
 from huffleraft.errors import HuffleraftError
+from huffleraft.kv.queries import Found
 from huffleraft.raftstore.store import RaftStore
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from tests.tools.node_simulator.cluster import SimulatedNode
@@ -157,4 +158,4 @@ class Site:
         for one in self.members:
             for key in self.keys:
                 found = await self.ask(one, lambda store, key=key: store.get(key, timeout=TIMEOUT))
-                require(found is not None, "NoWriteIsLost", "{} lacks {}", one.id, key)
+                require(isinstance(found, Found), "NoWriteIsLost", "{} lacks {}", one.id, key)

@@ -34,5 +34,7 @@ BUGS = [
         patch("raftstore.lifecycle.promise", "promise > recovered", "promise != recovered")),
     bug("node-ignores-promises", Operators("LeasesNeedPromises", 7),
         patch(GATE, "theirs.promise if theirs else 0.0", "self._me.promise")),
+    bug("node-flushes-no-keys", Operators("NoWriteIsLost", 2),
+        patch("machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
 ]
 # fmt: on
