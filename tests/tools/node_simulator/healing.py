@@ -29,7 +29,7 @@ class Healing:
         self._cluster, self._chance = cluster, chance
         self.healed: list[str] = []
         self.since = cluster.loop.now
-        """When a node was last healed, or told where the others are."""
+        """When a node was last healed, given the others' addresses, or stopped for being slow."""
 
     def __str__(self) -> str:
         hub = self._cluster.hub
@@ -73,6 +73,11 @@ class Healing:
         slowness = cluster.nodes[leader].disk.slowness
         is_slow = slowness > QUICK or any(source == leader for source, _ in cluster.hub.delays)
         return is_slow and slowness < STALLING
+
+    def stop_leader(self) -> None:
+        """Kill the leader, and give the others a new period to recover."""
+        self._cluster.kill(self._cluster.leader())
+        self.since = self._cluster.loop.now
 
     def is_well(self, name: str) -> bool:
         """Return whether a node is running, and its disk works."""

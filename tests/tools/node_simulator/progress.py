@@ -8,7 +8,8 @@ applied what was committed when the round began.
 The leader is required to serve, and so is each member that runs, has a working disk, and has a
 working link to the leader. If the leader is one of the healed nodes, that includes all of them.
 In the runs that retain `TOO_LITTLE`, a member is excused if the leader reports why it is behind.
-A slow leader that was not healed may miss the rounds, but must keep committing or give way.
+A slow leader that was not healed may miss the rounds, but must keep committing or give way. If it
+still commits after the bound, it is stopped, and the others must pass the rounds without it.
 """
 
 from __future__ import annotations
@@ -216,7 +217,8 @@ async def _require_progress(
             committed, committed_when = cluster.committed_at, now
         if healing.has_slow_leader():
             if committed_when > healing.since + BOUND_SECONDS:
-                return
+                healing.stop_leader()
+                passed = 0
             slow_until = min(now, max(healing.since, committed_when) + STALL_SECONDS)
         if now > max(healing.since, slow_until) + BOUND_SECONDS:
             raise InvariantViolation("QuorumMakesProgress", f"{problem}\n{healing}\n{cluster}")
