@@ -59,10 +59,6 @@ def checkpoints_without_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Database, "checkpoint", unsynced)
 
 
-def names_never_synced(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(directory, "sync", lambda _: None)
-
-
 def copies_named_before_they_are_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     sync = files.sync
     monkeypatch.setattr(files, "sync", lambda path: sync(path) if path.is_dir() else None)
@@ -83,7 +79,6 @@ def identity_named_before_it_is_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     [
         (lax_commits, "is missing, and [] is unexpected"),
         (checkpoints_without_syncs, "huffleraft.db is damaged"),
-        (names_never_synced, "is missing, and [] is unexpected"),
         (copies_named_before_they_are_synced, "snapshots/incoming is damaged"),
         (names_of_copies_never_synced, "it is missing and has not been installed yet"),
         (identity_named_before_it_is_synced, "identity.json is damaged"),
@@ -101,3 +96,16 @@ def test_a_missing_sync_is_caught(
 
     assert isinstance(broken, Broken)
     assert what in broken.what
+
+
+@pytest.mark.deep
+def test_a_data_directory_whose_name_is_never_synced_is_lost(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(directory, "sync", lambda _: None)
+
+    broken = lose_power(4, folder, images=500)
+
+    # The node then starts empty. The message depends on what it had stored when the power failed.
+    assert isinstance(broken, Broken)
+    assert broken.image.names == {}
