@@ -34,7 +34,7 @@ import over_tcp
 from addresses import parse
 
 from huffleraft.conformance import Recorder
-from huffleraft.core import Limits
+from huffleraft.core import Halt, HaltCause, Limits
 from huffleraft.driver import DATAGRAM_LIMITS, DecodeError, ObligationError, Replica, now
 from huffleraft.journal_file import JournalFile
 
@@ -62,6 +62,18 @@ class MemberJournal(JournalFile):
                 os.fsync(directory)
             finally:
                 os.close(directory)
+
+
+class MemberRecorder(Recorder):
+    """A recorder that keeps the cause of the halt. Every example reports its results to it."""
+
+    halt_cause: HaltCause | None = None
+
+    def carried_out(self, result: object) -> None:
+        """Record *result*, and note its cause if it is a halt."""
+        super().carried_out(result)
+        if isinstance(result, Halt):
+            self.halt_cause = result.cause
 
 
 @dataclass
@@ -370,14 +382,15 @@ def main() -> int:
     try:
         with (
             MemberJournal(arguments.directory, arguments.id) as journal,
-            Recorder(recordings, arguments.id, state=state, journal=journal.path) as recorder,
+            MemberRecorder(recordings, arguments.id, state=state, journal=journal.path) as recorder,
         ):
             setup = Setup(arguments.id, initial, address, journal, recorder, clients)
             reason = EXAMPLES[arguments.example](setup)
     except (OSError, DecodeError) as error:  # an unusable journal, or an address that is not ours
-        reason = str(error)
+        say(f"halted: {error}")
+        return 1
     say(f"halted: {reason}")
-    return int(reason != "stopped")
+    return int(recorder.halt_cause is not HaltCause.STOPPED)
 
 
 if __name__ == "__main__":
