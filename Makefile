@@ -51,13 +51,14 @@ PATRONI := tests/test_patroni.py
 BROWSER_TESTS := tests/playground/test_browser.py
 DASK := tests/jepsen_lite/campaign/test_dask.py
 EMBEDDINGS := tests/embeddings tests/conformance
-OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS)
+LABS := tests/lab/languages
+OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
 
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets crash-defects detection embeddings site playground wheel newest lowest repeats release-check windows planted bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats release-check windows planted bench clean
 
 # The targets that `make help` lists first.
 EVERYDAY := quick test format chaos site
@@ -232,6 +233,9 @@ site: with-site ## build the book, the playground, the guides and the API refere
 
 playground: with-browser ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)
 	$(BIN)/python -m pytest -m deep $(BROWSER_TESTS) $(ARGS)
+
+labs: with-test ## check the labs' skeletons in Go, Rust and JavaScript, with correct and faulty servers (needs go, cargo and node)
+	$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m deep $(LABS) $(ARGS)
 
 wheel: with-test ## install the wheel on the oldest and the newest Python, and use it as a new user would
 	$(BIN)/python .ci/wheel.py
