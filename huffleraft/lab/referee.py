@@ -241,15 +241,19 @@ class Referee:
         if self._stage < Stage.COMMITMENT:
             return
         skipped = enumerate(self.commits.log[known.applied : entry.index - 1], known.applied + 1)
-        has_skipped = any(
-            self.commands.get(one) and not self.clients.is_retry(*one) for one in skipped
-        )
+        missed = [self.commands.get(one) for one in skipped if not self.clients.is_retry(*one)]
+        has_skipped = any(missed)
         covered = _index_of(known.saved.snapshot)
         if has_skipped and known.applied < covered:
             raise Broken(
                 Rule.SNAPSHOT_IS_NEWS,
                 f"n{node} {act} without first passing its snapshot up to index {covered} to "
                 "host.restore.",
+            )
+        if has_skipped and self._stage >= Stage.CLIENTS:
+            raise Broken(
+                Rule.APPLIES_COMMITTED,
+                f"n{node} {act}, but skipped {next(filter(None, missed))!r}, which is not a retry.",
             )
         if entry.index <= known.applied or has_skipped:
             raise Broken(

@@ -33,7 +33,7 @@ def explain(server: ServerClass, failure: Result, notes: Sequence[str]) -> str:
     broken, world = failure.broken, failure.world
     assert broken is not None
     encoding = getattr(sys.__stdout__, "encoding", "utf-8")  # pytest replaces sys.stdout
-    clue = failure.calm and find_clue(broken.rule, world.steps[failure.calm.first_step :])
+    clue = failure.calm and find_clue(broken.rule, world, failure.calm.first_step)
     path = str(server.folder.path) if isinstance(server, Program) else inspect.getfile(server)
     command = shell_command(["huffleraft", "lab", "run", _short(path)])
     lines = [

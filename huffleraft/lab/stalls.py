@@ -16,7 +16,7 @@ from huffleraft.lab.interface import (
 )
 from huffleraft.lab.rules import Rule
 from huffleraft.lab.watchdog import Place
-from huffleraft.lab.world import Step
+from huffleraft.lab.world import Step, World
 
 HABIT: Final = 10
 """A server keeps doing something if it does it this many times."""
@@ -32,8 +32,9 @@ class Clue(NamedTuple):
     places: tuple[Place, ...]
 
 
-def find_clue(rule: Rule, steps: Sequence[Step]) -> Clue | None:
-    """Return the most telling habit in *steps*, which are those of a calm that broke *rule*."""
+def find_clue(rule: Rule, world: World, first_step: int) -> Clue | None:
+    """Return the most telling habit in the calm that began at *first_step*, and broke *rule*."""
+    steps, known = world.steps[first_step:], world.referee.known
     refusals = [one for one in _sends(steps, RequestVoteResponse) if _is_refusal(one[1])]
     rejections = [one for one in _sends(steps, AppendEntriesResponse) if _is_refusal(one[1])]
     rejecting = {node for node, _ in rejections[-HABIT:]} if len(rejections) >= HABIT else set()
@@ -45,7 +46,7 @@ def find_clue(rule: Rule, steps: Sequence[Step]) -> Clue | None:
             ),
             "restarts its election timer when it refuses a vote": restarts_after_refusals(steps),
             "always sets its election timer to the same time": _repeated(_candidate_timers(steps)),
-            "keeps refusing its vote": refusals,
+            "keeps refusing its vote": [one for one in refusals if known[one[0]].refusal],
         },
         Rule.LEADER_STAYS: {"keeps starting elections": _sends(steps, RequestVote)},
         Rule.LOGS_CONVERGE: {

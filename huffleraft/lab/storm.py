@@ -117,6 +117,8 @@ class Storm:
             self._run(length)
         if has_snapshots and self._random.choice((True, False)):
             self._outrun_leader()
+        elif self._world.stage >= Stage.CLIENTS and self._world.referee.leaders:
+            self._visit_old_leader()
 
     def split_vote(self, candidates: Sequence[int]) -> None:
         """Let each of *candidates* time out and vote for itself, before it hears the others."""
@@ -205,6 +207,32 @@ class Storm:
         self._send_command(leader)
         self._run(6 * len(nodes))
         self._snapshot(follower)
+
+    def _visit_old_leader(self) -> None:
+        """Let clients use a leader that has been replaced without noticing, until it does."""
+        nodes, leaders = self._world.nodes, self._world.referee.leaders
+        old = leaders[max(leaders)]
+        new, *others = self._random.sample([one for one in nodes if one != old], len(nodes) - 1)
+        self._faults, self._loss, self._delays = [], 0, 0
+        self._clock.dozing, self._cut = set(nodes) - {old}, set()
+        self._send_command(old)
+        self._run(8 * len(nodes))
+        # One follower stays loyal if it can be spared, and its responses arrive twice.
+        loyal = others[len(nodes) // 2 :]
+        self._split({old, *loyal})
+        self._clock.take("command", old, client="kim")
+        self._clock.take("read", old)
+        self._run(4 * len(nodes))
+        for peer in loyal:
+            for packets in list(self._history[peer, old].values()):
+                self._clock.take("deliver", old, packet=packets[-1])
+        before, self._clock.dozing = len(leaders), set(nodes) - {new}
+        self._run(10 * len(nodes), until=lambda: len(leaders) > before)
+        self._clock.take("command", new, client="lee")
+        self._run(6 * len(nodes))
+        self._clock.dozing, self._cut = set(nodes) - {old, new}, set()
+        self._clock.take("read", old)
+        self._run(6 * len(nodes))
 
     def _echo(self, leader: int) -> None:
         """Deliver to *leader* the last messages that it was sent in its previous reign."""

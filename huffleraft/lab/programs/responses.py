@@ -69,9 +69,7 @@ class Response(Struct, forbid_unknown_fields=True):
 
 
 _DECODER: Final = msgspec.json.Decoder(Response, strict=False)  # so that 1.0 is an integer
-_START: Final = re.compile(
-    r"""\{\s*(?:$|["'](?:id|effects|accepted|protocol|error)\b)""", re.IGNORECASE
-)
+_START: Final = re.compile(r"""\{\s*["'](?:id|effects|accepted|protocol|error)\b""", re.IGNORECASE)
 
 
 def decode_response(line: bytes, number: int, event: str) -> Response:
@@ -98,10 +96,11 @@ def _undecodable(line: bytes, error: Exception) -> Broken:
         is_cut = len(line) >= LINE_MAX
         return _malformed(line, f"it is over {LINE_MAX >> 20} MiB" if is_cut else str(error))
     printed = text[: start.start()] if start else text  # It may have had no line break.
+    doubt = " If it is meant as a response, it is a malformed line." * text.startswith(("{", "["))
     return Broken(
         Rule.PROTOCOL,
         f"Your program printed {printed[:200]!r} on stdout, which is only for its responses to the "
-        "labs. Print to stderr instead, and the diagram will show it.",
+        f"labs. Print to stderr instead, and the diagram will show it.{doubt}",
     )
 
 
