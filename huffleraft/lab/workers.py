@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import multiprocessing
 import os
 import signal
@@ -123,6 +124,7 @@ def _work(path: Path, connection: Any) -> None:
     signal.signal(signal.SIGINT, lambda *_: None)
     with redirect_stdout(None):
         server = load_server(path)
+    gc.set_threshold(50_000)  # A run keeps all its steps, so frequent collections find nothing.
     tasks: SimpleQueue[_Task] = SimpleQueue()
 
     def leave(*_: object) -> None:

@@ -42,7 +42,7 @@ class Process:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,
-                start_new_session=not is_attached,
+                process_group=None if is_attached else 0,
             )
         except OSError as error:
             if self._stderr:
