@@ -84,7 +84,7 @@ class Search:
         """Return a world for *run*. If that *hangs*, the world notices it sooner."""
         self._is_hasty, careful = hangs and not detailed, hangs
         if isinstance(self.server, Program):
-            self.server.begin_run(is_isolated=is_isolated, is_hasty=self._is_hasty)
+            self.server.begin_run(is_isolated=is_isolated, hangs=hangs)
             careful = False
         else:
             global_random.seed(run.seed)

@@ -11,7 +11,7 @@ from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.repeats import changed_class_attributes, find_difference
 from huffleraft.lab.report import explain
-from huffleraft.lab.rules import Stage
+from huffleraft.lab.rules import Hung, Stage
 from huffleraft.lab.search import Search
 from huffleraft.lab.shrink import shrink
 
@@ -83,6 +83,8 @@ def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
         shortest = shrink(search, result)
     if shortest is None:
         notes.append("The same events had another result in a replay, so the run is not shrunk.")
+        if isinstance(result.broken, Hung):
+            notes.append("An overloaded machine can look like a hang, so try again.")
     return Outcome(steps, {}, explain(server, shortest or result, notes))
 
 

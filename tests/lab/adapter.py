@@ -1,4 +1,7 @@
-"""An adapter for the lab protocol that needs no toolchain and imports nothing of the project."""
+"""An adapter for the lab protocol that needs no toolchain and imports nothing of the project.
+
+It stands for the folders that speak version 1, so do not update it for a later version.
+"""
 
 import json
 import random

@@ -79,7 +79,7 @@ def test_stderr_appears_in_the_diagram(lab):
 
 
 def test_a_program_that_does_not_flush_is_told_so(lab, monkeypatch):
-    monkeypatch.setattr("huffleraft.lab.programs.program.HELLO_SECONDS", 0.1)
+    monkeypatch.setattr("huffleraft.lab.programs.program.SLOW_SECONDS", 0.1)
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     with pytest.raises(NoServer, match="flush"):
         check(lab(adapter=("    sys.stdout.flush()\n", "")))

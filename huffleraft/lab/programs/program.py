@@ -22,8 +22,9 @@ from huffleraft.lab.programs.values import as_written
 from huffleraft.lab.rules import NOT_WRITTEN, Broken, Hung, Rule
 from huffleraft.lab.watchdog import HASTY_SECONDS, Place, polling
 
-HELLO_SECONDS: Final = 30.0
 EVENT_SECONDS: Final = 3.0
+SLOW_SECONDS: Final = 30.0
+"""How long a program may take to start, or to collect the stack traces of an event."""
 
 _CAUSE: Final = re.compile(
     r"^(?:fatal|panic|thread '|\S*(?:error|exception)\b).*", re.IGNORECASE | re.MULTILINE
@@ -37,7 +38,7 @@ class Program:
     def __init__(self, folder: Folder, *, is_attached: bool = False) -> None:
         self.folder = folder
         self._is_attached = is_attached
-        self._is_isolated = self._is_hasty = False
+        self._is_isolated = self._hangs = False
         self._processes: dict[int, Process] = {}
         """The process that all servers share has the key 0. An isolated server has its own."""
         self._awaited: tuple[Process, float, bool] | None = None
@@ -50,9 +51,9 @@ class Program:
         self.handle(host, "start", peers=host.peers, seed=seed, saved=as_written(saved))
         return _Proxy(self, host)
 
-    def begin_run(self, *, is_isolated: bool, is_hasty: bool) -> None:
-        """Prepare for a run. If it *is_isolated*, no variable is shared or survives a crash."""
-        self._is_isolated, self._is_hasty = is_isolated, is_hasty
+    def begin_run(self, *, is_isolated: bool, hangs: bool) -> None:
+        """Prepare for a run. If it *is_isolated*, each start gets a process of its own."""
+        self._is_isolated, self._hangs = is_isolated, hangs
         for key in self._processes.keys() - {0}:
             self._stop(key)
         for process in self._processes.values():
@@ -106,8 +107,11 @@ class Program:
         self, process: Process, host: RecordingHost, event: str, fields: dict[str, object]
     ) -> Response:
         number = process.events
-        usual = HASTY_SECONDS if self._is_hasty else EVENT_SECONDS
-        self._awaited = (process, usual if number else HELLO_SECONDS, host.is_detailed)
+        if self._hangs:
+            usual = EVENT_SECONDS if host.is_detailed else HASTY_SECONDS
+        else:
+            usual = SLOW_SECONDS if host.is_detailed else EVENT_SECONDS
+        self._awaited = (process, usual if number else SLOW_SECONDS, host.is_detailed)
         try:
             line = process.exchange(msgspec.json.encode({"id": number, "event": event, **fields}))
         finally:
@@ -123,7 +127,7 @@ class Program:
         places = self._places(printed)
         if process.is_overdue and event == "hello":
             raise NoServer(
-                f"the program did not respond to hello within {HELLO_SECONDS:g} s; it must read "
+                f"the program did not respond to hello within {SLOW_SECONDS:g} s; it must read "
                 "one line at a time, end each response with a line break, and flush its output"
             )
         if process.is_overdue:
