@@ -8,13 +8,15 @@ import pytest
 from tests.lab.languages.labs import IN_CI
 from tests.lab.mistakes import MISTAKES
 
-pytestmark = pytest.mark.deep
+pytestmark = [pytest.mark.deep, pytest.mark.timeout(900)]  # A test may run six whole stages.
 
 IN_GO = {
     "same-timeouts": ("150+s.host.Rand.Intn(150)", "200"),
     "counts-a-duplicated-vote": ("s.votes[sender]", "s.votes[100+len(s.votes)]"),
     "counts-a-vote-from-an-old-term": ("Candidate || m.Term != s.currentTerm", "Candidate"),
     "obeys-an-old-leader": ("if term < s.currentTerm", "if false"),
+    "votes-for-everyone": ("s.votedFor == 0", "true"),
+    "half-is-a-majority": ("(len(host.Peers)+1)/2", "len(host.Peers)/2"),
     "compares-only-the-length": (
         "!s.has(m.PrevLogIndex, m.PrevLogTerm)",
         "m.PrevLogIndex > s.lastIndex()",
