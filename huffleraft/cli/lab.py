@@ -185,8 +185,8 @@ def _reporting_errors() -> Iterator[None]:
 
     try:
         yield
-    except NoServer as error:
-        raise typer.BadParameter(str(error)) from None
     except (BuildFailed, WorkerDied) as error:
         print(error)
         raise typer.Exit(1) from None
+    except NoServer as error:
+        raise typer.BadParameter(str(error)) from None

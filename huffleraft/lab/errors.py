@@ -5,8 +5,8 @@ class NoServer(ValueError):  # noqa: N818  # our style omits the Error suffix
     """A file or a folder does not hold a lab's server that can be run. The message says why."""
 
 
-class BuildFailed(Exception):  # noqa: N818
-    """The learner's code does not compile. The message has the compiler's output."""
+class BuildFailed(NoServer):
+    """The learner's code does not compile, or does not start. The message has its output."""
 
 
 class WorkerDied(Exception):  # noqa: N818

@@ -3,31 +3,54 @@
 from __future__ import annotations
 
 import re
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from huffleraft.lab.descriptions import describe_action, describe_effect
-from huffleraft.lab.interface import ServerClass
-from huffleraft.lab.rules import Hung, Stalled
-from huffleraft.lab.search import Result, Search
+from huffleraft.lab.interface import Saved, ServerClass
+from huffleraft.lab.programs.program import Program
+from huffleraft.lab.rules import Hung, Stage, Stalled
+from huffleraft.lab.search import Result
 from huffleraft.lab.world import Step
+
+REPEATED_SEEDS: Final = (0, 11)
+RESTORING_SEEDS: Final = 24
+"""A program also repeats those of the first runs in which a variable could stand in for a disk."""
+
+STARTS_MAX: Final = 12
+"""Such a run may have this many starts, each of which takes a new process."""
 
 _original: WeakKeyDictionary[type, dict[str, str]] = WeakKeyDictionary()
 
 
-def find_difference(search: Search, first: Result) -> str | None:
-    """Perform the run of *first* again, and describe the first difference, if there is one."""
-    if isinstance(first.broken, Hung):
-        return None  # Shrinking will repeat it, and each repetition takes seconds.
-    second = search.try_seed(first.run.seed, is_isolated=True)
+def is_worth_repeating(server: ServerClass, result: Result) -> bool:
+    """Return whether to perform a run again, to see whether *server* does the same."""
+    if result.broken:
+        return not isinstance(result.broken, Hung)  # That takes seconds, and shrinking repeats it.
+    if result.run.seed in REPEATED_SEEDS:
+        return True
+    if not isinstance(server, Program) or result.run.seed >= RESTORING_SEEDS:
+        return False
+    steps = result.world.steps
+    starts = [step.given for step in steps if isinstance(step.given, Saved)]
+    restored = (
+        one.arguments[0] for step in steps for one in step.effects if one.method == "restore"
+    )
+    if result.world.stage >= Stage.SNAPSHOTS:
+        return len(starts) <= STARTS_MAX and any(one.last_included_index for one in restored)
+    return len(starts) <= STARTS_MAX and any(one.log for one in starts)
+
+
+def find_difference(first: Result, second: Result) -> str | None:
+    """Describe the first difference between two results for the same seed, if there is one."""
     for one, other in zip(first.world.steps, second.world.steps, strict=False):
         before, after = _reaction(one, first), _reaction(other, second)
         if before != after:
-            once, again = (
-                min(some, default="does not") for some in (before - after, after - before)
-            )
+            calls = [min(only) for only in (before - after, after - before) if only]
             return (
                 "Your server's behaviour does not repeat: the same events had another result. "
-                f"When {describe_action(one)}, it {once} in one run, but {again} in the next. "
+                f"When {describe_action(one)}, it {calls[0]} in one run, but "
+                f"{calls[1] if calls[1:] else 'not'} in the other. "
                 "Take random numbers only from the host, and use no clock, thread, file or global "
                 "variable."
             )

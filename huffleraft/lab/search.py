@@ -49,6 +49,8 @@ class Search:
 
     server: ServerClass
     stage: Stage
+    is_isolated: bool = False
+    """Whether a program gets a new process for each start, so that no variable can survive."""
     steps: int = field(default=0, init=False)
     _world: World | None = field(default=None, init=False)
     _is_hasty: bool = field(default=False, init=False)
@@ -78,13 +80,11 @@ class Search:
             time.sleep = sleep
             global_random.setstate(state)
 
-    def new_world(
-        self, run: Run, *, detailed: bool = False, hangs: bool = False, is_isolated: bool = False
-    ) -> World:
+    def new_world(self, run: Run, *, detailed: bool = False, hangs: bool = False) -> World:
         """Return a world for *run*. If that *hangs*, the world notices it sooner."""
         self._is_hasty, careful = hangs and not detailed, hangs
         if isinstance(self.server, Program):
-            self.server.begin_run(is_isolated=is_isolated, hangs=hangs)
+            self.server.begin_run(is_isolated=self.is_isolated, hangs=hangs)
             careful = False
         else:
             global_random.seed(run.seed)
@@ -118,7 +118,7 @@ class Search:
             self.steps += active + (len(world.steps) - active) // 10 + 1
         return Result(run, world, calm)
 
-    def try_seed(self, seed: int, *, is_isolated: bool = False) -> Result:
+    def try_seed(self, seed: int) -> Result:
         """Perform the run that *seed* stands for. The first runs are the simplest."""
         random = Random(seed)
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
@@ -130,7 +130,7 @@ class Search:
         # In a bare majority, no healthy server can cover for one that is stuck.
         is_bare = not has_calm and (self.stage == Stage.ELECTIONS or seed % 3 == 0)
         run = Run(seed, size, calm=tuple(calm if has_calm else majority if is_bare else ()))
-        world = self.new_world(run, is_isolated=is_isolated)
+        world = self.new_world(run)
 
         def rage() -> None:
             storm = Storm(world, random)

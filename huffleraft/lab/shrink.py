@@ -18,6 +18,9 @@ SHRINK_STEPS: Final = 120_000
 HUNG_STEPS: Final = 5_000
 """What one try costs, in steps, if it hangs."""
 
+ISOLATED_STEPS: Final = 1_500
+"""What it costs if each start needs a new process."""
+
 PAIRS_MAX: Final = 24
 """In a run of up to this many actions, every pair of them is tried for removal."""
 
@@ -32,6 +35,7 @@ def shrink(search: Search, failure: Result) -> Result | None:
 
     def replay(run: Run, patience: Patience, *, detailed: bool = False) -> Result | None:
         world = search.new_world(run, detailed=detailed, hangs=kind is Hung)
+        search.steps += ISOLATED_STEPS * search.is_isolated
         again = search.perform(run, world, lambda: _replay(world, run.actions), patience)
         search.steps += HUNG_STEPS * isinstance(again.broken, Hung)
         return again if type(again.broken) is kind and again.broken.rule is rule else None

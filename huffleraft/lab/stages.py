@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from huffleraft.lab.advice import find_waste
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.programs.program import Program
-from huffleraft.lab.repeats import changed_class_attributes, find_difference
+from huffleraft.lab.repeats import changed_class_attributes, find_difference, is_worth_repeating
 from huffleraft.lab.report import explain
 from huffleraft.lab.rules import Hung, Stage
 from huffleraft.lab.search import Search
@@ -24,9 +24,6 @@ STEPS: Final = {
     Stage.CLIENTS: 70_000,
 }
 """How many steps each stage takes by default. It counts steps, so that every machine agrees."""
-
-REPEATED_SEED: Final = 11
-"""This run is performed twice even if it passes, to see whether the server is deterministic."""
 
 
 class Outcome(NamedTuple):
@@ -68,18 +65,22 @@ def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
     search = Search(server, stage)
     changed_class_attributes(server)
     with search.guarded():
-        result = search.try_seed(seed)
-        steps = search.steps
-        if result.broken is None:
+        result = again = search.try_seed(seed)
+        steps, difference = search.steps, None
+        if is_worth_repeating(server, result):
+            search.is_isolated = True
+            again = search.try_seed(seed)
+            difference = find_difference(result, again)
+        if not (result.broken or again.broken):
             advice = find_waste(result.world, result.calm)
-            if seed == REPEATED_SEED and (difference := find_difference(search, result)):
-                advice["repeats"] = difference
-            return Outcome(steps, advice)
+            return Outcome(steps, advice | ({"repeats": difference} if difference else {}))
         notes = [
             f"All servers share {name}, which is set in the class. Set it in __init__."
             for name in changed_class_attributes(server)
         ]
-        notes += filter(None, [find_difference(search, result)])
+        notes += filter(None, [difference])
+        search.is_isolated = not result.broken
+        result = result if result.broken else again
         shortest = shrink(search, result)
     if shortest is None:
         notes.append("The same events had another result in a replay, so the run is not shrunk.")

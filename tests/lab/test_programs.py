@@ -73,8 +73,10 @@ def test_a_fault_of_the_program_is_named(line, sentence, has_line, lab):
     assert len(re.findall(r" \d+\. n\d", explanation)) == 3
 
 
-def test_stderr_appears_in_the_diagram(lab):
-    explanation = check(lab(COUNT_VOTE, "print('a vote', file=sys.stderr); [][7]"))
+@pytest.mark.parametrize("fault", ["[][7]", "input()"])
+def test_stderr_appears_in_the_diagram(fault, lab, monkeypatch):
+    monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
+    explanation = check(lab(COUNT_VOTE, f"print('a vote', file=sys.stderr); {fault}"))
     assert explanation.count("prints: a vote") == 1
 
 
@@ -88,6 +90,14 @@ def test_a_program_that_does_not_flush_is_told_so(lab, monkeypatch):
 def test_a_variable_that_the_servers_share_is_named(lab):
     shared = ("self.id, self.peers = start", "Server.id, Server.peers = start")
     assert "behaviour does not repeat" in check(lab(*shared))
+
+
+def test_a_server_that_works_only_because_of_a_shared_variable_fails(lab):
+    start = "self.term, self.vote, self.votes = 0, None, set()"
+    shared = (start, f"{start}\n        if self.id == 1: Server.pause = 100")
+    explanation = check(lab(*shared, "randint(150,", "randint(50 + self.pause,"))
+    assert "no attribute 'pause'" in explanation.splitlines()[0]
+    assert "behaviour does not repeat" in explanation
 
 
 def test_a_failure_reads_the_same_with_any_number_of_jobs_and_when_repeated(lab):

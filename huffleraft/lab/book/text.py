@@ -37,6 +37,9 @@ def render(page: str, anchor: str, console: Console) -> str:
     tokens = MARKDOWN.parse(_SUMMARY.sub(r"**\1:**", prose))
     tokens = [token for token in tokens if token.type != "html_block"]
     relink(tokens, page, lambda link: ("", _remark(link)))
+    if not console.is_terminal or console.no_color:
+        for word in (child for token in tokens for child in token.children or ()):
+            word.content = f"`{word.content}`" if word.type == "code_inline" else word.content
     document = _Document("", hyperlinks=False)
     document.parsed = _section(tokens, anchor) if anchor else tokens
     with console.use_theme(Theme({"markdown.code": "cyan"})), console.capture() as captured:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import shutil
 import subprocess
 import tomllib
@@ -21,6 +22,13 @@ MANIFEST: Final = "lab.toml"
 class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
     run: tuple[str, ...]
     build: tuple[str, ...] = ()
+
+
+def cannot_run(program: str, error: OSError) -> NoServer:
+    """Return the error for a *program* that was found, but did not start."""
+    is_script = error.errno in {errno.ENOENT, errno.ENOEXEC}
+    hint = "; a script needs a valid #! line, and Unix line endings" * is_script
+    return NoServer(f"cannot run {program!r}: {error.strerror}{hint}")
 
 
 @dataclass(frozen=True)
@@ -57,7 +65,7 @@ class Folder:
                 check=False,
             )
         except OSError as error:
-            raise NoServer(f"cannot run {self.build_command[0]!r}: {error.strerror}") from None
+            raise cannot_run(self.build_command[0], error) from None
         if done.returncode:
             raise BuildFailed(
                 f"{done.stdout.decode(errors='replace').rstrip()}\n\nThe build failed: "

@@ -10,8 +10,7 @@ import tempfile
 from contextlib import suppress
 from typing import Final
 
-from huffleraft.lab.errors import NoServer
-from huffleraft.lab.programs.folder import Folder
+from huffleraft.lab.programs.folder import Folder, cannot_run
 
 LINE_MAX: Final = 16 << 20
 PRINTED_MAX: Final = 64 << 10
@@ -31,6 +30,8 @@ class Process:
     def __init__(self, folder: Folder, *, is_attached: bool) -> None:
         command = folder.locate(folder.run_command)
         self.is_overdue = False
+        self.printed_in_time = ""
+        """What an overdue program had printed before it was interrupted."""
         self.events = 0
         self._is_attached = is_attached
         # A file cannot fill up and block the program, as a pipe can.
@@ -47,7 +48,7 @@ class Process:
         except OSError as error:
             if self._stderr:
                 self._stderr.close()
-            raise NoServer(f"cannot run {folder.run_command[0]!r}: {error.strerror}") from None
+            raise cannot_run(command[0], error) from None
         assert self._child.stdin is not None
         assert self._child.stdout is not None
         self._stdin, self._stdout = self._child.stdin, self._child.stdout
@@ -80,6 +81,8 @@ class Process:
 
     def interrupt(self, *, wants_stack: bool) -> None:
         """End an overdue `exchange`, from another thread."""
+        with suppress(ValueError):  # The exchange may just have ended, and closed the file.
+            self.printed_in_time = self.take_printed()
         self.is_overdue = True
         if sys.platform != "win32" and wants_stack:
             with suppress(OSError):

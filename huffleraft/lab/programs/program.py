@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from huffleraft.lab.errors import NoServer
+from huffleraft.lab.errors import BuildFailed
 from huffleraft.lab.host import Effect, RecordingHost
 from huffleraft.lab.interface import Host, Saved, Server, Snapshot
 from huffleraft.lab.programs.folder import Folder
@@ -92,7 +92,7 @@ class Program:
                 self._ask(process, host, "hello", {"protocol": VERSION})
             fields = {"server": host.id, "trace": host.is_detailed, **fields}
             response = self._ask(process, host, event, fields)
-        except Broken:
+        except (Broken, BuildFailed):
             self._stop(key)  # Its next line may not be the next response.
             raise
         if (error := response.error) is not None:
@@ -122,26 +122,26 @@ class Program:
             sys.stdout.write(process.take_printed())  # The world collects it for the diagram.
         return decode_response(line, number, event)
 
-    def _explain_silence(self, process: Process, host: RecordingHost, event: str) -> Broken:
+    def _explain_silence(self, process: Process, host: RecordingHost, event: str) -> Exception:
         code, printed = process.exit_code(), process.take_printed()
-        places = self._places(printed)
-        if process.is_overdue and event == "hello":
-            raise NoServer(
-                f"the program did not respond to hello within {SLOW_SECONDS:g} s; it must read "
-                "one line at a time, end each response with a line break, and flush its output"
-            )
-        if process.is_overdue:
-            return Hung(host.id, places)
-        if host.is_detailed:
-            sys.stdout.write(printed)
         how = "closed its stdout" if code is None else f"exited with code {code}"
         if code is not None and code < 0:
             how = f"was killed by signal {-code} ({signal.strsignal(-code)})"
-        when = (
-            "before it responded to hello" if event == "hello" else f"while n{host.id} was running"
-        )
+        if event == "hello":
+            sentence = f"Your program {how} before it responded to hello."
+            if process.is_overdue:
+                sentence = (
+                    f"Your program did not respond to hello within {SLOW_SECONDS:g} s. It must "
+                    "read one line at a time, end each response with a line break, and flush."
+                )
+            return BuildFailed(f"{process.printed_in_time}{printed}\n{sentence}".lstrip())
+        if host.is_detailed:
+            sys.stdout.write(process.printed_in_time if process.is_overdue else printed)
+        if process.is_overdue:
+            return Hung(host.id, self._places(printed))
         cause = "".join(f": {line.strip()[:300]}" for line in _CAUSE.findall(printed)[-1:])
-        return Broken(Rule.RETURNS, f"Your program {how} {when}{cause or '.'}", places)
+        sentence = f"Your program {how} while n{host.id} was running{cause or '.'}"
+        return Broken(Rule.RETURNS, sentence, self._places(printed))
 
     def _record(self, host: RecordingHost, response: Response) -> None:
         for call in response.effects or ():

@@ -105,7 +105,10 @@ def _undecodable(line: bytes, error: Exception) -> Broken:
 
 
 def _malformed(line: bytes, why: str) -> Broken:
-    shown = line[:300].decode(errors="replace").strip() + " ..." * (len(line) > 300)
+    position = re.search(r"\(byte (\d+)\)", why)
+    start = max(0, int(position[1]) - 200) if position else 0
+    shown = line[start : start + 300].decode(errors="replace").strip()
+    shown = "... " * bool(start) + shown + " ..." * (len(line) > start + 300)
     return Broken(Rule.PROTOCOL, f"Your program wrote a malformed line: {why}. It was {shown!r}.")
 
 
