@@ -1,4 +1,4 @@
-"""Find waste in a run that broke no rule. It is reported, but fails no stage."""
+"""Find waste and risks in a run that broke no rule. They are reported, but fail no stage."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from huffleraft.lab.calm import Calm
+from huffleraft.lab.descriptions import describe_action
 from huffleraft.lab.interface import AppendEntries, AppendEntriesResponse, InstallSnapshot
 from huffleraft.lab.rules import Stage
 from huffleraft.lab.stalls import restarts_after_refusals
@@ -27,6 +28,11 @@ def find_waste(world: World, calm: Calm | None) -> dict[str, str]:
         advice["duplicates"] = (
             f"{twice} The network duplicates forwarded commands, and stage 6 does not allow that "
             "to have an effect."
+        )
+    if step := world.without_timer:
+        advice["no timer"] = (
+            f"After {describe_action(step)}, it has no timer set. If it is then the only server "
+            "that can win an election, the cluster may never get a leader."
         )
     if calm is None:
         return advice

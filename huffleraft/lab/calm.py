@@ -159,6 +159,9 @@ class Calm:
                 Rule.LEADER_STAYS, f"{calm} {elections} leaders came and went, and none stayed."
             )
         if command is None:
+            terms = {one: referee.known[one].term for one in self._connected}
+            if min(terms.values()) < term and self.terms < 2:
+                hint += f" Their terms stay apart: {', '.join(map(str, terms.values()))}."
             return Stalled(
                 Rule.ELECTION_ENDS,
                 f"{calm} they reached term {term} but have no leader that sends heartbeats.{hint}",

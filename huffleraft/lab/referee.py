@@ -279,7 +279,7 @@ class Referee:
         )
         if self._stage >= Stage.CLIENTS:
             is_covered = first <= _index_of(self.known[node].saved.snapshot)
-            hint = " The first one is in its snapshot. Did the sessions travel with that?"
+            hint = " Its snapshot covers the first. Are the sessions saved and loaded with that?"
             raise Broken(Rule.APPLIES_ONCE, self.applied_twice + hint * is_covered)
 
     # Disks and snapshots.

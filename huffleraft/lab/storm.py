@@ -89,7 +89,7 @@ class Storm:
             faults[self._snapshot] = (0, 0.02, 0.05, 0.2)
             faults[self._snapshot_early] = (0, 0.5)
         if world.stage >= Stage.CLIENTS:
-            faults[self._read] = (0, 0.02, 0.1)
+            faults[self._read] = (0, 0.02, 0.1, 0.2)
             faults[self._read_early] = (0, 1, 1)
         self._faults = [(fault, random.choice(odds)) for fault, odds in faults.items()]
         self._cut: set[tuple[int, int]] = set()
@@ -327,7 +327,9 @@ class Storm:
         return self._clock.take("command", node, client=client, age=age).is_accepted
 
     def _read(self) -> None:
-        self._clock.take("read", self._leader())
+        self._clock.take(
+            "read", self._random.choice((self._leader(), self._random.choice(self._world.nodes)))
+        )
 
     def _read_early(self) -> None:
         """Read from a new leader, which does not know yet what is committed."""

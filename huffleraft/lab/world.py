@@ -87,6 +87,8 @@ class World:
         self.steps: list[Step] = []
         self.running: Step | None = None
         """The step whose server is running right now, if one is."""
+        self.without_timer: Step | None = None
+        """The latest step that left its server with no timer at all."""
         self._class = server
         self._servers: dict[int, Any] = {}
         self._hosts = {
@@ -108,6 +110,8 @@ class World:
                 step.effects.append(effect)
                 self._carry_out(step, effect)
             step.packets = _packets(step)
+            if not self.timers[action.node]:
+                self.without_timer = step
         finally:
             if self._detailed:
                 known = self.referee.known

@@ -44,6 +44,13 @@ def test_a_stall_is_short_and_shows_timers_and_a_clue(name, clue, tmp_path):
     assert clue in said if clue else not said
 
 
+def test_a_server_without_a_timer_is_warned_before_that_stalls_a_stage(tmp_path):
+    advice = []
+    server = server_from(mistaken(MISTAKES["old-leader-has-no-timer"]), tmp_path)
+    assert check_stage(server, 1, range(12), advise=advice.append) is None
+    assert ["has no timer set" in one for one in advice] == [True]
+
+
 WASTE = {
     "whole log in every heartbeat": (
         *VARIANTS["whole-batches"],

@@ -104,7 +104,7 @@ func (s *Server) OnSnapshot(snapshot Snapshot) {
 }
 
 // Stage 6: a leader returns true, and serves the read once its state is up to date and a majority
-// has confirmed that it still leads. Others return false.
+// has confirmed that it still leads. Others may return false.
 func (s *Server) OnRead(read int) bool {
 	return false
 }

@@ -90,7 +90,7 @@ export class Server {
 
   /**
    * Stage 6: a leader returns true, and serves the read once its state is up to date and a
-   * majority has confirmed that it still leads. Others return false.
+   * majority has confirmed that it still leads. Others may return false.
    */
   onRead(read) {
     return false;

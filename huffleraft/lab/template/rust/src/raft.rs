@@ -109,7 +109,7 @@ impl Server {
     }
 
     /// Stage 6: a leader returns true, and serves the read once its state is up to date and a
-    /// majority has confirmed that it still leads. Others return false.
+    /// majority has confirmed that it still leads. Others may return false.
     pub fn on_read(&mut self, read: u64) -> bool {
         false
     }
