@@ -6,6 +6,9 @@
 //!
 //! Every struct derives `Clone`, `Debug`, `Default`, `PartialEq` and `Eq`.
 
+#[allow(unused_imports)] // It is for the fields that you add.
+use std::collections::BTreeMap;
+
 // Each of these needs a `term`, and becomes a variant of the enum `Message`.
 messages! {
     /// A candidate asks for a vote. Its log ends with the given entry, or at 0 and 0 if empty.
