@@ -210,12 +210,16 @@ class World(Network):
         self.propose(leader := self.leader())
         self.run(2)
         assert len(self.history) > before
-        for name in leader.replica.server.configuration.members:
+        for name in (members := leader.replica.server.configuration.members):
             assert self.hosts[name].state == self.history, f"{name} did not catch up"
             assert not self.hosts[name].pending
         for host in self.hosts.values():
             assert not host.replica.server.streams, "a snapshot transfer never ended"
-            assert len(host.files) <= 1 or host.may_have_leftovers, "an unused file was kept"
+            files, download = set(host.files), host.replica._snapshots._download
+            if download and download.draft and host.name not in members:
+                # It cannot tell its removal from a partition, after which a transfer resumes.
+                files.discard(download.draft.name)
+            assert len(files) <= 1 or host.may_have_leftovers, "an unused file was kept"
 
 
 def simulate(seed, actions=200):
