@@ -185,3 +185,11 @@ def test_a_reader_holds_the_blocks_of_its_window_and_one_more(monkeypatch):
     assert [reader.read(at, 3) for at in (20, 32, 39)] == [b"", data[32:35], data[39:40]]
     assert prefetch(0, 1, "missing") == [(0, 10), (10, 10)]
     assert (prefetch(0, 1), reader.failure) == ([], (0, "missing"))
+
+
+def test_the_chunks_of_a_write_cannot_be_read_again_while_they_are_being_read():
+    chunks = drafts.Chunks(Draft("file"), [b"a", b"b"])
+    first = iter(chunks)
+    next(first)
+    with pytest.raises(ValueError, match="only once"):
+        next(iter(chunks))

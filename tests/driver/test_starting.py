@@ -202,6 +202,10 @@ def test_wrong_arguments_for_an_initial_state_are_refused(wrong):
         journal_from_state("a", **arguments)
 
 
+def test_a_journal_without_a_snapshot_replays_only_its_commands():
+    assert list(replay_journal(working("a").journals["a"])) == [ApplyCommand(b"first", 5, None)]
+
+
 def test_a_survivors_journal_replays_its_snapshot_and_every_later_command():
     cluster = working()
     cluster.compact()

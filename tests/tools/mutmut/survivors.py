@@ -161,77 +161,29 @@ _EVIDENCE: Reasons = {
 
 _DRIVER: Reasons = {
     (
-        "self._has_begun = self.is_exhausted = False",
-        "self._has_begun = self.is_exhausted = None",
-    ): "None is false too",
+        "included = image.snapshot.last_included_index if image.snapshot else 0",
+        "included = image.snapshot.last_included_index if (image.snapshot) or True else 0",
+    ): "a gap at that commit: no test replayed a journal without a snapshot",
     (
-        "self.files[name] = index",
-        "self.files[name] = None",
-    ): "a gap at that commit: the index in the report of a failed deletion",
+        "included = image.snapshot.last_included_index if image.snapshot else 0",
+        "included = image.snapshot.last_included_index if image.snapshot else 1",
+    ): "a gap at that commit: no test replayed a journal without a snapshot",
     (
-        "node = me if self is Mismatch.SELF_REPLACED else peer",
-        "node = me if (self is Mismatch.SELF_REPLACED) and False else peer",
-    ): "a gap at that commit: a message names the wrong member",
+        "self._has_begun = True",
+        "self._has_begun = False",
+    ): "a gap at that commit: no test read the chunks of a write twice at once",
     (
-        "if start > 0 and _may_be_torn(data, start):",
-        "if start > 1 and _may_be_torn(data, start):",
-    ): "no record starts at byte 1",
+        "if sender and peer.rival and peer.rival[0] == sender.passport.nonce:",
+        "if sender or peer.rival and peer.rival[0] == sender.passport.nonce:",
+    ): "a gap: the report about a running copy may be withdrawn too early",
     (
-        "if self._earlier_promise > self._promise and now >= self._driver.promised_until:",
-        "if self._earlier_promise > self._promise and now > self._driver.promised_until:",
-    ): "it keeps an earlier promise until the next call",
+        "assert_never(effect)",
+        "assert_never(None)",
+    ): "no effect reaches this line",
     (
-        "return int.from_bytes(digest.digest()[:7]) + 1",
-        "return int.from_bytes(digest.digest()[:7]) + 2",
-    ): "a gap at that commit: no test fixed the number that other releases compute",
-    (
-        "elif self._distrusted_until.get(peer) == NEVER:",
-        "elif self._distrusted_until.get(None) == NEVER:",
-    ): "a gap at that commit: a peer whose promise grows never supports a lease again",
-    (
-        "self.failure: tuple[float, str] | None = None",
-        'self.failure: tuple[float, str] | None = ""',
-    ): "an empty string is false too",
-    (
-        'self._then(b"", error, now)',
-        'self._then(b"", error, None)',
-    ): "a gap: no test depends on the time of a failed check",
-    (
-        "check_text(*voters, *voters.values(), *learners, *learners.values())",
-        "check_text(*voters.values(), *learners, *learners.values())",
-    ): "a gap at that commit: no test passed a voter's id that is not text",
-    (
-        "self._collect(now)",
-        "self._collect(None)",
-    ): "a halted replica sets no more timers",
-    (
-        'self._finish_task(task, b"", str(error) or repr(error), now)',
-        "self._finish_task(task, None, str(error) or repr(error), now)",
-    ): "the data of a failed task is ignored",
-    (
-        "return seconds_until(self.deadline, now)",
-        "return seconds_until(now)",
-    ): "a gap at that commit: none of these tests called `Replica.timeout`",
-    (
-        "self._acknowledge(chunk, 0, chunk.offset)",
-        "self._acknowledge(chunk, 1, chunk.offset)",
-    ): "a gap: no test checks the answer to a chunk of another snapshot",
-    (
-        "if deadline < self.deadline(timer) < NEVER:",
-        "if deadline <= self.deadline(timer) < NEVER:",
-    ): "it sets a deadline to the same value",
-    (
-        "raise _cannot_encode(value, error) from error",
-        "raise _cannot_encode(None, error) from error",
-    ): "it changes only the type that a message names",
-    (
-        'keyword, class_ = "elif" if position else "if", get_origin(member) or member',
-        'keyword, class_ = "elif" if position else "if", get_origin(None) or member',
-    ): "a gap: no test encodes a union with a generic member",
-    (
-        'raise OSError(f"{path} was changed by another program")',
-        "raise OSError(None)",
-    ): "a gap: the error loses its message",
+        'refuse_on_windows("JournalFile")',
+        "refuse_on_windows(None)",
+    ): "it changes only a message on Windows",
 }
 
 REASONS = {"core": _CORE, "driver": _DRIVER, "checkers": _CHECKERS, "evidence": _EVIDENCE}
