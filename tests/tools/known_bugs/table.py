@@ -53,8 +53,13 @@ _MEASURED = """\
 **These results hold for the commits below, and not for later code.** Rules and modules that were
 added since then have no rows. `make mutants ARGS=--table` prints how many cells are out of date;
 after any change to the core, all of them are. On the current code, CI runs only the bugs in bold,
-{around} bugs outside the core, and the controls. Each cell had up to {limit} CPU seconds. A + marks
-uncommitted changes.
+{around} bugs outside the core, and the controls.
+
+Each cell had up to {limit} CPU seconds; the layers that run pytest have no limit. A cell
+that lost an earlier kill got at least the default of 30, and a bug that no layer killed in that
+time got the longest limit. Seeds are tried in order, and any change to the code changes which of
+them reach a rare bug, so a "-" does not show that a layer cannot catch it. A + marks uncommitted
+changes.
 
 | Commit | Cells |
 |--|--:|
@@ -107,8 +112,7 @@ def page(results: Results) -> str:
         _MEASURED.format(around=len(TIER_1_AROUND), limit=limit, commits=commits),
         "## Holes\n\nA hole is a bug that was missed, or a control that was flagged.",
         _bullets(holes(MATRIX, results))
-        or f"There were none at {' and '.join(f'`{one}`' for one in sorted(cells))}."
-        " Whether later code has any is unknown.",
+        or "There were none at these commits. Whether later code has any is unknown.",
         _CORE,
         _describe(OF_CORE, CORE_ROWS, results),
         table("Safety bugs", CORE_ROWS, Breaks.SAFETY, OF_CORE),

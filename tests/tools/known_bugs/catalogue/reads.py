@@ -79,7 +79,10 @@ BUGS = (
         Schedules("reads", "AnswerOnce"), History(seed=344),
         core("reads", "        if round_.read_index <= server.last_applied\n", "")),
     bug("Q13", "the new voters of a joint configuration confirm a read alone",
-        safety("scylla #29226"), RuleTest("§4.3", "membership", "4_3_in_a_joint"),
+        safety("scylla #29226",
+               monitor="it needs a read that only the new voters confirm, which no run reached"
+                       " within the time limit; on a script with that read, the monitor finds it"),
+        RuleTest("§4.3", "membership", "4_3_in_a_joint"),
         core("reads", "return server.configuration.reached_by_quorum(lambda",
              "return server.configuration.leaving().reached_by_quorum(lambda")),
     bug("Q12", "a read index request from an earlier term is dropped",

@@ -36,7 +36,11 @@ BUGS = (
         core("snapshot",
              "base_index = max(index - server.limits.trailing_entries, server.log.base.index)",
              "base_index = server.log.last_index")),
-    bug("S11", "a snapshot holds a configuration from after its index", safety("ra a1b9489"),
+    bug("S11", "a snapshot holds a configuration from after its index",
+        safety("ra a1b9489",
+               monitor="it needs a snapshot while a change of members is not yet applied, which no"
+                       " run reached within the time limit; the monitor finds it at seed 69 of the"
+                       " core simulator"),
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_stores"),
         RuleTest("§4.3", "membership", "4_3_a_snapshot"), Schedules("members", "SnapshotPrefix"),
         Spec("§5.1"),
