@@ -10,7 +10,8 @@ modules, from the bottom up:
   and `clients` checks replies and reads.
 - `referee` checks every action of a server, with the help of those.
 - `host` records a server's calls, and `programs` passes on those of a server in another language.
-- `world` runs the servers one step at a time, and `watchdog` interrupts an endless step.
+- `world` runs the servers one step at a time, `prints` captures their output, and `watchdog`
+  interrupts an endless step.
 - `clock` puts the steps in order, `storm` adds faults, and `calm` checks for progress.
 - `search` performs a run, `shrink` shortens one that fails, and `repeats` checks that it repeats.
 - `report` explains a failure, with `diagram`, `descriptions` and `stalls`. `advice` finds waste.

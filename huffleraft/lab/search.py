@@ -13,6 +13,7 @@ from typing import Any
 
 from huffleraft.lab.calm import PATIENT, Calm, Patience
 from huffleraft.lab.interface import ServerClass
+from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Broken, Stage, Stalled
 from huffleraft.lab.storm import Storm
@@ -72,7 +73,7 @@ class Search:
         try:
             time.sleep = refuse
             with (
-                redirect_stdout(None),
+                redirect_stdout(Prints(keeps=False)),
                 watching(lambda: self._world and self._world.running, lambda: self._is_hasty),
             ):
                 yield

@@ -63,7 +63,7 @@ def has_clients(server: ServerClass) -> bool:
 def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
     """Perform one run. If it fails, shrink it and explain it."""
     search = Search(server, stage)
-    changed_class_attributes(server)
+    changed_class_attributes(server)  # The first call notes their original values.
     with search.guarded():
         result = again = search.try_seed(seed)
         steps, difference = search.steps, None

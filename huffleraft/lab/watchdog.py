@@ -35,7 +35,7 @@ LINES_MAX: Final = 40_000
 _DEBUGGERS: Final = ("bdb", "pdb", "pydevd", "_pydevd")
 _HARNESS: Final = frozenset(
     str(Path(__file__).parent / f"{name}.py")
-    for name in ("files", "host", "interface", "search", "watchdog", "world")
+    for name in ("files", "host", "interface", "prints", "search", "watchdog", "world")
 )
 _WORLD: Final = str(Path(__file__).with_name("world.py"))
 _LIBRARY: Final = sysconfig.get_path("stdlib")

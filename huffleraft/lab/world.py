@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stdout
 from dataclasses import dataclass, field
@@ -14,6 +13,7 @@ from huffleraft.lab.errors import NoServer
 from huffleraft.lab.host import Effect, RecordingHost
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.logs import Log
+from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.values import own_text
 from huffleraft.lab.referee import Referee
 from huffleraft.lab.rules import NOT_WRITTEN, Broken, Hung, Rule, Stage
@@ -163,7 +163,7 @@ class World:
 
     def _call(self, step: Step, method: Callable[[], Any]) -> Any:
         """Call the learner's code. Turn whatever it raises into `Broken`."""
-        output = io.StringIO() if self._detailed else None
+        output = Prints(keeps=True) if self._detailed else None
         try:
             self.running = step
             if output is None and not self._careful:

@@ -31,9 +31,9 @@ def quoted_lines(explanation):
     return re.findall(r"raft\.py:(\d+): (.*)", explanation)
 
 
-def huffleraft(*arguments, cwd):
+def huffleraft(*arguments, cwd, **options):
     command = [sys.executable, "-m", "huffleraft", *arguments]
-    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=False)
+    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, check=False, **options)
 
 
 def test_the_solution_is_short_and_passes_the_first_runs(capsys):
@@ -162,6 +162,17 @@ def test_a_failure_that_cannot_be_repeated_says_so(tmp_path):
         (*replacements, "HEARTBEAT_MS = 50", "HEARTBEAT_MS, ONCE = 50, [1]"), tmp_path
     )
     assert "had another result" in explanation
+
+
+@pytest.mark.long
+def test_a_breakpoint_gives_a_prompt(tmp_path):
+    (tmp_path / "raft.py").write_text(
+        edited((COUNT_VOTE, f"            breakpoint()\n{COUNT_VOTE}"))
+    )
+    typed = "p self.majority + 40\n" + "c\n" * 20
+    done = huffleraft("lab", "run", "--stage", "1", "--seed", "0", cwd=tmp_path, input=typed)
+    assert "(Pdb) 42" in done.stdout
+    assert done.returncode == 0
 
 
 def test_a_new_lab_overwrites_nothing(tmp_path):
