@@ -12,6 +12,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
+from tests.lab.edits import with_clients
 from tests.test_windows import CLIENTS, STALE
 from tests.tools.windows.programs import windows as windows  # noqa: PLC0414
 from tests.tools.windows.wine import FOLDER, ROOT
@@ -59,9 +60,9 @@ def test_the_first_example_of_a_guide_runs(windows, page):
 def test_a_solution_from_notepad_passes_all_stages(windows):
     assert b'cd "my raft"' in windows.run("huffleraft lab new", "my raft")
     windows.folder /= "my raft"
-    (windows.folder / "raft.py").write_text(SOLUTION, "utf-8-sig", newline="\r\n")
+    (windows.folder / "raft.py").write_text(with_clients(), "utf-8-sig", newline="\r\n")
 
-    assert b"5 passed" in windows.run("pytest")
+    assert windows.run("huffleraft lab run --jobs 2").count(b": passed") == 6
 
 
 def test_pytest_shows_a_readable_diagram(windows):  # microsoft/winml-cli, issue 515
