@@ -234,10 +234,15 @@ class Run:
     def recover(self) -> NodeId:
         """Require a healed leader that commits, with each healed member close behind or outrun.
 
-        A leader outside the healed quorum may keep committing. It is then stopped.
+        A leader outside the healed quorum may keep committing. It is then stopped. So are slow
+        followers outside it, if their commits keep a member that it needs outrun.
         """
         began = self.timeline.now
         while problem := self._problem(began):
+            if self.timeline.now >= began + RECOVERY:
+                for node in self._stand_ins(began):
+                    self._stop(node)
+                    began = self.timeline.now
             assert self.timeline.now < began + RECOVERY, f"{problem} within {RECOVERY} ms"
             self.write()
             other = self.leader(set(self.cluster.nodes))
@@ -248,6 +253,21 @@ class Run:
         leader = self.leader()
         assert leader is not None
         return leader
+
+    def _stand_ins(self, began: float) -> list[NodeId]:
+        """Return the unhealed nodes, if a healed leader commits with them for an outrun member."""
+        leader = self.leader()
+        if leader is None or not self.has_committed(leader, began):
+            return []
+        outrun = self.outrun(leader)
+        if not outrun or self.cluster[leader].configuration.is_quorum(self.healed - outrun):
+            return []
+        cut = self.cluster.broken
+        return [
+            one
+            for one in sorted(self.cluster.nodes)
+            if one not in self.healed and (one, leader) not in cut
+        ]
 
     def _problem(self, began: float) -> str | None:
         cluster, leader = self.cluster, self.leader()
