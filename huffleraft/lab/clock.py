@@ -37,7 +37,9 @@ class Clock:
         """Take a step now, and schedule its timers and packets."""
         step = self.world.take(Action(next(self._numbers), kind, node, timer, **details))
         step.time = self.now
-        timers = dict(one.arguments for one in step.effects if one.method == "set_timer")
+        timers = {
+            one.arguments[0]: one.arguments[1] for one in step.effects if one.method == "set_timer"
+        }
         for name in sorted(timers):
             self._set_timer(node, name, timers[name])
         for sent in step.packets:

@@ -38,8 +38,12 @@ _Task: TypeAlias = tuple[Stage, int]
 
 def default_jobs() -> int:
     """Return how many workers suit this machine."""
-    affinity = getattr(os, "sched_getaffinity", None)
-    return min(JOBS_MAX, len(affinity(0)) if affinity else os.cpu_count() or 1)
+    return min(JOBS_MAX, len(_cores()) or os.cpu_count() or 1)
+
+
+def _cores() -> list[int]:
+    """Return the cores that this process may use, or none if the system does not say."""
+    return sorted(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else []
 
 
 class Workers:
@@ -79,7 +83,8 @@ class Workers:
     def _start(self) -> None:
         context = multiprocessing.get_context("spawn")
         ours, theirs = context.Pipe()
-        process = context.Process(target=_work, args=(self._path, theirs))
+        cores = _cores()[len(self._processes) :: self._jobs]
+        process = context.Process(target=_work, args=(self._path, theirs, cores))
         handler = signal.signal(signal.SIGINT, signal.SIG_IGN)  # The worker inherits this.
         try:
             process.start()
@@ -119,11 +124,15 @@ class Workers:
                 ) from None
 
 
-def _work(path: Path, connection: Any) -> None:
+def _work(path: Path, connection: Any, cores: list[int]) -> None:
     # Unlike SIG_IGN, a handler is not inherited by the learner's program, which needs the signal.
     signal.signal(signal.SIGINT, lambda *_: None)
     with redirect_stdout(None):
         server = load_server(path)
+    if cores and isinstance(server, Program):
+        # A worker and its program take turns. On shared cores, they would wait for other pairs.
+        with suppress(OSError):
+            os.sched_setaffinity(0, cores)
     gc.set_threshold(50_000)  # A run keeps all its steps, so frequent collections find nothing.
     tasks: SimpleQueue[_Task] = SimpleQueue()
 

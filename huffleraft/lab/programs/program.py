@@ -7,6 +7,7 @@ import signal
 import sys
 from contextlib import AbstractContextManager
 from itertools import groupby
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -145,13 +146,13 @@ class Program:
 
     def _record(self, host: RecordingHost, response: Response) -> None:
         for call in response.effects or ():
-            host.places = self._places(call.stack)
+            host.places = self._places(call.stack) if call.stack else ()
             try:
                 call_host(host, call)
             except (ValueError, msgspec.DecodeError) as error:
                 sentence = f"Your code on n{host.id} made a malformed call of its host: {error}."
                 raise Broken(Rule.RETURNS, sentence, host.places) from None
-        if len(host.effects) > 1:
+        if len({one.method for one in host.effects}) < len(host.effects):
             host.effects = _in_order(host.effects)
 
     def _places(self, stack: str | None) -> tuple[Place, ...]:
@@ -161,7 +162,7 @@ class Program:
 def _in_order(effects: list[Effect]) -> list[Effect]:
     """Sort what a loop over a hash map may have shuffled, so that a failure reads the same."""
     ordered: list[Effect] = []
-    for method, group in groupby(effects, lambda one: one.method):
+    for method, group in groupby(effects, attrgetter("method")):
         is_free = method in {"send", "set_timer", "cancel_timer", "reply", "serve_read"}
         ordered += sorted(group, key=lambda one: is_free and one.arguments[0])
     return ordered

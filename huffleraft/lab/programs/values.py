@@ -56,7 +56,7 @@ def as_written(value: object) -> object:
     return msgspec.Raw(text) if (text := vars(value).get(_TEXT)) else value
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=4096)
 def decode(kind: type[T], text: bytes) -> T:
     """Decode a value of the class *kind*, or a message for `object`. Raise `ValueError`."""
     data = msgspec.json.decode(text)
