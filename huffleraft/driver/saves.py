@@ -19,12 +19,18 @@ from huffleraft.driver.snapshot_tasks import SnapshotFailed
 
 
 class Saves:
-    """Calls ``saved(index, file, now)`` for each snapshot that has become durable in *store*."""
+    """Calls ``saved(index, file, now)`` for each snapshot that has become durable in *store*.
+
+    Calls ``intact(now)`` if the current file turns out to need no repair.
+    """
 
     def __init__(
-        self, store: FileStore, saved: Callable[[LogIndex, SnapshotFile, float], None]
+        self,
+        store: FileStore,
+        saved: Callable[[LogIndex, SnapshotFile, float], None],
+        intact: Callable[[float], None],
     ) -> None:
-        self._store, self._saved = store, saved
+        self._store, self._saved, self._intact = store, saved, intact
         self.current: tuple[LogIndex, Draft | FileCheck] | None = None
         """The snapshot that is being written, or whose existing file is being checked."""
         self._waiting: tuple[LogIndex, Iterable[bytes]] | None = None
@@ -62,9 +68,10 @@ class Saves:
         close(self._waiting and self._waiting[1])
         self._waiting = None
 
-    def _checked(self, index: LogIndex, _data: bytes, error: str | None, _now: float) -> None:
+    def _checked(self, index: LogIndex, _data: bytes, error: str | None, now: float) -> None:
         if error is None and self._waiting and self._waiting[0] == index:
             self._drop_waiting()
+            self._intact(now)
         self._start_next()
 
     def _written(

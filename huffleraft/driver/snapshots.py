@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Final
+from typing import Final, Literal, TypeAlias
 
 from huffleraft import core
 from huffleraft.core import InstallSnapshotRequest, LogIndex, NodeId, Term
@@ -27,6 +27,8 @@ from huffleraft.driver.timers import NEVER
 from huffleraft.driver.uploads import Upload
 
 _TRAILING_BYTES_STORED: Final = 4 << 20
+
+_Obstacle: TypeAlias = Literal["unreadable", "old peer"]
 
 
 class Snapshots:
@@ -55,9 +57,10 @@ class Snapshots:
         """Whether the journal must be replaced, because it names a file that has been replaced."""
         self._journaled = [self.data] if file else []  # what the journal on the disk may name
         self._uploads: dict[NodeId, tuple[Upload, MemoryReader | FileReader]] = {}
-        self._unsendable: str | None = None  # the last file that `_cannot_send` reported
+        self._reported: dict[_Obstacle, str | None] = {}  # the last file that had each obstacle
+        self._intact_at = -NEVER  # when a file last passed a check, or a transfer succeeded
         self._download: Download | None = None
-        self._saves = Saves(store, self._saved) if store else None
+        self._saves = Saves(store, self._saved, self._found_intact) if store else None
         self._memory: MemoryReader | None = None  # shared, so that the data is hashed only once
         # For each peer: the latest snapshot that it was offered, and the hashes of its files.
         self._offered: dict[NodeId, tuple[tuple[Term, LogIndex], set[bytes]]] = {}
@@ -284,10 +287,12 @@ class Snapshots:
         if not ack.digest and reader.name and len(self._offered[ack.source][1]) > 1:
             # Without hashes, the peer would join its part of the replaced file to the rest of this.
             advice = f"so upgrade it, restart this member or take a snapshot after {ack.index}"
-            self._cannot_send(ack.source, f"{advice}: its release cannot tell it from the lost one")
+            advice += ": its release cannot tell it from the lost one"
+            self._cannot_send(ack.source, "old peer", advice)
         elif ack.digest in (b"", reader.digest):
             upload.acknowledge(ack, now)
             if upload.is_complete:
+                self._found_intact(now)
                 self._end_upload(ack.source, now, ok=True)
 
     def _continue_upload(self, peer: NodeId, now: float) -> None:
@@ -299,7 +304,8 @@ class Snapshots:
         if reader.failure:
             time, error = reader.failure
             is_over |= now - time >= self._driver.timing.election_max  # pause before a retry
-            self._cannot_send(peer, f"so take a new one: {error}")
+            if time > self._intact_at:
+                self._cannot_send(peer, "unreadable", f"so take a new one: {error}")
         if is_over:
             self._end_upload(peer, now, ok=False)
             return
@@ -308,10 +314,14 @@ class Snapshots:
         for chunk in upload.chunks(reader.read, now):
             self._send(peer, replace(chunk, digest=reader.digest))
 
-    def _cannot_send(self, peer: NodeId, advice: str) -> None:
+    def _found_intact(self, now: float) -> None:
+        """Treat earlier read errors as past, so that the next one is reported again."""
+        self._intact_at, self._reported["unreadable"] = now, None
+
+    def _cannot_send(self, peer: NodeId, obstacle: _Obstacle, advice: str) -> None:
         upload, reader = self._uploads[peer]
-        if reader.name == getattr(self.data, "name", None) != self._unsendable:
-            self._unsendable = reader.name
+        if reader.name == getattr(self.data, "name", None) != self._reported.get(obstacle):
+            self._reported[obstacle] = reader.name
             self._report(upload.request, f"the snapshot cannot be sent to {peer}, {advice}")
 
     def _end_upload(self, peer: NodeId, now: float, *, ok: bool) -> None:

@@ -32,7 +32,7 @@ class Member:
         self.perform, self.restore_time = self.files.perform, 0
         self.failures, self.halts, self.restores, self.tasks = [], [], [], []
 
-    def start(self):
+    def start(self, members=NAMES):
         cluster = self.cluster
         self.state, self.answers, self.alarm = [], {}, None
         if cluster.recordings:
@@ -46,7 +46,7 @@ class Member:
             self.name,
             self.journal,
             cluster.now,
-            members={name: name for name in NAMES},
+            members={name: name for name in members} or None,
             limits=cluster.limits,
             uniform=cluster.rng.uniform,
             observer=self.recorder,

@@ -292,6 +292,7 @@ class Host:
                 self.later(0.1, self.take_snapshot)
             case SnapshotFailed(_, reason):
                 assert INJECTED_ERROR in reason, f"{self.name}: {reason}"
+                self.later(0.1, self.take_snapshot)  # as docs/embed/snapshots.md advises
             case core.ReadReady(ref):
                 assert len(self.state) >= self.pending.pop(ref), "a stale read"
                 self.answers[ref] = world.now, result

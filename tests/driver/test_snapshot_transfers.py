@@ -8,7 +8,7 @@ import pytest
 
 from huffleraft import conformance, core, snapshot_files
 from huffleraft.driver import DATAGRAM_LIMITS, ReadSnapshot, WriteSnapshot, decode_journal, drafts
-from tests.driver.file_cluster import LIMITS, Cluster
+from tests.driver.file_cluster import LIMITS, NAMES, Cluster, Member
 
 MIB = 1 << 20
 DATAGRAMS = replace(DATAGRAM_LIMITS, trailing_entries=2)
@@ -358,3 +358,38 @@ def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     for member in cluster.members.values():
         member.crash()
     assert conformance.check(recordings).violations == ()
+
+
+@pytest.mark.parametrize("proof", ["checked", "sent"])
+def test_the_loss_of_a_file_is_reported_even_after_an_earlier_read_error(proof, tmp_path):
+    cluster = Cluster(tmp_path)
+    leader = cluster.leader
+
+    def fail_once(task):
+        if not isinstance(task, ReadSnapshot):
+            return leader.files.perform(task)
+        leader.perform = leader.files.perform
+        raise OSError("a passing error")
+
+    leader.perform = fail_once
+    cluster.leave_follower_behind(1000)
+    cluster.until(lambda: leader.failures)
+    if proof == "checked":
+        leader.take_snapshot(1000)  # It finds the file intact, and keeps it.
+        cluster.run(0.2)
+    else:
+        cluster.catch_up()
+        cluster.run(0.2)
+    assert len(leader.failures) == 1
+
+    leader.stored()[0].unlink()
+    if proof == "sent":
+        cluster.members["new"] = new = Member(cluster, "new")
+        new.start(members=())
+        voters = {name: name for name in NAMES}
+        leader.replica.change_members(voters, cluster.now, learners={"new": "new"})
+        leader.pump()
+    cluster.run(10)
+
+    assert len(leader.failures) == 2
+    assert "take a new one" in leader.failures[1]
