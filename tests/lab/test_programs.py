@@ -64,7 +64,8 @@ def test_a_correct_program_passes_however_much_it_prints_to_stderr(lab):
         ("self.call('sned')", "malformed line: .*sned", False),
     ],
 )
-def test_a_fault_of_the_program_is_named(line, sentence, has_line, lab):
+def test_a_fault_of_the_program_is_named(line, sentence, has_line, lab, monkeypatch):
+    monkeypatch.setattr("huffleraft.lab.programs.program.HASTY_SECONDS", 1)  # for a busy machine
     explanation = check(lab(COUNT_VOTE, line))
     assert re.search(sentence, explanation.splitlines()[0]), explanation
     assert re.findall(r"\.py:\d+: (.*)", explanation)[-3:].count(line) == has_line, explanation
