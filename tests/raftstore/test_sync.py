@@ -52,6 +52,7 @@ def test_two_threads_ask_at_once() -> None:
 
 
 def test_errors_are_those_of_huffleraft_at_the_start_and_later(tmp_path: Path) -> None:
+    before = set(threading.enumerate())
     with RaftStore.open(tmp_path, listen=None) as store:
         with pytest.raises(InvalidKey):
             store.get("")
@@ -59,7 +60,7 @@ def test_errors_are_those_of_huffleraft_at_the_start_and_later(tmp_path: Path) -
             raise AssertionError
     with pytest.raises(RuntimeError, match="stopping"):
         store.get("a")
-    left = [one for one in threading.enumerate() if one.name.startswith("huffleraft")]
+    left = [one for one in set(threading.enumerate()) - before if one.name.startswith("huffleraft")]
     for thread in left:
         thread.join(20.0)  # on a busy machine it may have its last line to go
     assert not [one for one in left if one.is_alive()]
