@@ -205,6 +205,13 @@ class Peers:
             self._forget_passports()
         if sender and peer.rival and peer.rival[0] == sender.passport.nonce:
             peer.rival = peer.refusal = None
+        elif (
+            sender
+            and peer.rival
+            and peer.sender
+            and peer.sender.passport.nonce != sender.passport.nonce
+        ):
+            peer.rival = peer.rival[0], self._now  # It has not been seen beside this process yet.
         peer.sender, peer.address, peer.is_checked = sender, packet.reply_address, bool(sender)
         if node in self._configuration.members:
             driver.peer_promised(node, sender.passport.promise if sender else 0.0, self._now)
