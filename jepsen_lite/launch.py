@@ -8,7 +8,7 @@ import os
 import secrets
 import threading
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -338,9 +338,10 @@ def _perform_in_thread(run: Run[Any], folder: Path) -> None:
     finished: Future[None] = Future()
 
     async def perform() -> None:
-        task = asyncio.create_task(run.perform(folder, Progress()))
-        started.set_result(task)
-        await task
+        if started.set_running_or_notify_cancel():
+            task = asyncio.create_task(run.perform(folder, Progress()))
+            started.set_result(task)
+            await task
 
     def work() -> None:
         try:
@@ -348,15 +349,25 @@ def _perform_in_thread(run: Run[Any], folder: Path) -> None:
         except BaseException as error:  # noqa: BLE001  # the caller gets it
             finished.set_exception(error)
 
-    threading.Thread(target=work, name="jepsen-lite", daemon=True).start()
     try:
+        threading.Thread(target=work, name="jepsen-lite", daemon=True).start()
+        _wait_interruptibly(finished)
         finished.result()
     finally:
-        if not finished.done():
+        if not (finished.done() or started.cancel()):
             task = started.result()
             with suppress(RuntimeError):  # the loop may have closed in the meantime
                 task.get_loop().call_soon_threadsafe(task.cancel)
-            finished.exception()
+            _wait_interruptibly(finished)
+
+
+def _wait_interruptibly(future: Future[None]) -> None:
+    """Wait for *future*, but wake up regularly so that Python can run signal handlers.
+
+    Only the main thread runs them, and a signal that another thread receives does not wake it.
+    """
+    while not future.done():
+        wait([future], timeout=0.2)
 
 
 def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:

@@ -9,7 +9,6 @@ from contextlib import (
     AsyncExitStack,
     ExitStack,
     asynccontextmanager,
-    suppress,
 )
 from dataclasses import replace
 from math import inf
@@ -364,8 +363,9 @@ class TargetRun(Run[CommandCluster]):
             return await unless_stopped(nemesis.run(), self._bypasses.found)
         finally:
             watching.cancel()
-            with suppress(asyncio.CancelledError):
-                await watching
+            await asyncio.wait([watching])  # This raises only if the run itself is cancelled.
+            if not watching.cancelled():
+                watching.result()
 
     def _note(self, outcome: NemesisOutcome) -> None:
         """Note which faults were not tested. One that was asked for by name had no effect then."""
