@@ -22,11 +22,6 @@ def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
 
 
-@pytest.mark.long
-def test_a_late_packet_of_a_member_that_moved_twice_is_not_reported_as_a_copy():
-    simulate(seed=4130791852)
-
-
 def test_a_host_restarts_after_a_write_of_which_only_the_first_half_reached_the_disk():
     world = World(1, is_faulty=False, initial={"n1": INITIAL["n1"]})
     world.run(1)

@@ -175,7 +175,7 @@ _DRIVER: Reasons = {
     (
         "if sender and peer.rival and peer.rival[0] == sender.passport.nonce:",
         "if sender or peer.rival and peer.rival[0] == sender.passport.nonce:",
-    ): "a gap: the report about a running copy may be withdrawn too early",
+    ): "a gap at that commit: no test required a running copy to stay reported",
     (
         "assert_never(effect)",
         "assert_never(None)",
