@@ -12,5 +12,9 @@ class TargetError(Exception):
     """A target has a mistake, or its server is not installed. This is never a finding."""
 
 
+class StartFailed(TargetError):  # noqa: N818
+    """The target's cluster did not become ready at the start of a run."""
+
+
 class FaultUnavailable(TargetError):  # noqa: N818
     """This machine lacks something that a chosen fault needs. The target is not to blame."""

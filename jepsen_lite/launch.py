@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
-from jepsen_lite.errors import TargetError
+from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
@@ -113,7 +113,7 @@ def _test(run: Run[Any], *, runs: Path, keep: bool) -> RunResult:
             with supervised(folder):
                 _perform_in_thread(run, folder)
         except (ClusterNotReady, NodeNotStarted) as failure:
-            raise TargetError(f"the cluster did not start: {failure}") from None
+            raise StartFailed(f"the cluster did not start: {failure}") from None
         except TargetError as error:  # a misspelled hook may be the cause
             for warning in run.warnings:
                 error.add_note(f"warning: {warning}")

@@ -29,7 +29,6 @@ ERROR_LENGTH_MAX: Final = 4000
 _NAME: Final = "seed"
 _POLL_SECONDS: Final = 0.1
 _OUTPUT_BYTES_MAX: Final = 1 << 20
-_NOT_STARTED: Final = re.compile("the cluster (did not|failed to) start")
 _ERRORS: Final = {253: "target", 254: "options", TIMED_OUT: "timeout"}
 """The kind of error that each exit code stands for."""
 
@@ -94,7 +93,7 @@ def read_result(plan: TargetPlan, code: int, folder: Path, output: str) -> Finis
         unknown=dict(unknown),
         real=RealRun(
             exit_code=code,
-            error={} if has_verdict else _error(plan, code, output),
+            error={} if has_verdict else _error(plan, code, folder, output),
             untested=tuple(re.findall("^not tested: (.*)", output, re.MULTILINE)),
             warnings=tuple(dict.fromkeys(re.findall("^warning: (.*)", output, re.MULTILINE))),
             version=version,
@@ -103,14 +102,14 @@ def read_result(plan: TargetPlan, code: int, folder: Path, output: str) -> Finis
     )
 
 
-def _error(plan: TargetPlan, code: int, output: str) -> dict[str, str]:
+def _error(plan: TargetPlan, code: int, folder: Path, output: str) -> dict[str, str]:
     """Return the kind and the message of the error that left a run without a verdict."""
     _, found, message = f"\n{output}".rpartition("\njepsen-lite: ")
     if code == TIMED_OUT:
         message = f"the run was stopped after {plan.seconds_max:.0f} s, because it seemed to hang"
     elif not found:
         message = f"the run exited with code {code} and no verdict\n{output[-1000:]}"
-    kind = "start" if _NOT_STARTED.search(message) else _ERRORS.get(code, HARNESS)
+    kind = "start" if (folder / folders.START_ERROR).exists() else _ERRORS.get(code, HARNESS)
     return {kind: message.strip()[:ERROR_LENGTH_MAX]}
 
 

@@ -8,6 +8,7 @@ import signal
 import sys
 import traceback
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -16,7 +17,7 @@ import typer
 
 from jepsen_lite.cli import run_options
 from jepsen_lite.cli.exits import UsageError
-from jepsen_lite.errors import TargetError
+from jepsen_lite.errors import StartFailed, TargetError
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -220,7 +221,7 @@ def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
     """
     from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
     from jepsen_lite.launch import supervised  # noqa: PLC0415
-    from jepsen_lite.support.folders import TRACEBACK  # noqa: PLC0415
+    from jepsen_lite.support.folders import START_ERROR, TRACEBACK  # noqa: PLC0415
     from jepsen_lite.verdicts.record import ENDING  # noqa: PLC0415
 
     try:
@@ -228,7 +229,11 @@ def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
             asyncio.run(performing)
     except asyncio.CancelledError:
         raise KeyboardInterrupt from None
-    except (ClusterNotReady, NodeNotStarted, TargetError):
+    except (ClusterNotReady, NodeNotStarted, StartFailed) as error:
+        with suppress(OSError):  # a full disk may be the cause
+            (folder / START_ERROR).write_text(f"{error}\n", encoding="utf-8", errors="replace")
+        raise
+    except TargetError:
         raise
     except Exception as error:
         (folder / TRACEBACK).write_text(traceback.format_exc())

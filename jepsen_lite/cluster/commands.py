@@ -23,7 +23,7 @@ from jepsen_lite.cluster.process_events import UnexpectedEnd, exit_code
 from jepsen_lite.cluster.short_paths import data_directories
 from jepsen_lite.disks.client import open_disks, watching_syncs
 from jepsen_lite.disks.values import CrashModel
-from jepsen_lite.errors import TargetError
+from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.networks import NodeNetwork, open_network
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.target import Node, Target, defines
@@ -249,7 +249,7 @@ class CommandCluster(BaseCluster):
             why = await form_cluster(self.target, tuple(self.members.values()), lambda: bool(ends))
         if why:
             why = "; ".join(f"{end.node} {end.why}" for end in ends) or why
-            raise TargetError(f"the cluster did not start: {why}\n{describe_start(self)}")
+            raise StartFailed(f"the cluster did not start: {why}\n{describe_start(self)}")
 
     async def _readiness(self, name: str, within: float) -> str | None:
         """Wait for a node to be ready. Return None if it is, and otherwise the reason."""

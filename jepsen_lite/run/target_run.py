@@ -22,7 +22,7 @@ from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted
 from jepsen_lite.cluster.commands import CommandCluster
 from jepsen_lite.cluster.logs import describe_start
 from jepsen_lite.disks.client import DisksUnavailable
-from jepsen_lite.errors import TargetError
+from jepsen_lite.errors import StartFailed
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
 from jepsen_lite.nemeses.clock_jumps import (
@@ -196,7 +196,7 @@ class TargetRun(Run[CommandCluster]):
                     yield self.cluster
                     self._unmodelled = await unmodelled(self.cluster)
             except (NodeNotStarted, NetworkUnavailable, DisksUnavailable) as failure:
-                raise TargetError(f"the cluster did not start: {failure}") from None
+                raise StartFailed(f"the cluster did not start: {failure}") from None
 
     async def _set_up(self) -> None:
         self._load = TargetWorkload(self.kind, self.target, self.cluster.with_clients())
@@ -207,7 +207,7 @@ class TargetRun(Run[CommandCluster]):
         if why := await self._readiness.set_up(self.target.start_seconds):
             why = "; ".join((why, *await unmodelled(self.cluster)))
             log = describe_start(self.cluster, self._load.errors)
-            raise TargetError(f"the cluster did not start: {why}\n{log}")
+            raise StartFailed(f"the cluster did not start: {why}\n{log}")
         for warning in self._load.warnings:
             self.warnings.append(warning)
             self.progress.say(f"warning: {warning}")

@@ -37,6 +37,9 @@ IMAGES: Final = "images"
 TRACEBACK: Final = "harness-traceback"
 """The file in the run folder where the traceback is saved if the harness itself crashes."""
 
+START_ERROR: Final = "start-error"
+"""The file in the run folder where the command line saves why the cluster did not start."""
+
 _NAME: Final = re.compile(r"\d{8}T\d{6}Z--?\d+(\.\d+)?")
 """Matches the name of a run folder. Files and folders with other names are never deleted."""
 

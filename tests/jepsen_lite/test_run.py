@@ -25,7 +25,7 @@ from jepsen_lite.history import read_history
 from jepsen_lite.models import KV
 from jepsen_lite.nemeses import Kill, read_faults
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.support.folders import TRACEBACK
+from jepsen_lite.support.folders import START_ERROR, TRACEBACK
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.nemeses import injected, run_nemesis
@@ -123,6 +123,7 @@ def test_a_node_that_never_starts_is_told_with_its_own_words(tmp_path: Path) -> 
     assert ran.returncode == 2, ran.stderr
     assert ran.stderr.startswith("jepsen-lite: the cluster failed to start: n1 exited with code ")
     assert "huffleraft: " in ran.stderr
+    assert "n1 exited with code " in (runs / "latest" / START_ERROR).read_text()
     assert len(ran.stderr.splitlines()) == 1
 
 

@@ -20,6 +20,7 @@ from jepsen_lite.campaign.target_plans import TargetPlan, plans_for
 from jepsen_lite.campaign.target_summary import target_summary
 from jepsen_lite.campaign.target_worker import read_result
 from jepsen_lite.cli import app, main
+from jepsen_lite.support.folders import START_ERROR
 from jepsen_lite.verdict import Check, Finding, Verdict
 from jepsen_lite.verdicts.results import Results
 from tests.jepsen_lite.campaign.test_coordinator import VERSION, Scripted, only_the_request
@@ -48,6 +49,9 @@ def result(tmp_path):
     def read(seed, kind, code=None, output=""):
         file = tmp_path / "results.json"
         file.unlink(missing_ok=True)
+        (tmp_path / START_ERROR).unlink(missing_ok=True)
+        if output == NOT_STARTED:
+            (tmp_path / START_ERROR).touch()
         if kind == "error":
             return read_result(plan(seed), 253 if code is None else code, tmp_path, output)
         results = Results(checks_of(kind, seed), None)
@@ -178,7 +182,8 @@ def test_a_worker_with_another_file_is_refused(folder):
 @pytest.mark.parametrize(
     "kind, code, output, problem",
     [
-        ("error", 2, "jepsen-lite: the cluster failed to start: n1", "no verdict: start"),
+        ("error", 2, NOT_STARTED, "no verdict: start"),
+        ("error", 253, "jepsen-lite: a hook said: the cluster did not start", "no verdict: target"),
         ("error", 253, "jepsen-lite: error in the target: a typo", "no verdict: target"),
         ("error", 0, "a hook called exit", "no verdict: harness"),
         ("error", 1, "a hook called exit", "no verdict: harness"),

@@ -228,6 +228,14 @@ def test_a_mistake_is_raised_and_leaves_no_process(tmp_path, target, workload, m
     assert not left_behind(tmp_path / "latest")
 
 
+def test_the_run_folder_says_why_the_cluster_did_not_start(tmp_path):
+    with started(tmp_path, "Exiting", "--nodes=1") as process:
+        process.communicate()
+
+    assert process.returncode == 253
+    assert "unknown flag" in (tmp_path / "latest" / "start-error").read_text()
+
+
 def test_one_interrupt_stops_the_faults_and_checks_the_history(tmp_path):
     with started(tmp_path, "Toy", "--time-limit=3600", "--faults=pause") as process:
         await_load(process, tmp_path)
