@@ -154,14 +154,19 @@ class AnyReads(AnySchedule):
             if self.leader_of_all() == leader:
                 self.require_answers()
         super().finish()
-        self.forget_leaders_of_the_past()
+        self.time_out_abandoned_nodes()
         self.require_answers()
 
-    def forget_leaders_of_the_past(self) -> None:
-        """Expire the election timer of each node in an old term, such as a removed member."""
-        newest = max(self.cluster[node].current_term for node in self.cluster.running)
+    def time_out_abandoned_nodes(self) -> None:
+        """Expire the election timer of each node that the healed leader sends no heartbeats to.
+
+        Such a node was removed, in an earlier term or in the leader's own.
+        """
+        leaders = [self.cluster[node] for node in self.cluster.running if self.leads(node)]
+        leader = max(leaders, key=lambda server: server.current_term)
         for node in self.cluster.running:
-            if self.cluster[node].current_term < newest:
+            is_behind = self.cluster[node].current_term < leader.current_term
+            if is_behind or node not in (leader.id, *leader.peers):
                 self.cluster.expire(node, Timer.ELECTION)
 
     def leader_of_all(self) -> NodeId | None:
