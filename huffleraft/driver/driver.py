@@ -195,7 +195,7 @@ class Driver:
         self._promises.note(peer, seconds, now)
 
     def set_ready(self, is_ready: bool, now: float) -> None:
-        """Report whether the state machine can carry out results, or is still being restored.
+        """Report whether the state machine can carry out results, or is restoring or stuck.
 
         A server that is not ready leads only while no other can. This call runs no step, but it may
         bring `deadline` forward.

@@ -32,3 +32,9 @@ class Context:
             self.server.id, lambda node: node in self.machine.former_members, known_differences
         )
         self.space = DiskSpace(self.server.id, self.settings)
+
+    @property
+    def has_backlog(self) -> bool:
+        """Whether so many entries wait to be applied that new commands are refused."""
+        unapplied = self.server.last_applied - self.machine.last_applied
+        return unapplied > self.settings.entries_unapplied

@@ -41,6 +41,7 @@ from huffleraft.runtime.identity_recorder import IdentityRecorder
 from huffleraft.runtime.log_writer import LogWriter
 from huffleraft.runtime.loss import Loss
 from huffleraft.runtime.peers.gate import Gate
+from huffleraft.runtime.readiness import ReadinessNotices
 from huffleraft.runtime.requests.admission import Admission
 from huffleraft.runtime.requests.answers import Answers
 from huffleraft.runtime.requests.forwarding import Forwarding
@@ -49,7 +50,6 @@ from huffleraft.runtime.requests.member_changes import MemberChanges
 from huffleraft.runtime.requests.pending import PendingRequests, Request
 from huffleraft.runtime.requests.queue import RequestQueue
 from huffleraft.runtime.requests.reads import Reads
-from huffleraft.runtime.snapshots.readiness import ReadinessNotices
 from huffleraft.runtime.snapshots.schedule import FlushSchedule, SnapshotSchedule, initial_bytes
 from huffleraft.runtime.snapshots.transfers import Transfers
 from huffleraft.runtime.spare_acks import SpareAcks

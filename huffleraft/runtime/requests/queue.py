@@ -77,10 +77,9 @@ class RequestQueue:
     def _retry_delay(self, command: Request) -> float:
         """Return 0 if *command* can be queued now, or else the seconds to wait before a retry."""
         settings, context = self._settings, self._context
-        unapplied = context.server.last_applied - context.machine.last_applied
         if (
             self._command_bytes + len(command.payload) > settings.bytes_waiting
-            or unapplied > settings.entries_unapplied
+            or context.has_backlog
         ):
             return max(settings.heartbeat, self._admission.wait(self._command_bytes) / 2)
         wait = self._admission.wait(self._command_bytes)

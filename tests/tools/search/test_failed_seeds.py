@@ -21,6 +21,10 @@ FAILED_SEEDS = {
         "clients --seed 1 --workload requests --duration 4",
         "SyncClient: request",
     ),
+    "a leader whose flush found the disk full never stepped down": (
+        "progress-nodes --seed 2156277393",
+        "full disk",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -1,7 +1,8 @@
-"""Reports to the driver which nodes are installing a snapshot, so that they do not take the lead.
+"""Reports to the driver which nodes cannot serve clients, so that they do not lead.
 
-Such a node sends `Restoring` to its peers about once per heartbeat. A notice expires unless it is
-repeated, so neither a lost message nor a restart leaves a node marked.
+A node that is installing a snapshot sends `Restoring` to its peers about once per heartbeat. A
+notice expires unless it is repeated, so neither a lost message nor a restart leaves a node marked.
+A leader that is stuck reports only to its own driver, which then transfers the leadership.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from huffleraft.core import NodeId
 from huffleraft.driver import Driver
 from huffleraft.ports import VersionAwareNetwork
 from huffleraft.runtime.context import Context
+from huffleraft.runtime.stuck_leader import StuckLeader
 
 
 class ReadinessNotices:
@@ -20,6 +22,8 @@ class ReadinessNotices:
         self._context, self._driver = context, driver
         network = context.network
         self._versions = network if isinstance(network, VersionAwareNetwork) else None
+        self._stuck = StuckLeader(context)
+        self._is_ready = True
         self._is_restoring = False
         self._repeat_at = 0.0
         self._expiries: dict[NodeId, float] = {}
@@ -34,9 +38,12 @@ class ReadinessNotices:
         context, snapshot = self._context, self._context.server.snapshot
         included = snapshot.last_included_index if snapshot else 0
         is_restoring = context.machine.last_applied < included
+        is_ready = not (self._stuck.must_give_way(now) or is_restoring)
+        if is_ready != self._is_ready:
+            self._is_ready = is_ready
+            self._driver.set_ready(is_ready, now)
         if is_restoring != self._is_restoring or (is_restoring and now >= self._repeat_at):
             self._is_restoring, self._repeat_at = is_restoring, now + context.settings.heartbeat / 2
-            self._driver.set_ready(not is_restoring, now)
             for peer in context.server.peers:
                 if self._versions and (self._versions.peer_version(peer) or 0) >= RESTORING_SINCE:
                     context.network.send(peer, Restoring(is_restoring))
