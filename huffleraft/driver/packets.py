@@ -81,6 +81,8 @@ class Greeting:
     origin: int
     wants_answer: bool
     reads_format_2: bool = True
+    challenge: int = 0
+    """A number that the answer repeats, or 0. Format 1 does not carry it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,6 +15,7 @@ from huffleraft.driver.errors import DecodeError
 from huffleraft.driver.frames import PACKET_FORMAT
 from huffleraft.driver.identity import Mismatch, check_passport, explain_duplicate, passport_for
 from huffleraft.driver.origins import check_origin, find_origin, has_something_to_lose
+from huffleraft.driver.overlaps import Overlaps, challenge_for
 from huffleraft.driver.packets import (
     Body,
     Greeting,
@@ -45,6 +46,7 @@ class _Peer:
     unsent: Body | None = None  # the last message that waits for the format
     route: bytes = b""  # the start of our packets, if it has been encoded
     next_greeting: float = -NEVER
+    overlaps: Overlaps = field(default_factory=Overlaps)
     # The last packet that was admitted.
     sender: Sender | None = None
     address: str = ""
@@ -52,7 +54,7 @@ class _Peer:
     asked_at: float = NEVER  # when its sender was first greeted after that, because of a rival
     is_checked: bool = False  # against the present configuration
     # The last packets that were not.
-    rival: tuple[int, float] | None = None  # another process's nonce, and when it first came
+    rival: int | None = None  # the nonce of a process that was reported as a copy
     refusal: tuple[str, float] | None = None  # the cause, and until when it is reported
 
 
@@ -132,8 +134,10 @@ class Peers:
             self._accept(node, peer, packet)
         peer.heard_at, peer.asked_at = now, NEVER
         self.addresses.heard(node, packet.reply_address)
-        if isinstance(body, Greeting) and body.wants_answer:
-            self._greet(node, self.addresses.of(node), wants_answer=False)
+        if isinstance(body, Greeting):
+            peer.overlaps.learn(packet)
+            if body.wants_answer:
+                self._greet(node, self.addresses.of(node), body.challenge, wants_answer=False)
         if peer.unsent is not None:
             self.send(node, peer.unsent)
         return True
@@ -168,19 +172,19 @@ class Peers:
         """Whether *packet* is from a second process, at another address, while the first runs.
 
         Followers send each other no messages, so the first is asked whether it runs. A member
-        that has just moved looks like a rival at first, so one is reported only if both persist.
+        that has just moved looks like a rival too, so one is reported only once both have answered.
         """
         timing, configured = self._driver.timing, self._configuration.address_of(node)
-        is_other = peer.sender is not None and nonce != peer.sender.passport.nonce
-        if not is_other or packet.reply_address in ("", peer.address, configured):
+        first = peer.sender.passport.nonce if peer.sender else nonce
+        if nonce == first or packet.reply_address in ("", peer.address, configured):
             return False
-        peer.asked_at = min(peer.asked_at, self._now)
         if self._now >= peer.asked_at + timing.election_min:
             return False
-        self._greet_again(node, self.addresses.of(node))
-        if peer.rival is None or peer.rival[0] != nonce:
-            peer.rival = nonce, self._now
-        if peer.heard_at > peer.rival[1] + timing.election_max:
+        if self._greet_again(node, self._return_addresses(packet), challenge_for(first, nonce)):
+            peer.asked_at = min(peer.asked_at, self._now)
+        peer.overlaps.learn(packet)
+        if peer.overlaps.ran_together(first, nonce):
+            peer.rival = nonce
             cause = explain_duplicate(node, packet.reply_address)
             self._refuse(node, peer, packet, cause, None)
         return True
@@ -203,15 +207,8 @@ class Peers:
         if not self.origin.number and packet.origin.number and node == driver.server.leader:
             self.origin = packet.origin
             self._forget_passports()
-        if sender and peer.rival and peer.rival[0] == sender.passport.nonce:
+        if sender and sender.passport.nonce == peer.rival:
             peer.rival = peer.refusal = None
-        elif (
-            sender
-            and peer.rival
-            and peer.sender
-            and peer.sender.passport.nonce != sender.passport.nonce
-        ):
-            peer.rival = peer.rival[0], self._now  # It has not been seen beside this process yet.
         peer.sender, peer.address, peer.is_checked = sender, packet.reply_address, bool(sender)
         if node in self._configuration.members:
             driver.peer_promised(node, sender.passport.promise if sender else 0.0, self._now)
@@ -236,15 +233,19 @@ class Peers:
             peer.unsent = None
             self._queue(self.addresses.of(to), self._encode(to, peer, body))
 
-    def _greet_again(self, to: NodeId, addresses: tuple[str, ...]) -> None:
-        """Ask who the peer is, at most twice in a heartbeat interval."""
+    def _greet_again(self, to: NodeId, addresses: tuple[str, ...], challenge: int = 0) -> bool:
+        """Ask who the peer is, at most twice in a heartbeat interval. Return whether we asked."""
         peer = self._peers.get(to) or self._add(to)
-        if self._is_started and self._now >= peer.next_greeting:
+        if is_due := self._is_started and self._now >= peer.next_greeting:
             peer.next_greeting = self._now + self._driver.timing.heartbeat / 2
-            self._greet(to, addresses, wants_answer=True)
+            self._greet(to, addresses, challenge, wants_answer=True)
+        return is_due
 
-    def _greet(self, to: NodeId, addresses: tuple[str, ...], *, wants_answer: bool) -> None:
-        peer, greeting = self._peers[to], Greeting(self._id, self.origin.number, wants_answer)
+    def _greet(
+        self, to: NodeId, addresses: tuple[str, ...], challenge: int = 0, *, wants_answer: bool
+    ) -> None:
+        peer = self._peers[to]
+        greeting = Greeting(self._id, self.origin.number, wants_answer, challenge=challenge)
         self._queue(addresses, self._encode(to, peer, greeting))
         if peer.format.version is None and wants_answer:
             self._queue(addresses, encode_probe(self._cluster, to, self.addresses.own, self._id))

@@ -60,7 +60,7 @@ bodies = st.one_of(
     st.builds(core.RequestVoteRequest, nodes, numbers, ids, flags),
     st.builds(core.PreVoteResponse, nodes, numbers, flags),
     st.builds(core.RequestVoteResponse, nodes, numbers, flags),
-    st.builds(Greeting, nodes, numbers, flags, flags),
+    st.builds(Greeting, nodes, numbers, flags, flags, numbers),
     st.builds(core.Reminder, nodes, numbers, ids),
     st.builds(core.TimeoutNow, nodes, numbers),
     st.builds(core.ReadIndexRequest, nodes, numbers, numbers, numbers),

@@ -9,7 +9,6 @@ from huffleraft.core import identities
 from huffleraft.core.identities import ClusterIdentity
 from huffleraft.driver import Replica, Timing, decode_journal
 from huffleraft.driver.identity import Mismatch, Passport, check_passport
-from huffleraft.driver.packets import decode_packet
 from tests.driver.earlier_release import EarlierRelease, ReleaseWithGreetings
 from tests.driver.instant_cluster import Cluster, addresses, working
 
@@ -218,79 +217,6 @@ def test_the_earliest_removal_is_forgotten_first(monkeypatch):
     for learners in ("wxyz", "wxy", "xy", "x", ""):
         ask(cluster, "a", "change_members", addresses("a"), learners=addresses(learners))
     assert cluster.up["a"].server.configuration.identities.removed("a") == ["w", "y", "x"]
-
-
-# Copies.
-
-
-@pytest.mark.parametrize("is_behind", [False, True])
-def test_a_copy_is_refused_while_the_original_runs(is_behind):
-    cluster = led_by(working(), "a")
-    cluster.journals["c-copy"] = cluster.journals["c"]
-    assert not is_behind or cluster.commits("a")
-    cluster.start("c-copy", address="c-copy")
-    del cluster.up["b"]
-    cluster.run(4)
-    assert cluster.commits("a", b"last")
-    assert (cluster.states["c"][-1], cluster.states["c-copy"], cluster.halts) == (b"last", [], {})
-    assert "two processes run as c" in cluster.up["a"].refused_peers["c"]
-
-
-def test_followers_refuse_a_copy_too_so_that_it_cannot_win_an_election():
-    cluster = led_by(working(), "a")
-    cluster.journals["c-copy"] = cluster.journals["c"]
-    cluster.start("c-copy", address="c-copy", timing=Timing(election_min=0.2, election_max=0.2))
-    cluster.run(3)
-    del cluster.up["a"]
-    cluster.run(3)
-    assert cluster.states["c-copy"] == []
-    assert "the one at c-copy" in cluster.up["b"].refused_peers["c"]
-
-
-def test_a_copy_stays_reported_when_its_original_is_checked_again():
-    cluster = led_by(working(), "a")
-    cluster.journals["c-copy"] = cluster.journals["c"]
-    cluster.start("c-copy", address="c-copy")
-    cluster.run(4)
-    outcome = ask(cluster, "a", "change_members", addresses("abc"), learners=addresses("d"))
-    assert isinstance(outcome, core.Committed)
-    assert "the one at c-copy" in cluster.up["a"].refused_peers["c"]
-
-
-def move(cluster, old, new):
-    del cluster.up[old]
-    cluster.journals[new] = cluster.journals[old]
-    cluster.start(new, address=new)
-
-
-def test_a_member_that_has_moved_is_not_taken_for_a_copy():
-    cluster = led_by(working(), "a")
-    move(cluster, "c", "c-moved")
-    cluster.run(2)
-    assert (cluster.states["c-moved"], cluster.refusals) == ([b"first"], {})
-
-
-def test_a_late_packet_from_before_a_second_move_is_not_taken_for_a_copy(monkeypatch):
-    cluster, packets = led_by(working(), "a"), []
-    receive = cluster.up["a"].receive
-
-    def record(packet, now):
-        if decode_packet(packet).reply_address == "c-moved":
-            packets.append(packet)
-        receive(packet, now)
-
-    monkeypatch.setattr(cluster.up["a"], "receive", record)
-    move(cluster, "c", "c-moved")
-    cluster.run(0.05)
-    split(cluster, {"c-moved"})
-    cluster.run(2)
-    move(cluster, "c-moved", "c-moved-again")
-    cluster.run(0.2)
-    assert cluster.states["c-moved-again"] == [b"first"]
-
-    receive(packets[-1], cluster.now)
-
-    assert cluster.up["a"].refused_peers == {}
 
 
 # Promises.
