@@ -63,9 +63,9 @@ async def wipe_a_member(site):
         site.start(victim)
         await site.until(lambda: victim.exits, "ImpostorsHalt")
         require(not victim.data_dir.exists(), "NothingIsCreated", "{}", victim.exits)
-        victim.exits.clear()
         _isolate(site, victim)
         await site.until(lambda: victim.store, "MembersStart")
+        victim.exits.clear()  # a start that was in flight may still have reached a peer
         site.links.heal()
         await _keeps_halting(site, victim)
 

@@ -25,6 +25,10 @@ FAILED_SEEDS = {
         "progress-nodes --seed 2156277393",
         "full disk",
     ),
+    "a refused start was taken for the halt of the next one": (
+        "operators --seed 2089115912",
+        "wipe a member",
+    ),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 
