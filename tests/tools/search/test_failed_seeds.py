@@ -29,6 +29,7 @@ FAILED_SEEDS = {
         "operators --seed 2089115912",
         "wipe a member",
     ),
+    "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
 

@@ -46,6 +46,8 @@ class SimulatedDisk(MemoryDisk):
     rng: Random = field(default_factory=Random)
     slowness: float = 0.0
     changes_at: float = 0.0
+    is_starting: bool = False
+    """Whether the node is starting. It would rightly exit on a full disk, so the disk has room."""
 
     async def wait(self) -> None:
         """Sleep for a random time if the disk is slow, and otherwise just yield to the loop."""
@@ -57,7 +59,7 @@ class SimulatedDisk(MemoryDisk):
             await checkpoint()
 
     def reset_faults(self) -> None:
-        """Make the disk healthy for `PERIOD_SECONDS`. A node cannot start on a full disk."""
+        """Make the disk healthy for `PERIOD_SECONDS`."""
         self.full, self.slowness = False, 0.0
         self.changes_at = time.monotonic() + PERIOD_SECONDS
 
@@ -65,5 +67,5 @@ class SimulatedDisk(MemoryDisk):
         """Choose at random whether the disk is now healthy, slow or full, and for how long."""
         self.changes_at = time.monotonic() + self.rng.uniform(0.0, PERIOD_SECONDS)
         draw = self.rng.random()
-        self.full = draw < FULL
+        self.full = draw < FULL and not self.is_starting
         self.slowness = self.rng.choice(SLOWNESS) if FULL <= draw < FULL + SLOW else 0.0

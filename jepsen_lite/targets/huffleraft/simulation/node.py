@@ -56,6 +56,7 @@ class SimulatedNode(NodeProcess):
         loop = asyncio.get_running_loop()
         # If the node was killed, it had no chance to release the lock on its disk.
         self._disk.locked = False
+        self._disk.is_starting = True
         self._incarnation = Incarnation(self.node, self._disk.boot + 1, self.clock, self.log)
         self._incarnation.context().run(self._disk.reset_faults)  # the disk uses the node's clock
         self._stop_requested = asyncio.Event()
@@ -84,6 +85,7 @@ class SimulatedNode(NodeProcess):
             )
             async with open_node(options, self._disk, observe) as store:
                 assert store.address is not None, "the node is listening"
+                self._disk.is_starting = False
                 self._incarnation.api = store.local_api
                 self._harness_context.run(self._on_ready, store.address, store.boot, ready)
                 await stop.wait()

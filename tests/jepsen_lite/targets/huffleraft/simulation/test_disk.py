@@ -42,10 +42,11 @@ def test_a_kill_leaves_a_write_whole_or_not_at_all_and_all_that_was_acknowledged
     assert (len(disk.entries), acknowledged.is_set()) == (entries, is_acknowledged)
 
 
-def test_its_spells_are_well_slow_and_full_by_chance() -> None:
-    disk, seen = SimulatedDisk(rng=Random(1)), set()
+@pytest.mark.parametrize("is_starting", [False, True])
+def test_it_is_healthy_slow_or_full_at_random_but_never_full_during_a_start(is_starting) -> None:
+    disk, seen = SimulatedDisk(rng=Random(1), is_starting=is_starting), set()
     for _ in range(200):
         disk._start_period()
         seen.add((disk.slowness > 0, disk.full))
 
-    assert seen == {(False, False), (True, False), (False, True)}
+    assert seen == {(False, False), (True, False), (False, not is_starting)}
