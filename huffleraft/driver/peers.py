@@ -50,7 +50,6 @@ class _Peer:
     # The last packet that was admitted.
     sender: Sender | None = None
     address: str = ""
-    heard_at: float = -NEVER
     asked_at: float = NEVER  # when its sender was first greeted after that, because of a rival
     is_checked: bool = False  # against the present configuration
     # The last packets that were not.
@@ -132,7 +131,7 @@ class Peers:
             if not self._check(node, peer, packet):
                 return False
             self._accept(node, peer, packet)
-        peer.heard_at, peer.asked_at = now, NEVER
+        peer.asked_at = NEVER
         self.addresses.heard(node, packet.reply_address)
         if isinstance(body, Greeting):
             peer.overlaps.learn(packet)
