@@ -472,6 +472,20 @@ class World(Network):
             self.run(0.01)
             host.do(host.read, self.limits.lease)
 
+    def heal(self):
+        """End the faults, add every server, and work until all know a leader, for at most 18 s."""
+        self.isolated, self.stalls = None, 0.0
+        for _ in range(40):
+            for host in self.hosts.values():
+                if host.recorder is None:
+                    host.start()
+            if leader := self.leader():
+                voters = set(leader.server.configuration.voters)
+                leader.do(leader.change_members, voters, set(self.hosts) - voters)
+            self.work(5)
+            if all(host.recorder and host.server.leader for host in self.hosts.values()):
+                return
+
     def crash(self, host):
         host.crash()
         for other in self.running():

@@ -7,7 +7,9 @@ import pytest
 from huffleraft.conformance import assert_conforms, check
 from huffleraft.driver import Timing
 from tests.amounts import amount
+from tests.conformance import hosts
 from tests.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost, World
+from tests.tools.search import adapters
 
 HOSTS = [ReplicaHost, DriverHost, StepHost, PlainStepHost]
 
@@ -18,6 +20,7 @@ def simulate(directory, host, seed, actions):
         for _ in range(actions):
             world.run(world.rng.expovariate(12))
             world.act()
+        world.heal()  # otherwise, a node that was always cut off would look stuck
     return check(directory)
 
 
@@ -32,20 +35,24 @@ def test_a_correct_host_conforms(tmp_path, host):
 @pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.timeout(600)
 def test_a_correct_host_is_never_accused(tmp_path, host):
-    covered, conforming = set(), 0
-    seeds = amount(24, in_ci=12)
-    for seed in range(seeds):
+    covered = set()
+    for seed in range(amount(24, in_ci=12)):
         report = simulate(tmp_path / str(seed), host, seed, actions=200)
-        assert not report.violations, f"seed {seed}\n{report}"
-        # The server that joins may be down or isolated for as long as it is a member.
-        stuck = [one for one in report.missing if "n4 never received" not in one]
-        assert not any(one.startswith("node") for one in stuck), f"seed {seed}\n{report}"
+        assert report.verdict == "conforms", f"seed {seed}\n{report}"
         covered.update(report.covered)
-        conforming += report.verdict == "conforms"
-    assert conforming >= seeds * 5 / 6
     never = set(report.not_covered) - covered
     expected = {"journal"} if host is ReplicaHost else {"journal", "state"}
     assert never == expected | ({"clock rate"} if host is PlainStepHost else set())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "fault", ["no written on n2", "sends nothing on n2", "other cluster on n4"]
+)
+def test_a_stuck_node_fails_the_search(tmp_path, monkeypatch, fault):
+    monkeypatch.setitem(globals(), "World", lambda *args, **kw: hosts.World(*args, fault, **kw))
+    result = adapters.conformance().run(0, tmp_path)
+    assert f"node {fault[-2:]}" in result.failures["conformance"]
 
 
 @pytest.mark.long

@@ -148,9 +148,9 @@ def conformance() -> Prepared:
     def run(seed: int, folder: Path) -> Result:
         host = HOSTS[seed // 2 % len(HOSTS)]  # the lowest bit turns leases on
         report = simulate(folder, host, seed, actions=200)
-        failures = {"conformance": str(report)} if report.violations else {}
+        failures = {} if report.verdict == "conforms" else {"conformance": str(report)}
         counts = dict.fromkeys([host.__name__, *report.covered], 1)
-        return Result(counts, failures, host.__name__, report.verdict == "conforms")
+        return Result(counts, failures, host.__name__)
 
     return Prepared(run, [host.__name__ for host in HOSTS])
 
