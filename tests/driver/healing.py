@@ -42,6 +42,12 @@ def possible_configurations(run):
             stored = host.replica.server if host.replica else read_disk(host.journal)
             entries = stored.log.between(committed + 1, stored.log.last_index)
             found += [one.payload for one in entries if type(one.payload) is core.Configuration]
+        if host.replica:  # a requested change is in no log while the leader records identities
+            found += [
+                core.Configuration.of(dict(change.voters))
+                for _, change in host.replica._requests._changes
+                if type(change) is core.ConfigurationRequested and change.voters
+            ]
     return [one for one in found if one.voters] or [core.Configuration.of(run.world.initial)]
 
 
