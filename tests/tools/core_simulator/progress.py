@@ -373,6 +373,16 @@ class Run:
         self.healed.remove(node)
         self.reached.add("lost entries")
 
+    def wait_for_a_needed_snapshot(self, leader: NodeId) -> None:
+        """Require recovery under *leader*, if its quorum needs a member that gets a snapshot."""
+        server = self.cluster[leader]
+        assert isinstance(server.role, Leader), f"{leader} was deposed by a wiped member"
+        behind = {peer for peer, one in server.role.progress if isinstance(one.mode, Installing)}
+        if not server.configuration.is_quorum(self.healed - behind):
+            self.recover()
+            self._require_leader(leader, server.current_term, "while it sent a snapshot")
+            self.reached.add("snapshot after a wipe")
+
 
 def run_progress(seed: int) -> set[str]:
     """Run the check with *seed*. Return the situations that it reached after the healing."""
@@ -393,5 +403,6 @@ def run_progress(seed: int) -> set[str]:
             run.lose_the_leaders_entries(leader)
             return run.reached
         run.wipe(returned)
+        run.wait_for_a_needed_snapshot(leader)
         run.stay_responsive(leader)
     return run.reached

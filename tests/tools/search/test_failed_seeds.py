@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.tools.core_simulator.progress import run_progress
 from tests.tools.search.testing import search
 
 FAILED_SEEDS = {
@@ -46,3 +47,8 @@ def test_a_seed_that_once_failed_passes(arguments, situation):
 
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert any(situation in line and " 0  " not in line for line in ran.stdout.splitlines())
+
+
+@pytest.mark.long
+def test_a_quorum_that_needs_a_snapshot_after_a_wipe_recovers():
+    assert "snapshot after a wipe" in run_progress(994105105)
