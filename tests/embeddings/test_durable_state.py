@@ -48,6 +48,20 @@ def start_with_failing_database(cluster, node):
     return process.printed("halted")[0]
 
 
+def drop_old_entries(cluster):
+    """Make the running members compact their logs, so that a stopped member needs a snapshot.
+
+    A leader keeps entries for a peer that responded recently, and a fast machine gets here within
+    that time. So the members restart first, and the new leader has never heard from that peer.
+    """
+    nodes = list(cluster.running)
+    for node in nodes:
+        cluster.stop(node)
+    for node in nodes:
+        cluster.start(node)
+    cluster.commit(35)
+
+
 def stored(cluster, node):
     with closing(sqlite3.connect(cluster.directory / node / "board.sqlite")) as database:
         notes = [note for (note,) in database.execute("SELECT note FROM notes ORDER BY position")]
@@ -71,7 +85,7 @@ def test_a_member_survives_kills_within_commands_and_within_a_restore(tmp_path):
         notes, index = before = stored(cluster, node)
         assert notes == cluster.running[leader].notes[: len(notes)] != []
 
-        cluster.commit(35)  # the others drop the entries that the member needs
+        drop_old_entries(cluster)
         assert "could not be restored: no room" in start_with_failing_database(cluster, node)
         for last in (["INSERT"] * 5, ["UPDATE"], ["COMMIT"]):
             start_and_kill(cluster, node, "DELETE", *last)
