@@ -7,8 +7,8 @@ import pytest
 from huffleraft.conformance import assert_conforms, check
 from huffleraft.driver import Timing
 from tests.amounts import amount
-from tests.conformance import hosts
-from tests.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost, World
+from tests.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost
+from tests.conformance.world import World
 from tests.tools.search import adapters
 
 HOSTS = [ReplicaHost, DriverHost, StepHost, PlainStepHost]
@@ -20,8 +20,11 @@ def simulate(directory, host, seed, actions):
         for _ in range(actions):
             world.run(world.rng.expovariate(12))
             world.act()
-        world.heal()  # otherwise, a node that was always cut off would look stuck
-    return check(directory)
+        stuck = world.heal()  # otherwise, a node that was always cut off would look stuck
+    report = check(directory)
+    if report.verdict == "conforms":  # any other report explains more
+        assert not stuck, f"seed {seed}: {sorted(stuck)} did not recover"
+    return report
 
 
 @pytest.mark.long
@@ -50,9 +53,21 @@ def test_a_correct_host_is_never_accused(tmp_path, host):
     "fault", ["no written on n2", "sends nothing on n2", "other cluster on n4"]
 )
 def test_a_stuck_node_fails_the_search(tmp_path, monkeypatch, fault):
-    monkeypatch.setitem(globals(), "World", lambda *args, **kw: hosts.World(*args, fault, **kw))
+    correct = World
+    monkeypatch.setitem(globals(), "World", lambda *args, **kw: correct(*args, fault, **kw))
     result = adapters.conformance().run(0, tmp_path)
     assert f"node {fault[-2:]}" in result.failures["conformance"]
+
+
+@pytest.mark.long
+def test_a_cluster_that_does_not_recover_fails_the_search(tmp_path, monkeypatch):
+    def heal_without_a_network(world, heal=World.heal):
+        world.copies = lambda: 0
+        return heal(world)
+
+    monkeypatch.setattr(World, "heal", heal_without_a_network)
+    with pytest.raises(AssertionError, match="did not recover"):
+        adapters.conformance().run(0, tmp_path)
 
 
 @pytest.mark.long

@@ -9,7 +9,8 @@ from huffleraft import core
 from huffleraft.conformance import Recorder, check
 from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.driver import DiskImage, Driver
-from tests.conformance.hosts import INITIAL, DriverHost, PlainStepHost, ReplicaHost, StepHost, World
+from tests.conformance.hosts import INITIAL, DriverHost, PlainStepHost, ReplicaHost, StepHost
+from tests.conformance.world import World
 
 
 def work(world):

@@ -14,7 +14,8 @@ from huffleraft import core
 from huffleraft.conformance import Recorder, RecordingError, assert_conforms, check, checker
 from huffleraft.conformance.command import run
 from huffleraft.driver import DecodeError, DiskImage, Driver, Replica, Timing
-from tests.conformance.hosts import INITIAL, ReplicaHost, StepHost, World
+from tests.conformance.hosts import INITIAL, ReplicaHost, StepHost
+from tests.conformance.world import World
 
 ROOT = Path(__file__).parents[2]
 
