@@ -55,7 +55,9 @@ def return_a_member(run):
     host.crash()
     forward(run, host)
     learners = {*members.learners, host.name} - set(members.voters)
-    run.require(leader, world.change_members(leader, members.voters, learners), "a change")
+    unhealed = set(members.members) - world.healed - {host.name}  # a wrong address is a fault too
+    change = world.change_members(leader, members.voters, learners, keep_addresses_of=unhealed)
+    run.require(leader, change, "a change")
     run.serve(2, "while a member was down")
     run.requests.clear()
     heal(run, host)

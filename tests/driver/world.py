@@ -149,11 +149,13 @@ class World(Network):
     def read(self, host, *, lease=False):
         return host.request(host.replica.read(self.now, lease=lease), self.acknowledged)
 
-    def change_members(self, leader, voters, learners):
-        """Request these members, at their present addresses."""
+    def change_members(self, leader, voters, learners, *, keep_addresses_of=()):
+        """Request these members, by default at their present addresses."""
+        addresses = {name: host.address for name, host in self.hosts.items()}
+        for name in keep_addresses_of:
+            addresses[name] = leader.replica.server.configuration.address_of(name)
         voters, learners = (
-            {name: self.hosts[name].address for name in sorted(names)}
-            for names in (voters, learners)
+            {name: addresses[name] for name in sorted(names)} for names in (voters, learners)
         )
         ref = leader.replica.change_members(voters, self.now, learners=learners)
         return leader.request(ref, "members")
