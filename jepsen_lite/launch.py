@@ -15,7 +15,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
 from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.history import MalformedHistory
@@ -40,6 +39,12 @@ from jepsen_lite.support import folders
 from jepsen_lite.support.platforms import refuse_on_windows
 from jepsen_lite.target import Target, defines, options_of
 from jepsen_lite.thorough import Thorough
+from jepsen_lite.user_code.added_names import (
+    added,
+    ignored_members,
+    invariants_of,
+    uncover_mixins,
+)
 from jepsen_lite.user_code.hooks import is_raised_by_target, mistake
 from jepsen_lite.user_code.loading import class_named, construct, name_of_class
 from jepsen_lite.user_code.roles import node_count
@@ -49,9 +54,6 @@ from jepsen_lite.verdicts import check_run
 from jepsen_lite.workload.catalogue import Workload
 
 TIME_LIMIT_MAX: Final = 3600
-
-_MACHINE_FAULTS: Final = ("power-loss", "clock-jump", "disk")
-"""The faults that only some machines can inject."""
 
 
 def run_target(
@@ -180,17 +182,14 @@ def new_run(
         if replay is not None and not isinstance(own, TargetRun | None):
             raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
         if own is not None:
-            own.warnings += misspelled_members(instance, Target)
+            _read_members(own, instance)
             if not isinstance(own, TargetRun):  # It may not know that it should report them.
                 own.warnings += plan.skipped
-            own.invariants = _invariants_of(instance)
             return own
         _check_target(instance)
         run = TargetRun(instance, plan, None if isinstance(chosen, str) else chosen)
-        run.warnings += misspelled_members(instance, Target) + misspelled_members(
-            run.kind, Workload
-        )
-        run.invariants = _invariants_of(instance)
+        _read_members(run, instance)
+        run.warnings += misspelled_members(run.kind, Workload)
         return run
 
 
@@ -211,6 +210,7 @@ def load_target(
         raise InvalidPlan(f"{target!r} is not a Target, a subclass of Target or the name of one")
     elif options:
         raise InvalidPlan("options need a target's class or name, not an instance")
+    uncover_mixins(type(target))
     name = name_of_class(type(target))
     return next((short for short, full in SHIPPED.items() if full == name), name), target
 
@@ -220,26 +220,21 @@ def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
 
     Nothing is left out if the user chose the faults or a crash model.
     """
-    _check_choice(target, "skippable_faults", _MACHINE_FAULTS)
     if "faults" in plan.given or plan.crash_model is not None:
         return plan
     skipped = {}
     for name in plan.faults:
-        kinds = kinds_named([name], target) if name in target.skippable_faults else ()
+        kinds = kinds_named([name], target) if name in added(target).skippable_faults else ()
         for reason in beyond_the_machine(kinds, kinds).values():
             skipped[name] = f"The fault {name} was left out, because {reason}."
     rest = tuple(name for name in plan.faults if name not in skipped)
     return replace(plan, faults=rest, skipped=tuple(skipped.values())) if rest else plan
 
 
-def _invariants_of(target: Target) -> tuple[Invariant, ...]:
-    with suppress(TypeError):
-        if all(map(callable, invariants := tuple(target.invariants()))):
-            return invariants
-    raise TargetError(
-        f"{type(target).__name__}.invariants must be a method without arguments that returns a "
-        "list of functions, each of which takes the history"
-    )
+def _read_members(run: Run[Any], target: Target) -> None:
+    """Give *run* the invariants of *target*, and the warnings about members that are ignored."""
+    run.invariants, warnings = invariants_of(target)
+    run.warnings += misspelled_members(target, Target) + ignored_members(target) + warnings
 
 
 def _name_of_workload(kind: object) -> str:
@@ -281,25 +276,10 @@ def _check_target(target: Target) -> None:
     clients: object = target.clients_per_node
     if not (isinstance(clients, int) and clients >= 1):
         raise TargetError(f"{name}.clients_per_node must be at least 1")
-    failover: object = target.failover
-    if not isinstance(failover, bool):
-        raise TargetError(f"{name}.failover must be True or False")
-    for attribute in ("operation", "start", "recovery", "settle", "fault", "failover", "intervene"):
+    for attribute in ("operation", "start", "recovery", "settle", "fault"):
         seconds = getattr(target, f"{attribute}_seconds")
         if not (isinstance(seconds, int | float) and seconds >= 0):
             raise TargetError(f"{name}.{attribute}_seconds must be a number of seconds")
-    for attribute in ("connect_seconds", "final_read_seconds"):
-        seconds = getattr(target, attribute)
-        if not (seconds is None or (isinstance(seconds, int | float) and seconds > 0)):
-            raise TargetError(f"{name}.{attribute} must be None or a number of seconds above 0")
-    _check_choice(target, "expected_failures", ("crash", "no-rejoin"))
-    _check_choice(target, "thorough_faults", _MACHINE_FAULTS)
-
-
-def _check_choice(target: Target, attribute: str, known: tuple[str, ...]) -> None:
-    name, chosen = type(target).__name__, getattr(target, attribute)
-    if not (isinstance(chosen, tuple | list) and all(one in known for one in chosen)):
-        raise TargetError(f"{name}.{attribute} must be a tuple with some of {known}")
 
 
 @contextmanager

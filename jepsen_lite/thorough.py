@@ -25,6 +25,9 @@ from jepsen_lite.run.target_run import TargetRun
 from jepsen_lite.support import folders
 from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.verdict import Verdict
 
 SHORT_SHARE: Final = 1 / 3
@@ -75,18 +78,18 @@ class Thorough:
         """
         given = self.new_run.keywords
         usual = fault_names(self.target.faults if given["faults"] is None else given["faults"])
-        added = [one for one in self.target.thorough_faults if one not in usual]
+        extra = [one for one in added(self.target).thorough_faults if one not in usual]
         if isinstance(first, TargetRun) and first.plan.skipped:
             usual = first.plan.faults
         short = max(SHORT_SHARE * given["time_limit"], min(1, given["time_limit"]))
-        rounds = ["", *added]
+        rounds = ["", *extra]
         is_long = short >= LOOK_SECONDS_MIN and usual != ("none",)
         if is_long and isinstance(first, TargetRun) and not given["keep_going"]:
-            rounds = [LOOK, *added[:1], "", *added[1:]]
+            rounds = [LOOK, *extra[:1], "", *extra[1:]]
         for fault in rounds:
             for index, workload in enumerate(self._workloads(first)):
                 create = partial(self.new_run, seed=first.seed, workload=workload)
-                if fault in added:
+                if fault in extra:
                     try:
                         run = create(faults=fault, time_limit=short)
                     except (FaultUnavailable, InvalidPlan) as error:

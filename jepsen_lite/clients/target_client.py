@@ -17,6 +17,9 @@ from jepsen_lite.clients.request import REFUSED, Outcome, Request
 from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.target import Node, Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.user_code.hooks import (
     Worker,
     describe,
@@ -62,7 +65,9 @@ class TargetClient:
         self._perform = perform
         self._timeout = self._first_timeout = timeout
         self._is_patient = is_patient
-        self.connect_seconds = target.connect_seconds or PATIENT_FACTOR * target.operation_seconds
+        self.connect_seconds = (
+            added(target).connect_seconds or PATIENT_FACTOR * target.operation_seconds
+        )
         self.has_error = False
         """Whether the latest failure was anything but a request that took too long."""
         self._worker = Worker()

@@ -27,6 +27,9 @@ from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.networks import NodeNetwork, open_network
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.target import Node, Target, defines
+from jepsen_lite.user_code.added_names import (
+    defines_added,
+)
 from jepsen_lite.user_code.hooks import call_hook, describe, name_of, try_hook
 from jepsen_lite.user_code.roles import node_roles, with_peers
 
@@ -128,7 +131,7 @@ class CommandCluster(BaseCluster):
             cluster.clocks = clocks
             await _together(map(cluster._prepare, names))
             await _together(map(cluster._start_node, names))
-            if defines(target, "form_cluster"):
+            if defines_added(target, "form_cluster"):
                 await cluster._form()
             if cluster.names_leader:
                 cluster._poller = LeaderPoller(

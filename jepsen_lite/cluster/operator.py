@@ -11,7 +11,11 @@ from typing import Final, Protocol
 
 from jepsen_lite.cluster.leftovers import tagging_children
 from jepsen_lite.errors import TargetError
-from jepsen_lite.target import Node, Target, defines
+from jepsen_lite.target import Node, Target
+from jepsen_lite.user_code.added_names import (
+    added,
+    defines_added,
+)
 from jepsen_lite.user_code.hooks import describe, name_of, try_hook
 
 RESTART_SECONDS: Final = 0.5
@@ -52,11 +56,11 @@ class Operator:
         The operator acts only while *is_healed* returns true. The last wait has the full length.
         """
         target = self._target
-        if "crash" in target.expected_failures:
+        if "crash" in added(target).expected_failures:
             wait = partial(self._supervise, wait, is_healed)
-        if defines(target, "intervene"):
+        if defines_added(target, "intervene"):
             calls = self.calls
-            if not await wait(min(target.intervene_seconds, within)):
+            if not await wait(min(added(target).intervene_seconds, within)):
                 return ""
             async with self._busy:  # Two faults may have ended at about the same time.
                 if is_healed() and self.calls == calls:
@@ -87,20 +91,21 @@ class Operator:
 
     async def _intervene(self) -> None:
         cluster, target = self._cluster, self._target
+        hook = added(target).intervene
         nodes, chosen, self.error = tuple(cluster.members.values()), None, ""
         try:
             with tagging_children(cluster.run_folder):
-                chosen = await try_hook(target.intervene, nodes, within=target.start_seconds)
+                chosen = await try_hook(hook, nodes, within=target.start_seconds)
         except TargetError:
             raise
         except Exception as error:  # noqa: BLE001  # the nodes may be unreachable
-            self.error = f"{name_of(target.intervene)} failed with {describe(error)}"
+            self.error = f"{name_of(hook)} failed with {describe(error)}"
         self.calls += 1
         if chosen is None:
             return
         if not (isinstance(chosen, list | tuple) and all(one in nodes for one in chosen)):
             raise TargetError(
-                f"{name_of(target.intervene)} must return None or a list of the nodes to restart, "
+                f"{name_of(hook)} must return None or a list of the nodes to restart, "
                 f"but it returned {reprlib.repr(chosen)}"
             )
         await cluster.kill(one.name for one in chosen)

@@ -21,6 +21,9 @@ from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.plan import InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.verdict import listed
 
 ADVICE: Final = "keep all data under me.dir, and send logs there or to stdout"
@@ -32,7 +35,7 @@ _NOT_ON_DISK: Final = (Path("/dev"), Path("/proc"), Path("/sys"))
 def crash_model_of(plan: RunPlan, target: Target, faults: Iterable[Kind]) -> CrashModel | None:
     """Return the model of the disks, or None if no fault needs them. Raise `InvalidPlan`."""
     if any(kind.needs_disks for kind in faults):
-        return crash_model_named(plan.crash_model or target.crash_model)
+        return crash_model_named(plan.crash_model or added(target).crash_model)
     if plan.crash_model is not None and not plan.thorough:
         raise InvalidPlan("--crash-model has no effect without --faults power-loss")
     return None

@@ -49,6 +49,9 @@ from jepsen_lite.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.schedules.reading import read_schedule
 from jepsen_lite.schedules.writing import schedule_of
 from jepsen_lite.target import Target, defines
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.user_code.hooks import call_hook, separate_loop
 from jepsen_lite.user_code.roles import node_roles
 from jepsen_lite.verdicts.convergence import EVENTUAL_MODELS
@@ -253,7 +256,7 @@ class TargetRun(Run[CommandCluster]):
         """Inject faults until the time limit, or longer if the run has not tested enough."""
         plan, recorder = self.plan, self.recorder
         target, cluster = self.target, self.cluster
-        activity = recorder.activity = Activity(cluster.now, self._load.workload.is_progress)
+        activity = recorder.activity = Activity(cluster.now, added(self._load.workload).is_progress)
         clients = ClientProcesses(recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS)
         disk_use = await DiskUse.begin(cluster)
         async with clients.at_work():
@@ -301,7 +304,7 @@ class TargetRun(Run[CommandCluster]):
                 is_enough=is_enough,
                 activity=activity,
                 expected=Expectations(
-                    target.failover_seconds if target.failover else None,
+                    added(target).failover_seconds if added(target).failover else None,
                     target.recovery_seconds,
                     self._readiness.serving,
                     operation_seconds=target.operation_seconds,
@@ -333,7 +336,7 @@ class TargetRun(Run[CommandCluster]):
 
     async def _inject_until_stopped(self, nemesis: Nemesis) -> None:
         after_crash = 0 if self.plan.thorough else AFTER_CRASH_SECONDS
-        is_expected = "crash" in self.target.expected_failures
+        is_expected = "crash" in added(self.target).expected_failures
         early = EarlyStop(self.cluster, self.journal, inf if is_expected else after_crash)
         early.deadline_ns = self.cluster.now() + self.look_seconds * 1e9
         injecting = self._inject(nemesis)
@@ -388,7 +391,7 @@ class TargetRun(Run[CommandCluster]):
         if self._jumps_clocks and not self.cut_short:
             self._untested += filter(None, [without_evidence(outcome.faults)])
             self._without_effect = with_unread_jumps(self._without_effect, outcome.faults)
-        has_failed_over = self.target.failover and outcome.leader_changes
+        has_failed_over = added(self.target).failover and outcome.leader_changes
         if self._wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
             self._untested.append(NO_LEADER)
         elif self._wants_faults and self.plan.nodes > 1 and not has_failed_over:
@@ -449,7 +452,7 @@ class TargetRun(Run[CommandCluster]):
             crash=first_crash(self.cluster),
             missing=self._after.missing,
             thorough=self.plan.thorough,
-            expected_failures=tuple(self.target.expected_failures),
+            expected_failures=tuple(added(self.target).expected_failures),
             interventions=self.cluster.operator.calls,
             writers=self._writers,
             with_clients=tuple(self.cluster.with_clients()),

@@ -13,6 +13,9 @@ from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.schedules.names import Names, unknown
 from jepsen_lite.schedules.steps import WAITS, Step
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.verdicts.record import SCHEDULE
 
 BYTES_MAX: Final = 4 << 20
@@ -79,7 +82,7 @@ def _check_fault(step: Step, names: Names, target: Target) -> None:
         raise ValueError("keep must name only nodes that this line kills")
     if step.options.get("until") == "failover" and len(aimed.target) == len(names.roles):
         raise ValueError("until=failover needs a fault that spares some node; use until=writes")
-    if step.options.get("until") == "failover" and not target.failover:
+    if step.options.get("until") == "failover" and not added(target).failover:
         raise ValueError("until=failover needs a target whose failover is true")
     if isinstance(fault, Cut) and fault.resets and set(fault.resets).isdisjoint(fault.links):
         raise ValueError("reset names none of the links that this line cuts")

@@ -11,22 +11,19 @@ from typing import Final
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.target import Node, Role, Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 
 _NAME: Final = re.compile(r"[A-Za-z][\w-]*")
 _RESERVED: Final = re.compile(r"all|clients|n\d+")
 
 
 def node_roles(target: Target) -> tuple[Role, ...]:
-    """Return the role of each node, or () if *target* has none. Raise `TargetError`.
-
-    An attribute `roles` without any `Role` in it belongs to the target's own code.
-    """
-    roles: object = target.roles
+    """Return the role of each node, or () if *target* has none. Raise `TargetError`."""
+    roles: object = added(target).roles
     where = f"{type(target).__name__}.roles"
-    items = roles.values() if isinstance(roles, dict) else roles
-    if not any(
-        isinstance(one, Role) for one in (items if isinstance(items, Iterable) else [items])
-    ):
+    if not roles:
         return ()
     if not (isinstance(roles, tuple | list) and all(isinstance(one, Role) for one in roles)):
         raise TargetError(f'{where} must be a list of roles, such as [Role("app", nodes=2)]')

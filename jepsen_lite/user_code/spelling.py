@@ -51,7 +51,7 @@ def misspelled_members(thing: object, base: type) -> list[str]:
             unset = (one for one in known if one not in members)
             alike = [one for one in unset if callable(getattr(base, one, None)) == is_method]
             meant = _nearest(name, alike)
-            if meant and not _is_read(name, classes, whole_module=not is_method):
+            if meant and not is_read(name, classes, whole_module=not is_method):
                 warnings[name] = _warning(f"{kind.__name__}.{name}", meant)
     return list(warnings.values())
 
@@ -69,7 +69,7 @@ def misspelled_client_methods(
         for name in sorted({*offered} - {*needed})
         if callable(getattr(kind, name, None))
         and (meant := _nearest(name, missing))
-        and not _is_read(name, kind.__mro__, whole_module=False)
+        and not is_read(name, kind.__mro__, whole_module=False)
     ]
 
 
@@ -118,10 +118,13 @@ def _distance(one: str, other: str) -> int:
     return rows[-1][-1]
 
 
-def _is_read(name: str, classes: Iterable[type], *, whole_module: bool) -> bool:
+def is_read(
+    name: str, classes: Iterable[type], *, whole_module: bool, outside: Collection[str] = ()
+) -> bool:
     """Return whether the code of *classes* reads an attribute called *name*.
 
-    With *whole_module*, also search the other classes and functions of their modules.
+    With *whole_module*, also search the other classes and functions of their modules. The
+    functions with the names in *outside* are not searched.
     """
     owners: list[object] = [*classes]
     for module in {one.__module__ for one in owners} if whole_module else ():
@@ -133,7 +136,7 @@ def _is_read(name: str, classes: Iterable[type], *, whole_module: bool) -> bool:
         for owner in owners
         for member in (vars(owner).values() if inspect.isclass(owner) else [owner])
         for code in _code_of(member)
-        if name in code.co_names and code.co_name != name
+        if name in code.co_names and code.co_name not in {name, *outside}
         for step in dis.get_instructions(code)
     )
 

@@ -16,6 +16,11 @@ from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node, Target, defines
+from jepsen_lite.user_code.added_names import (
+    added,
+    ignored_members,
+    uncover_mixins,
+)
 from jepsen_lite.user_code.hooks import describe, reporting_mistakes
 from jepsen_lite.user_code.spelling import misspelled_client_methods
 from jepsen_lite.workload.catalogue import Workload
@@ -45,6 +50,7 @@ class TargetWorkload:
     """
 
     def __init__(self, kind: type[Workload], target: Target, members: Mapping[str, Node]) -> None:
+        uncover_mixins(kind)
         self._kind = kind
         self._target = target
         self._members = members
@@ -54,7 +60,7 @@ class TargetWorkload:
         self.probing_since: dict[str, float] = {}
         """Since when the probes of each node have had no error except timeouts."""
         self.warnings: list[str] = []
-        """The warnings about misspelled methods of the client."""
+        """The warnings about the members of the client and the workload that are ignored."""
         self._serves_everywhere = not defines(target, "ready")
         self.serving = len(members) if self._serves_everywhere else 1
         """How many nodes must serve requests. With a `ready` hook, the others may be standbys."""
@@ -68,7 +74,7 @@ class TargetWorkload:
 
     def _patient_client(self, node: str) -> TargetClient:
         """Return a new client of *node* for probes and final reads."""
-        target, given = self._target, self._target.final_read_seconds
+        target, given = self._target, added(self._target).final_read_seconds
         timeout = given or PATIENT_FACTOR * target.operation_seconds
         return TargetClient(
             target, self._members[node], self._perform, timeout, is_patient=not given
@@ -109,7 +115,7 @@ class TargetWorkload:
                 raise TimeoutError("the target's client() did not return") from None
             raise
         offered = [name for name in dir(connected) if not name.startswith("_")]
-        needed = self._kind.methods_for(offered)
+        needed = added(self._kind).methods_for(offered)
         if missing := [f"{name}()" for name in needed if not hasattr(connected, name)]:
             raise TargetError(
                 f"the client, a {type(connected).__name__}, lacks {' and '.join(missing)}, "
@@ -121,6 +127,7 @@ class TargetWorkload:
             if "setup" in offered:
                 await client.call("setup", self._kind.name)
             await self.workload.setup(client.call)
+        self.warnings += ignored_members(self.workload)
 
     async def count_serving(self) -> None:
         """Find out how many nodes serve requests at once. As many must do so at the end."""
@@ -194,7 +201,7 @@ class TargetWorkload:
                 generator = self.workload.generator(rolls, len(placed))
                 place(node, generator, CLIENT_SHARE if reader is None else 0)
         for node in self._members:
-            writer = self.workload.writer(derive_rng(seed, "writer", node))
+            writer = added(self.workload).writer(derive_rng(seed, "writer", node))
             if writer is not None:
                 place(node, writer, 0)
         return placed
@@ -209,7 +216,7 @@ class TargetWorkload:
         standbys = await self._read_every_node(recorder, within)
         now = asyncio.get_running_loop().time
         deadline, pause = now() + within, RETRY_SECONDS
-        while not self.errors and self.workload.expects_more() and now() < deadline:
+        while not self.errors and added(self.workload).expects_more() and now() < deadline:
             await asyncio.sleep(pause)
             pause = min(2 * pause, within / 10)
             standbys = await self._read_every_node(recorder, within)

@@ -15,6 +15,9 @@ from typing import Final
 
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.generators import Generator
 
@@ -34,7 +37,7 @@ class Suspects:
     """The reads that show the suspect writes of *workload*. *now* returns the time in seconds."""
 
     def __init__(self, workload: Workload, nodes: Iterable[str], now: Callable[[], float]) -> None:
-        self._workload, self._now = workload, now
+        self._read_back, self._now = added(workload).read_back, now
         self._unread = {node: deque[Request](maxlen=UNREAD_MAX) for node in nodes}
         self._all: list[Request] = []
         self._durations: deque[float] = deque(maxlen=RECENT_WRITES)
@@ -44,7 +47,7 @@ class Suspects:
 
     def sent(self, client: object, request: Request) -> None:
         """Note that *client* is about to send *request*."""
-        if read := self._workload.read_back(request):
+        if read := self._read_back(request):
             self._in_flight[client] = self._now(), read
 
     def received(self, client: object, outcome: Outcome) -> None:

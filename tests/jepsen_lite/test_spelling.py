@@ -3,7 +3,6 @@
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.errors import TargetError
 from jepsen_lite.launch import new_run
 from jepsen_lite.user_code.spelling import misspelled_client_methods, misspelled_members
 from jepsen_lite.workload.catalogue import Workload
@@ -68,9 +67,3 @@ def test_a_workload_and_a_client_are_checked_too():
     client = type("Client", (), dict.fromkeys(names, method))
     warnings = misspelled_client_methods(client, names, ())
     assert [one.split()[-1] for one in warnings] == ["close?", "cas?", "setup?"]
-
-
-@pytest.mark.parametrize("name", ["failover", "failover_seconds"])
-def test_a_failover_setting_of_the_wrong_type_is_a_mistake(name):
-    with pytest.raises(TargetError, match=f"Plain.{name} must be"):
-        new_run(type("Plain", (Plain,), {name: "no"}))

@@ -14,6 +14,9 @@ from typing import ClassVar, Final
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.errors import Refused
 from jepsen_lite.history import EventType
+from jepsen_lite.user_code.added_names import (
+    added,
+)
 from jepsen_lite.workload.catalogue.base import (
     Call,
     Cautious,
@@ -68,7 +71,7 @@ class Queue(Workload):
 
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
-        self._has_two_steps = self.methods_for(offered) != self.methods
+        self._has_two_steps = added(type(self)).methods_for(offered) != self.methods
         self._stored: set[object] = set()
         self._consumed: set[object] = {PROBE}
         self._acknowledgements: Counter[object] = Counter()
@@ -93,7 +96,7 @@ class Queue(Workload):
         """Return a generator that acknowledges, or else one that avoids dequeues in an outage."""
         generator = super().generator(rolls, client)
         if self._has_two_steps:
-            return _Consumer(generator, rolls, self.abandoned_share)
+            return _Consumer(generator, rolls, added(self).abandoned_share)
         if type(self).request is not Queue.request:
             return generator  # The subclass chooses its own values.
         return Cautious(generator, self._new_enqueue)

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from jepsen_lite.cli import main
-from jepsen_lite.errors import FaultUnavailable, TargetError
+from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.launch import new_run, run_target
 from jepsen_lite.nemeses import machine
 from jepsen_lite.run import disk_use
@@ -84,5 +84,6 @@ def test_any_other_run_is_refused_with_the_faults_that_work(
 
 
 def test_a_fault_that_every_machine_allows_is_not_skippable():
-    with pytest.raises(TargetError, match="skippable_faults must be a tuple with some of"):
-        new_run(type("Wrong", (Strict,), {"skippable_faults": ("kill",)}))
+    wrong = type("Wrong", (Strict,), {"skippable_faults": ("kill",)})
+    (warning,) = new_run(wrong, faults="kill").warnings
+    assert "skippable_faults is ignored, because it is not a tuple with some of" in warning
