@@ -8,6 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
+from jepsen_lite.gaps import Gap, GapEffect, with_effect
+
 
 class Verdict(Enum):
     """Whether a check passed. Do not use a verdict as a bool; compare it explicitly."""
@@ -33,6 +35,12 @@ class Verdict(Enum):
     def to_json(self) -> bool | str:
         """Return True, False or the string "unknown", like Jepsen's `:valid?`."""
         return self.value if self is Verdict.UNKNOWN else self is Verdict.TRUE
+
+    def with_gaps(self, gaps: Iterable[Gap], *, fail_on_gaps: bool = False) -> "Verdict":
+        """Return the verdict of a test that has *gaps*. They can only turn true into unknown."""
+        effects = {gap.effect for gap in gaps}
+        is_void = GapEffect.VOIDS in effects or (fail_on_gaps and GapEffect.NARROWS in effects)
+        return Verdict.UNKNOWN if is_void and self is Verdict.TRUE else self
 
     @classmethod
     def worst(cls, verdicts: Iterable["Verdict"]) -> "Verdict":
@@ -83,7 +91,8 @@ class Finding:
 class Check:
     """The result of one named check: its verdict, a human-readable message and supporting data.
 
-    *findings* say what is wrong if the verdict is false. The worst one comes first.
+    *findings* say what is wrong if the verdict is false. The worst one comes first. *gaps* say what
+    the check did not reach or could not see.
     """
 
     name: str
@@ -91,6 +100,7 @@ class Check:
     message: str
     details: Mapping[str, object] = field(default_factory=dict)
     findings: tuple[Finding, ...] = ()
+    gaps: tuple[Gap, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.name:13} {self.valid.value:8} {self.message}"
@@ -100,7 +110,28 @@ class Check:
         stored = {"valid": self.valid.to_json(), "message": self.message, **self.details}
         if self.findings:
             stored["findings"] = [finding.to_json() for finding in self.findings]
+        if self.gaps:
+            stored["gaps"] = [gap.to_json() for gap in self.gaps]
         return stored
+
+
+def check_with_gaps(
+    name: str, gaps: Iterable[Gap], passed: str = "", details: Mapping[str, object] | None = None
+) -> Check:
+    """Return a check that found no violation, so that its verdict follows from its *gaps*.
+
+    Its message gives the reasons why it is unknown, or else is *passed*.
+    """
+    gaps = tuple(gaps)
+    reasons = list(dict.fromkeys(gap.reason for gap in with_effect(gaps, GapEffect.VOIDS)))
+    verdict = Verdict.TRUE.with_gaps(gaps)
+    return Check(name, verdict, listed(reasons, 4) or passed, details or {}, gaps=gaps)
+
+
+def doubted(check: Check, gap: Gap) -> Check:
+    """Return the failed *check* as an unknown one without findings, since *gap* may explain it."""
+    message = f"{gap.reason}, so this proves nothing: {check.message}"
+    return Check(check.name, Verdict.UNKNOWN, message, gaps=(*check.gaps, gap))
 
 
 def listed(things: Sequence[str], limit: int = 3) -> str:
