@@ -16,9 +16,16 @@ from jepsen_lite.clocks.library import NAME, SETTINGS, adapted_library
 from jepsen_lite.clocks.readers import await_reader
 from jepsen_lite.clocks.servers import is_server, port_owners, why_unreachable
 from jepsen_lite.errors import TargetError
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support.folders import in_use
+from jepsen_lite.support.visibility import HIDDEN, HIDDEN_REMEDY, is_hidden
 
-NOT_READ: Final = "no server was seen reading its wall clock while that was changed"
+FAULT: Final = "clock-jump"
+NOT_READ: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    FAULT,
+    "no server was seen reading its wall clock while that was changed",
+)
 
 _PREFIX: Final = "jepsen-clocks-"
 
@@ -63,31 +70,39 @@ class Clocks:
 
     def why_unreachable(
         self, node: str, parents: Mapping[int, int], ports: Collection[int]
-    ) -> str | None:
+    ) -> Gap | None:
         """Return why *node* would not notice a jump, or None.
 
         *parents* maps each of its processes to its parent, and it listens on *ports*.
         """
-        return why_unreachable(parents, self._servers(node, parents, ports), self.library)
+        return self._obstacle(parents, self._servers(node, parents, ports))
 
     def why_unread(
         self, node: str, parents: Mapping[int, int], ports: Collection[int], stop: threading.Event
-    ) -> str | None:
+    ) -> Gap | None:
         """Block until a server of *node* reads its clock, and return None.
 
         Return the reason if it cannot, or if *stop* is set first.
         """
         servers = self._servers(node, parents, ports)
-        if problem := why_unreachable(parents, servers, self.library):
+        if problem := self._obstacle(parents, servers):
             return problem
         try:
             was_read = await_reader(self._file(node), lambda pid: is_server(pid, servers), stop)
         except OSError as error:
-            return (
-                f"the files in {self._folder.parent} cannot be watched ({error.strerror}); "
-                "set TMPDIR to a folder on a local file system"
+            return Gap(
+                GapCode.MAY_NOT_LOOK,
+                FAULT,
+                f"this machine cannot watch the files in {self._folder.parent} ({error.strerror})",
+                "set TMPDIR to a folder on a local file system",
             )
-        return None if was_read else NOT_READ
+        return None if was_read else _hidden(parents) or NOT_READ
+
+    def _obstacle(self, pids: Collection[int], servers: Collection[int]) -> Gap | None:
+        if not servers and (hidden := _hidden(pids)):
+            return hidden
+        reason = why_unreachable(pids, servers, self.library)
+        return Gap(GapCode.OUT_OF_REACH, FAULT, reason) if reason else None
 
     def _servers(self, node: str, parents: Mapping[int, int], ports: Collection[int]) -> set[int]:
         """Return the owners of *ports*, or else the childless ones, since a wrapper has a child."""
@@ -98,6 +113,12 @@ class Clocks:
 
     def _file(self, node: str) -> Path:
         return self._folder / f"{node}.offset"
+
+
+def _hidden(pids: Collection[int]) -> Gap | None:
+    if any(map(is_hidden, pids)):
+        return Gap(GapCode.MAY_NOT_LOOK, FAULT, HIDDEN, HIDDEN_REMEDY)
+    return None
 
 
 @contextmanager

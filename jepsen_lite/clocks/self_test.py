@@ -68,7 +68,8 @@ def why_broken(clocks: Clocks) -> str | None:
             assert process.stdout is not None
             if problem := _why_wrong(process.stdout.readline()):
                 return f"{find_library()} {problem}; try another build of libfaketime"
-            return clocks.why_unread("self-test", {process.pid: 0}, (), stop)
+            gap = clocks.why_unread("self-test", {process.pid: 0}, (), stop)
+            return "; ".join(filter(None, (gap.reason, gap.remedy))) if gap else None
         finally:
             timer.cancel()
             process.kill()

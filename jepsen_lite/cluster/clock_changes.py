@@ -7,7 +7,9 @@ import threading
 from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 
+from jepsen_lite.clocks.node_clocks import FAULT
 from jepsen_lite.cluster.interface import BaseCluster
+from jepsen_lite.gaps import Gap, GapCode, in_order
 
 
 class ClockChange:
@@ -22,7 +24,7 @@ class ClockChange:
             self._clocks.set_offset(node, offset)
         # A node waits while it is being watched, so that cannot be left to a busy event loop.
         threads = ThreadPoolExecutor(len(seconds) or 1, "clock readers")
-        self._watches: dict[str, Future[str | None]] = {
+        self._watches: dict[str, Future[Gap | None]] = {
             node: threads.submit(self._clocks.why_unread, node, *_node(cluster, node), self._stop)
             for node in seconds
         }
@@ -40,19 +42,27 @@ class ClockChange:
             self._clocks.set_offset(node, 0)
         problems = {node: await asyncio.wrap_future(one) for node, one in self._watches.items()}
         readings = {node: int(problem is None) for node, problem in problems.items()}
-        why = None if any(readings.values()) else next(iter(problems.values()), None)
-        return {"clock_readings": readings, "description": why}
+        if any(readings.values()) or not problems:
+            return {"clock_readings": readings}
+        gap = in_order(filter(None, problems.values()))[0]
+        return {"clock_readings": readings, "description": gap.reason}
 
 
-def why_unchangeable(cluster: BaseCluster) -> str | None:
+def unchangeable_clocks(cluster: BaseCluster) -> Gap | None:
     """Return why no node of *cluster* would notice a change of its clock, or None."""
     clocks = cluster.clocks
     if clocks is None:
-        return "the target starts its nodes in its own way"
+        return Gap(GapCode.OUT_OF_REACH, FAULT, "the target starts its nodes in its own way")
     if clocks.problem is not None:
-        return clocks.problem
+        return Gap(GapCode.OUT_OF_REACH, FAULT, clocks.problem)
     problems = [clocks.why_unreachable(node, *_node(cluster, node)) for node in cluster.nodes]
     return problems[0] if all(problems) else None
+
+
+def why_unchangeable(cluster: BaseCluster) -> str | None:
+    """Return the reason of `unchangeable_clocks`."""
+    gap = unchangeable_clocks(cluster)
+    return gap.reason if gap else None
 
 
 def _node(cluster: BaseCluster, node: str) -> tuple[dict[int, int], tuple[int, ...]]:

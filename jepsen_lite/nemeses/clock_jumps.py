@@ -8,6 +8,7 @@ from random import Random
 from typing import Final
 
 from jepsen_lite.cluster.clock_changes import why_unchangeable
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause, isolation
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
@@ -31,7 +32,7 @@ async def jump_clocks(series: Series) -> None:
 
     The failovers come first, because a system that has noticed a jump may rightly refuse one.
     """
-    if without_evidence(series.journal.closed):  # Another whole turn would only waste time.
+    if unnoticed_jumps(series.journal.closed):  # Another whole turn would only waste time.
         await _disagree(series)
         return
     can_cut = getattr(series.cluster.proxy, "cannot_cut", None) is None
@@ -167,6 +168,18 @@ def _draw(rng: Random, nodes: Collection[str], size: tuple[float, float], sign: 
     least, most = size
     offsets = ((node, sign * least * (most / least) ** rng.random()) for node in sorted(nodes))
     return ClockJump(tuple((node, round(offset, 3)) for node, offset in offsets))
+
+
+def unnoticed_jumps(faults: Sequence[FaultRecord]) -> Gap | None:
+    """Return why clocks were not tested, if they jumped but no server noticed.
+
+    The last jump decides, because the last one of a turn hits every node.
+    """
+    jumps = [record for record in faults if isinstance(record.fault, ClockJump)]
+    if not jumps or any(jump.did_bite for jump in jumps):
+        return None
+    effect = jumps[-1].bit
+    return Gap(GapCode.OUT_OF_REACH, NAME, effect.description or "")
 
 
 def why_unnoticed(faults: Sequence[FaultRecord]) -> str:

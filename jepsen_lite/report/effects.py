@@ -33,7 +33,7 @@ _WHEN_FALSE: Final = {"failover": "no other node took over", "served": "writes s
 
 _PARTS_OF_OTHERS: Final = frozenset({"new_term", "old_term", "after_ms", "meanwhile"})
 _DISKS_AND_CLOCKS: Final = frozenset(
-    {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings"}
+    {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings", "gap"}
 )
 
 _TROUBLES: Final = {

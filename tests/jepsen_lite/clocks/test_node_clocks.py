@@ -133,7 +133,7 @@ def test_readings_by_a_wrapper_or_a_helper_and_looking_at_files_are_no_evidence(
 def test_a_server_whose_wrapper_drops_the_library_is_out_of_reach(clocks):
     wrapper = (*READING_WRAPPER, "env", "-u", "LD_PRELOAD")
     with started(clocks, SERVER.format("time.time()"), wrapper) as process:
-        assert "did not load libfaketime" in why_unread(clocks, process, 60)
+        assert "did not load libfaketime" in why_unread(clocks, process, 60).reason
 
 
 def test_a_launcher_does_not_stand_in_for_a_server_that_runs_elsewhere(clocks):
@@ -142,7 +142,9 @@ def test_a_launcher_does_not_stand_in_for_a_server_that_runs_elsewhere(clocks):
         started(clocks, SERVER.format("time.time()")) as process,
     ):
         process.stdout.readline()
-        assert "its ports open" in why_unread(clocks, process, 60, elsewhere.getsockname()[1])
+        assert (
+            "its ports open" in why_unread(clocks, process, 60, elsewhere.getsockname()[1]).reason
+        )
 
 
 def test_a_go_program_is_out_of_reach_although_it_loads_the_library(clocks, tmp_path):
@@ -155,7 +157,9 @@ def test_a_go_program_is_out_of_reach_although_it_loads_the_library(clocks, tmp_
         process.stdout.readline()
         while not any(Path(f"/proc/{pid}/exe").samefile(program) for pid in family_of(process)):
             os.sched_yield()
-        assert "'sleep' is a Go program" in clocks.why_unreachable("n1", family_of(process), ())
+        assert (
+            "'sleep' is a Go program" in clocks.why_unreachable("n1", family_of(process), ()).reason
+        )
 
 
 def test_the_targets_own_libraries_stay_first(clocks):
