@@ -30,3 +30,13 @@ def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind]) -> dict[st
             reason = "this machine has no usable libfaketime"
             gaps.append(Gap(GapCode.MACHINE_CANNOT, CLOCK_JUMP.name, reason))
     return {gap.subject: gap for gap in gaps}
+
+
+def why_refused(kind: Kind) -> str:
+    """Return in full why this machine cannot inject *kind* and how to change that, or ""."""
+    if kind is CLOCK_JUMP:
+        try:
+            adapted_library()
+        except FaultUnavailable as error:
+            return str(error)
+    return (why_unavailable() or "").removesuffix(".") if kind.needs_disks else ""
