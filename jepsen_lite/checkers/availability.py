@@ -57,6 +57,7 @@ def with_availability(result: Check, operations: Sequence[Operation], share: flo
         " ".join(check.message for check in worst_first),
         {**result.details, "availability": available.to_json()},
         result.findings + available.findings,
+        result.gaps,
     )
 
 

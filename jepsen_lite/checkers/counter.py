@@ -13,6 +13,7 @@ from typing import Final, cast
 
 from jepsen_lite.checkers.evidence import (
     SAMPLE_MAX,
+    as_sentences,
     conclude,
     counted,
     end_of,
@@ -28,6 +29,7 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.checkers.final_reads import check_with_final_reads
 from jepsen_lite.checkers.unknown_adds import account
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
@@ -86,6 +88,7 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
         if found := account(adds.begun, surpluses):
             lines = set(found.instances or found.operations[-1:])
             findings, wrong = [found], [read for read in reads if read.invoked_at in lines]
+    gaps = [] if findings or not finals else _limits(adds, finals[-1], is_exact)
     return conclude(
         "counter",
         findings,
@@ -95,19 +98,18 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
             "reads": len(checked),
             "wrong_count": len(wrong),
             "wrong_reads": [_count(read) for read in wrong[:SAMPLE_MAX]],
-            "incomplete": [] if findings or not finals else _limits(adds, finals[-1], is_exact),
+            "incomplete": as_sentences(gaps),
         },
+        gaps=gaps,
     )
 
 
-def _limits(adds: "_Adds", final: Operation, is_exact: bool) -> list[str]:
-    """Return a sentence on what the adds with an unknown outcome can hide, if anything."""
+def _limits(adds: "_Adds", final: Operation, is_exact: bool) -> list[Gap]:
+    """Return a gap for what the adds with an unknown outcome can hide, if anything."""
     low, high = adds.bounds(final)
-    if not is_exact and low < high:
-        return [f"Adds with an unknown outcome could hide an error of up to {high - low:,}."]
-    if low < high:
-        return ["Adds with an unknown outcome could hide some repeated or lost adds."]
-    return []
+    hidden = "some repeated or lost adds" if is_exact else f"an error of up to {high - low:,}"
+    reason = f"adds with an unknown outcome could hide {hidden}"
+    return [Gap(GapCode.METHOD_LIMIT, "the exact count", reason)] if low < high else []
 
 
 def check_final(history: History) -> Check:

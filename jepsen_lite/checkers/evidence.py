@@ -4,6 +4,7 @@ import json
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Final, NoReturn
 
+from jepsen_lite.gaps import Gap
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation
 from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding, Verdict
@@ -114,15 +115,22 @@ def conclude(
     unknown: str | None,
     passed: str,
     details: Mapping[str, object],
+    gaps: Sequence[Gap] = (),
 ) -> Check:
     """Return the check *name*.
 
     It is false if there are *findings*. Otherwise it is unknown if *unknown* gives a reason, and
-    true with the message *passed* if not.
+    true with the message *passed* if not. Only a true check has the *gaps*.
     """
     if findings:
         message = " ".join(found.message for found in findings)
         return Check(name, Verdict.FALSE, message, details, tuple(findings))
     if unknown is not None:
         return Check(name, Verdict.UNKNOWN, unknown, details)
-    return Check(name, Verdict.TRUE, passed, details)
+    return Check(name, Verdict.TRUE, passed, details, gaps=tuple(gaps))
+
+
+def as_sentences(gaps: Iterable[Gap]) -> list[str]:
+    """Return a sentence for each of *gaps*, for a message or for the detail `incomplete`."""
+    clauses = ("; ".join(filter(None, (gap.reason, gap.remedy))) for gap in gaps)
+    return [f"{clause[0].upper()}{clause[1:]}." for clause in clauses]

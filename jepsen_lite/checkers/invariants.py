@@ -116,4 +116,6 @@ def with_invariants(
     worse, better = sorted((check, own), key=lambda one: -one.valid.gravity)
     message = f"{worse.message} {better.message}"
     details = {**check.details, **own.details}
-    return Check(check.name, worse.valid, message, details, check.findings + own.findings)
+    return Check(
+        check.name, worse.valid, message, details, check.findings + own.findings, check.gaps
+    )

@@ -3,8 +3,10 @@
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final
 
+from jepsen_lite.checkers.evidence import as_sentences
+from jepsen_lite.gaps import in_order
 from jepsen_lite.history import Event, EventType, History, MalformedHistory, Operation
 from jepsen_lite.history.keyed import split_keyed
 from jepsen_lite.support.values import Key, show
@@ -33,16 +35,11 @@ def check_each_key(history: History, check: Callable[[History], Check]) -> Check
         message += f" Key {show(key)}: {first.message}"
     elif unread := sum(one.details.get("reads") == 0 for one in checks.values()):
         message += f" Nothing was checked on {unread:,} of them, which had no reads."
-    if valid is Verdict.TRUE:
-        limits = (
-            limit
-            for one in checks.values()
-            for limit in cast("list[str]", one.details.get("incomplete", []))
-        )
-        message = " ".join((message, *dict.fromkeys(limits)))
+    gaps = in_order(gap for _, result in worst for gap in result.gaps)
+    message = " ".join((message, *as_sentences(gaps)))
     per_key = [{"key": key, **one.to_json()} for key, one in checks.items()]
     findings = [_on_key(key, found) for key, one in worst[:_KEYS_SHOWN] for found in one.findings]
-    return Check(first.name, valid, message, {"per_key": per_key}, tuple(findings))
+    return Check(first.name, valid, message, {"per_key": per_key}, tuple(findings), gaps)
 
 
 def _on_key(key: Key, finding: Finding) -> Finding:
@@ -101,5 +98,5 @@ def _with_key(event: Event, line: int) -> Event:
 def _of_operations(history: History, operations: list[Operation]) -> History:
     events = {one.invoked_at: one.invoke for one in operations}
     events |= {one.completed_at or 0: one.completion for one in operations if one.completion}
-    in_order = tuple(events[line] for line in sorted(events))
-    return replace(history, events=in_order, operations=tuple(operations))
+    ordered = tuple(events[line] for line in sorted(events))
+    return replace(history, events=ordered, operations=tuple(operations))

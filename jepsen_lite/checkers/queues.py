@@ -17,6 +17,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
 from jepsen_lite.checkers.evidence import (
+    as_sentences,
     conclude,
     counted,
     end_of,
@@ -33,6 +34,7 @@ from jepsen_lite.checkers.evidence import (
     sample,
     value_of,
 )
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
 from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
@@ -71,24 +73,24 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     unknown = None if queue.deliveries else _NOTHING_DELIVERED
     passed = f"{queue.summary()}, and none was lost or duplicated." if once else queue.none_lost()
     details = queue.details(lost)
+    gaps = []
     remaining = len(queue.undelivered())
     values = counted(remaining, "acknowledged value was", "acknowledged values were")
     if remaining > len(indefinite) or (remaining and unbounded):
         unknown = f"{values} never dequeued, but the queue was not completely drained."
     elif remaining:
-        doubt = (
-            f"{values} either lost or taken by a dequeue with an unknown outcome. A client with "
-            "receive() and acknowledge() in place of dequeue() would show which."
-        )
+        reason = f"{values} either lost or taken by a dequeue with an unknown outcome"
+        remedy = "give the client receive() and acknowledge() in place of dequeue() to see which"
+        gaps = [Gap(GapCode.METHOD_LIMIT, "the delivery of every value", reason, remedy)]
         if once:
-            details["incomplete"] = [doubt]
+            details["incomplete"] = as_sentences(gaps)
             passed = (
                 f"{queue.summary()}, and none was duplicated. Dequeues with an unknown outcome may "
                 f"have taken {counted(remaining, 'more value')}."
             )
         else:
-            unknown = doubt
-    return conclude(name, findings, unknown=unknown, passed=passed, details=details)
+            [unknown] = as_sentences(gaps)
+    return conclude(name, findings, unknown=unknown, passed=passed, details=details, gaps=gaps)
 
 
 def check_total(history: History) -> Check:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.run.readiness import Readiness
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload import Recorder
@@ -32,6 +33,7 @@ class Aftermath:
     unread: dict[str, str] = field(default_factory=dict)
     stuck: str = ""
     responders: tuple[str, ...] = ()
+    gaps: list[Gap] = field(default_factory=list)
     untested: list[str] = field(default_factory=list)
 
     async def await_writers(self, activity: Activity, writers: int, requests: int) -> str:
@@ -75,6 +77,8 @@ class Aftermath:
             self.stuck = await load.confirm_progress(recorder, within)
         self.responders = (await cluster.proxy.report()).responders_since(before)
         if standbys:
+            subject = f"the final state of {', '.join(standbys)}"
+            self.gaps.append(Gap(GapCode.NOT_APPLICABLE, subject, "requests were refused"))
             self.untested.append(
                 f"The final state of {', '.join(standbys)} was not read: requests were refused."
             )

@@ -11,12 +11,12 @@ import signal
 import sys
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import History, MalformedHistory, read_history
+from jepsen_lite.models import KV
 from jepsen_lite.plan import read_settings
 from jepsen_lite.verdict import CannotCheck, Verdict
 from jepsen_lite.verdicts.convergence import NEVER_LEGAL
@@ -45,16 +45,23 @@ def is_certain(history: History, model: str, options: Mapping[str, object]) -> b
     return check.valid is Verdict.FALSE
 
 
+def has_certain_violation(folder: Path) -> bool:
+    """Return whether the history that the run in *folder* has recorded so far proves a bug."""
+    settings = read_settings(folder)
+    model, options = settings.get("model", KV.name), settings.get("model_options", {})
+    try:
+        return is_certain(read_history(folder / HISTORY, model_named(model)), model, options)
+    except (CannotCheck, MalformedHistory):  # The final check reports these.
+        return False
+
+
 def main(folder: Path) -> int:
     """Check the run in *folder* until a violation is certain, or the standard input is closed."""
-    settings = read_settings(folder)
-    model, options = settings["model"], settings.get("model_options", {})
     while True:
         signal.setitimer(signal.ITIMER_PROF, CPU_SECONDS_MAX)
         begin = time.process_time()
-        with suppress(CannotCheck, MalformedHistory):  # The final check reports these.
-            if is_certain(read_history(folder / HISTORY, model_named(model)), model, options):
-                return VIOLATION
+        if has_certain_violation(folder):
+            return VIOLATION
         pause = max(PAUSE_SECONDS, PAUSE_FACTOR * (time.process_time() - begin))
         if select.select([sys.stdin], [], [], pause)[0]:
             return 0

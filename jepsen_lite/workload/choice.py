@@ -8,6 +8,7 @@ from jepsen_lite.checkers.registry import bind, checker_named
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan, RunPlan, is_setting
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.loading import class_named
 from jepsen_lite.verdict import CannotCheck
 from jepsen_lite.workload.catalogue import WORKLOADS, Workload
@@ -30,11 +31,11 @@ def workloads_for(
     therefore left out if *besides*, one of the target's own or an earlier one has its methods.
     """
     own = target.extra_workloads()
-    covered = [] if besides is None else [set(besides.methods_for(offered))]
+    covered = [] if besides is None else [set(added(besides).methods_for(offered))]
     names = []
     for name in {**own, **WORKLOADS}:
         kind = checked(workload_named(name, target))
-        methods = set(kind.methods_for(offered))
+        methods = set(added(kind).methods_for(offered))
         is_new = kind is not besides if name in own else methods not in covered
         if is_new and methods.issubset(offered):
             covered.append(methods)

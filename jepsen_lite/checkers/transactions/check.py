@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Final
 
+from jepsen_lite.checkers.evidence import as_sentences
 from jepsen_lite.checkers.transactions.cases import search_versions
 from jepsen_lite.checkers.transactions.cycles import Cycle, find_cycles
 from jepsen_lite.checkers.transactions.durability import Durability
@@ -26,6 +27,7 @@ from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
 from jepsen_lite.checkers.transactions.transaction import parse_transactions
 from jepsen_lite.checkers.transactions.version_order import Outcome
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History
 from jepsen_lite.verdict import CannotCheck, Check, Finding, Verdict
 
@@ -100,10 +102,12 @@ def _check(
                     searches.setdefault(found, []).append(level)
     limits = list(limits_of(evidence, levels))
     if Outcome.PARTIAL in searches:
-        limits.append(
-            "Not every order of the writes could be searched, so a violation of "
-            f"{_join(searches[Outcome.PARTIAL])} may remain; list-append needs no such search."
+        reason = (
+            "not every order of the writes could be searched, so a violation of "
+            f"{_join(searches[Outcome.PARTIAL])} may remain"
         )
+        remedy = "use list-append, which needs no such search"
+        limits.append(Gap(GapCode.METHOD_LIMIT, "other orders of the writes", reason, remedy))
 
     # The worst anomaly is the one that rules out the most levels.
     kinds = sorted(examples, key=lambda kind: (-len(ruled_out_by([kind])), _KINDS.index(kind)))
@@ -141,7 +145,9 @@ def _check(
         limits += durability.limits()
         message = f"This history of {len(committed):,} committed transactions satisfies {wanted}."
         if limits:
-            message = " ".join((f"{message[:-1]}, as far as the checker can see.", *limits))
+            message = " ".join(
+                (f"{message[:-1]}, as far as the checker can see.", *as_sentences(limits))
+            )
         if kinds:
             message += f" {has}"
     details = {
@@ -153,10 +159,11 @@ def _check(
         "ruled_out": ruled_out,
         "allowed": [examples[kind].to_json() for kind in kinds if kind not in forbidden],
         "unfinished": unfinished,
-        "incomplete": limits,
+        "incomplete": as_sentences(limits),
     }
     name = "list-append" if isinstance(evidence, Lists) else "rw-register"
-    return _with_loss(Check(name, verdict, message, details, findings), loss)
+    gaps = tuple(limits) if verdict is Verdict.TRUE else ()
+    return _with_loss(Check(name, verdict, message, details, findings, gaps), loss)
 
 
 def _with_loss(isolation: Check, loss: Finding | None) -> Check:

@@ -17,11 +17,17 @@ from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
 from jepsen_lite.checkers.transactions.transaction import Transaction
 from jepsen_lite.errors import Refused
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
 from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Finding
 
-_NO_WRITE_SEEN: Final = "No read returned a write of another transaction."
+_NO_WRITE_SEEN: Final = Gap(
+    GapCode.PARTLY_CHECKED,
+    "lost writes",
+    "no read returned a write of another transaction",
+    "end the history by reading every key",
+)
 
 
 class _Access(NamedTuple):
@@ -108,21 +114,28 @@ class Durability:
         if self._undecided:
             missing = f"{_writes_were(self._undecided)} missing from the final reads"
             return f"{missing}, but not every node could be read."
-        return _NO_WRITE_SEEN if self._finals and not self._saw_a_write else None
+        if self._finals and not self._saw_a_write:
+            return f"{_NO_WRITE_SEEN.reason.capitalize()}."
+        return None
 
-    def limits(self) -> Iterator[str]:
-        """Yield a sentence for each sign of a loss that a weak level allows."""
+    def limits(self) -> Iterator[Gap]:
+        """Yield a gap for each sign of a loss that a weak level allows."""
         if not self._saw_a_write and not self._finals:
             yield _NO_WRITE_SEEN
         if self._lagging:
-            yield (
+            yield Gap(
+                GapCode.PARTLY_CHECKED,
+                "the convergence of the replicas",
                 f"{_writes_were(self._lagging)} still missing at some nodes at the end, which "
-                "this level allows."
+                "this level allows",
+                "raise the target's recovery_seconds",
             )
         if self._reordered:
-            yield (
+            yield Gap(
+                GapCode.METHOD_LIMIT,
+                "the loss of overwritten values",
                 f"{_writes_were(self._reordered)} either lost or replaced by an earlier write, "
-                "which this level allows."
+                "which this level allows",
             )
 
 
