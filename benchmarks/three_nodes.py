@@ -121,7 +121,7 @@ class Trio:
 
     def _timed(self, kind: str, old: Server, event: Event) -> tuple[Server, tuple[Effect, ...]]:
         begin = thread_time_ns()
-        new, effects = step(old, event)
+        new, effects = step(old, event, protocol=2)
         check_step_fast(old, event, new, effects)
         self.nanoseconds[kind] += thread_time_ns() - begin
         self.events[kind] += 1

@@ -162,9 +162,9 @@ class Recorder:
         return server, effects
 
     def step(
-        self, server: Server, event: Event, *, now: float | None = None
+        self, server: Server, event: Event, *, now: float | None = None, protocol: int = 1
     ) -> tuple[Server, tuple[Effect, ...]]:
-        """Record *event* and call `huffleraft.core.step`.
+        """Record *event* and call `huffleraft.core.step` with *protocol*.
 
         If you implement timers as deadlines, pass *now*. It must be the clock reading that you use
         to test the existing deadlines and to compute new ones. The check can then measure your
@@ -172,10 +172,10 @@ class Recorder:
         """
         if not self._stepping.acquire(blocking=False):
             self._append(records.Stepped(event, _float(now), Origin.OVERLAPPING))
-            return core.step(server, event)
+            return core.step(server, event, protocol=protocol)
         try:
             self._record_step(server, event, now, Origin.HOST)
-            new, effects = core.step(server, event)
+            new, effects = core.step(server, event, protocol=protocol)
             self._server = new
             return new, effects
         finally:

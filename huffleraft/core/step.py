@@ -55,7 +55,7 @@ from huffleraft.core.forwarded_reads import (
 )
 from huffleraft.core.in_force import adopt
 from huffleraft.core.lease import keep_lease, lease_expired
-from huffleraft.core.lost_entries import handle_reminder
+from huffleraft.core.lost_entries import as_reminder, handle_reminder, in_version_1
 from huffleraft.core.membership import configuration_request, leave_joint, must_announce, retire
 from huffleraft.core.messages import (
     AppendEntriesRequest,
@@ -98,13 +98,17 @@ from huffleraft.core.transfer import (
 from huffleraft.core.types import LogIndex, Timer, replace
 
 
-def step(server: Server, event: Event) -> Transition:
+def step(server: Server, event: Event, *, protocol: int = 1) -> Transition:
     """Return the server's state after *event*, and the effects to carry out, in order.
 
     This is a pure function: equal arguments give equal results, and there are no side effects. No
     message from a peer can make it raise an exception. An AssertionError means that the core has a
     bug, or that the embedder broke one of its obligations.
+
+    Pass 2 as *protocol* if your wire format has `Reminder`. With 1, that type is never sent. The
+    messages of both versions are always accepted.
     """
+    assert protocol in (1, 2), "protocol must be 1 or 2"
     new, effects = _handle(server, event)
     if new is server and not effects and isinstance(event, Received):
         return server, ()  # nothing changed, so the end of the step has no new work to do
@@ -117,6 +121,8 @@ def step(server: Server, event: Event) -> Transition:
     else:
         new, more = _finish_follower_step(server, new, event)
     outgoing = stamp(new, _with_configuration_change(server, new, (*effects, *more)))
+    if protocol == 1:
+        outgoing = tuple(map(in_version_1, outgoing))
     return new, ((persist, *outgoing) if persist else outgoing)
 
 
@@ -228,6 +234,8 @@ def _dispatch(server: Server, message: Message) -> Transition:
             return (server, ()) if stale else handle_request_vote_response(server, message)
         case InstallSnapshotResponse():
             return (server, ()) if stale else handle_install_snapshot_response(server, message)
+        case ReadIndexResponse(number=0):
+            return _dispatch(server, as_reminder(message))
         case ReadIndexResponse():
             return (server, ()) if stale else handle_read_index_response(server, message)
         case Reminder():

@@ -344,7 +344,7 @@ class Driver:
     def _step(self, event: Event) -> None:
         old = self.server
         try:
-            new, effects = core.step(old, event)
+            new, effects = core.step(old, event, protocol=2)
             check_step_fast(old, event, new, effects)
             if self._observer is not None:
                 self._observer.stepped(old, event, new, effects, self._now)

@@ -274,10 +274,10 @@ def recover(recorder, disk):
 def test_a_step_within_a_step_is_named(tmp_path, monkeypatch):
     event, step = core.TimerExpired(core.Timer.STICKINESS), core.step
 
-    def interrupted(server, event):
+    def interrupted(server, event, **options):
         monkeypatch.undo()
         recorder.step(server, event)
-        return step(server, event)
+        return step(server, event, **options)
 
     with Recorder(tmp_path, "a") as recorder:
         server, _ = recover(recorder, DiskImage.new("a"))

@@ -7,9 +7,17 @@ import pytest
 
 from huffleraft import core
 from huffleraft.codec import messages as codec
+from huffleraft.conformance import Recorder
 from huffleraft.core import EntryId, HaltCause
 from huffleraft.core.invariants import check_step
-from huffleraft.driver import DiskImage, Driver, decode_message, encode_message
+from huffleraft.driver import (
+    DiskImage,
+    Driver,
+    decode_message,
+    encode_message,
+    from_version_1,
+    to_version_1,
+)
 from tests.core.building import refused
 from tests.core.test_lost_entries import acknowledged
 
@@ -46,9 +54,19 @@ def test_a_driver_yields_the_new_type_only_to_a_host_that_asks_for_it(options, m
     assert [one.message for one in driver.outgoing() if isinstance(one, core.Send)] == [message]
 
 
+@pytest.mark.parametrize("options, message", [({}, OLD), ({"protocol": 2}, NEW)])
+def test_a_recorder_passes_the_protocol_to_step(tmp_path, options, message):
+    with Recorder(tmp_path, "n1") as recorder:
+        empty("n1", observer=recorder)
+        _, (send,) = recorder.step(acknowledged(3), DENIAL, **options)
+    assert send.message == message
+
+
 def test_an_unknown_protocol_is_refused():
     with pytest.raises(ValueError, match="must be 1 or 2"):
         empty("n1", protocol=3)
+    with pytest.raises(AssertionError, match="must be 1 or 2"):
+        core.step(acknowledged(3), DENIAL, protocol=3)
 
 
 @pytest.mark.parametrize("protocol", [1, 2])
@@ -71,8 +89,9 @@ def test_the_cause_of_a_halt_does_not_depend_on_its_words(protocol, event, cause
 
 
 @pytest.mark.parametrize("entry", [EntryId(3, 4), EntryId(3, 3)])
-def test_a_reminder_of_another_entry_violates_an_invariant(entry):
+@pytest.mark.parametrize("form", [to_version_1, from_version_1])
+def test_a_reminder_of_another_entry_violates_an_invariant(entry, form):
     new, (send,) = core.step(old := acknowledged(3), DENIAL)
-    false = replace(send, message=replace(NEW, acknowledged=entry))
+    false = replace(send, message=form(replace(NEW, acknowledged=entry)))
     with pytest.raises(AssertionError, match="ReminderIsTrue"):
         check_step(old, DENIAL, new, (false,))

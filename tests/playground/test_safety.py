@@ -48,8 +48,8 @@ def broken_step(monkeypatch):
     """Replace the result of each step that handles a client's write."""
 
     def install(change):
-        def changed(server, event):
-            result = step(server, event)
+        def changed(server, event, **options):
+            result = step(server, event, **options)
             return change(*result) if isinstance(event, ClientRequested) else result
 
         monkeypatch.setattr(cluster, "step", changed)

@@ -1,8 +1,7 @@
 """Records the signatures of the public API, and finds changes that would break a caller.
 
 `python -m tests.public_api.signatures` adds new names and arguments to `signatures.json`. It
-refuses to record an incompatible change. To make one on purpose, delete the line from that file,
-and describe the change in the changelog.
+refuses to record an incompatible change.
 
 The record has names, arguments, simple defaults and constants, base classes, fields, enum values
 and the members of unions. It lacks annotations, and attributes that only `__init__` creates.
@@ -35,6 +34,15 @@ _NEVER_CONSTRUCTED = {
     *("SyncLock", "SyncRaftMachine", "SyncRaftStore"),
 }
 """Classes of huffleraft whose instances only the library creates."""
+
+OPT_IN = {
+    "huffleraft.core.Event | StopRequested": "the host delivers it",
+    "huffleraft.core.Message | Reminder": "the host passes protocol=2",
+}
+"""The members that a released union or enum has gained, and the only way for a program to get each.
+
+A program may handle every member that it knows, and fail on any other.
+"""
 
 Description: TypeAlias = dict[str, str]
 """Maps each part of a public object to its signature or value. The object itself is the part ""."""
@@ -162,6 +170,10 @@ def incompatibilities(old: dict[str, Description], new: dict[str, Description]) 
                 yield f"{where} is gone"
             elif now != was and not _accepts_old_calls(was, now):
                 yield f"{where} was `{was}`, and is `{now}`"
+        if parts[""] in {"type", "enum"}:
+            for part in new[name]:
+                if part not in parts and f"{name} {part}" not in OPT_IN:
+                    yield f"{name} {part} is new; make programs ask for it, and list it in OPT_IN"
 
 
 def _accepts_old_calls(was: str, now: str) -> bool:

@@ -50,6 +50,8 @@ def problems(old, new):
         ("def f(*a): ...", "def f(b=1, *a): ..."),
         ("def f(**a): ...", "def f(): ..."),
         ("f = 1", "f = 2"),
+        ("f = int | str", "f = int | str | bytes"),
+        ("class f(Enum):\n A = 1", "class f(Enum):\n A = 1\n B = 2"),
         ("f = int | str | bytes", "f = int | str"),
         ("class f:\n def g(self): ...", "class f: ..."),
         ("class f:\n def __init__(self, a): ...", "class f: ..."),
@@ -69,7 +71,6 @@ def test_an_incompatible_change_is_reported(old, new):
         ("def f(a): ...", "def f(a=1): ..."),
         ("def f(a): ...", "def f(a, b=None, *, c=0): ..."),
         ("def f(*, a): ...", "def f(a): ..."),
-        ("f = int | str", "f = int | str | bytes"),
         ("class f: ...", "class f:\n def g(self): ..."),
     ],
 )

@@ -16,12 +16,14 @@ from huffleraft.core.messages import (
     AppendEntriesResponse,
     InstallSnapshotRequest,
     InstallSnapshotResponse,
+    Message,
     PreVoteResponse,
+    ReadIndexResponse,
     Reminder,
     RequestVoteResponse,
 )
 from huffleraft.core.state import Leader, Server
-from huffleraft.core.types import Vote
+from huffleraft.core.types import EntryId, Vote
 
 _RESPONSES = (
     AppendEntriesResponse,
@@ -143,9 +145,8 @@ def check_append_responses(event: Event, new: Server, effects: tuple[Effect, ...
 def check_reminders(old: Server, effects: tuple[Effect, ...]) -> None:
     """Check that a reminder names the entry that its receiver acknowledged last. §3.8"""
     for effect in effects:
-        if isinstance(effect, Send) and isinstance(effect.message, Reminder):
+        if isinstance(effect, Send) and (entry := _reminded_entry(effect.message)) is not None:
             known = dict(old.role.progress).get(effect.to) if isinstance(old.role, Leader) else None
-            entry = effect.message.acknowledged
             require(
                 known is not None
                 and entry.index == known.match_index
@@ -155,6 +156,13 @@ def check_reminders(old: Server, effects: tuple[Effect, ...]) -> None:
                 effect,
                 known,
             )
+
+
+def _reminded_entry(message: Message) -> EntryId | None:
+    """Return the entry that a reminder of either protocol version names."""
+    if isinstance(message, ReadIndexResponse) and message.number == 0:
+        return EntryId(message.boot, message.read_index)
+    return message.acknowledged if isinstance(message, Reminder) else None
 
 
 def check_stale_responses_ignored(

@@ -180,7 +180,7 @@ class Physics:
 
     def _step(self, node: Node, event: Event) -> After:
         self.taken += 1
-        new, effects = step(node.server, event)
+        new, effects = step(node.server, event, protocol=2)
         if self.check_steps:
             check_step(node.server, event, new, effects)
         if self.observer is not None:
