@@ -62,6 +62,7 @@ from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.choice import checked, model_options_of, workload_named, workloads_for
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
+from jepsen_lite.workload.opening_balances import adopt_opening_balances
 from jepsen_lite.workload.recovery import REQUESTS, await_first_write, count_writers
 
 WARM_UP_SECONDS: Final = 1.0
@@ -217,6 +218,9 @@ class TargetRun(Run[CommandCluster]):
         announce_problem(self.clocks, self.progress)
         if self.kind.setup is not Workload.setup:  # Every replica must have the initial state.
             await asyncio.sleep(self.target.settle_seconds)
+        self.model_options |= await adopt_opening_balances(
+            self._load, self.cluster.with_clients(), self.target.start_seconds
+        )
         await age_disks(self.cluster, self.crash_model)
         self._placed = self._load.place_processes(self.seed)
 
