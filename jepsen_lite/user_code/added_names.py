@@ -5,6 +5,7 @@ counts only if it has the documented form. Otherwise it is left alone, the inher
 and the run warns about it.
 
 To add a name to a base class, give it a row in a table below, and read it only through `added`.
+Start a new private name with two underscores, so that no subclass can collide with it.
 """
 
 from __future__ import annotations

@@ -32,6 +32,11 @@ FIRST_OF_WORKLOADS = """
 again amounts confirm_progress final generator methods model name offered options perform probe
 reader request setup
 """
+UNMANGLED = """
+_acquire _active_keys _append_step _appends_per_key _arguments _elements _enqueues _final_owners
+_holders _indefinite _keys _load_is_over _probes _read_step _rotation _steps_max _surplus _undrained
+_values
+"""
 
 OWN_VALUES = ["text", ["text"], (TimeoutError,), {"n1": "primary"}, itertools.cycle("ab"), -1]
 OWN_MEMBERS = [*OWN_VALUES, lambda _self, _a, _b, _c: 1 / 0, property(lambda _: 1 / 0)]
@@ -54,6 +59,12 @@ def test_every_name_since_the_first_release_has_a_form():
     assert of_target - set(FIRST_OF_TARGET.split()) == set(ADDED_TO_TARGET)
     of_workloads = public_names(Workload(), *(kind() for kind in WORKLOADS.values()))
     assert of_workloads - set(FIRST_OF_WORKLOADS.split()) == set(ADDED_TO_WORKLOADS)
+
+
+def test_a_new_private_name_cannot_collide_with_one_of_a_subclass():
+    things = [Target(), *(kind() for kind in WORKLOADS.values())]
+    private = {name for thing in things for name in dir(thing) if re.match(r"_[a-z]", name)}
+    assert private <= set(UNMANGLED.split())
 
 
 @pytest.mark.long

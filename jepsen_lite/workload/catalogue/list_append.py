@@ -49,9 +49,9 @@ class ListAppend(Workload):
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator whose transactions use up keys only if they are acknowledged."""
-        return Repeat(lambda: self.request(rolls), self._refund)
+        return Repeat(lambda: self.request(rolls), self.__refund)
 
-    def _refund(self, request: Request, outcome: Outcome) -> None:
+    def __refund(self, request: Request, outcome: Outcome) -> None:
         if outcome.type is not EventType.OK:
             for key in _written_keys(request):
                 self._rotation.refund(key)

@@ -28,8 +28,8 @@ class Register(Workload):
     def __init__(self, offered: Collection[str] = ()) -> None:
         super().__init__(offered)
         self._keys: dict[str | None, None] = dict.fromkeys(HOT_KEYS)
-        self._acknowledged: list[str] = list(HOT_KEYS)
-        self._numbers = itertools.count(1)
+        self.__acknowledged: list[str] = list(HOT_KEYS)
+        self.__numbers = itertools.count(1)
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator of reads and writes, and of cas if the client has that method."""
@@ -43,7 +43,7 @@ class Register(Workload):
         """
 
         def choose() -> Request:
-            written = self._acknowledged
+            written = self.__acknowledged
             age = int(len(written) ** rolls.random())  # as often 1 to 10 as 100 to 1,000
             keys = (rolls.choice(HOT_KEYS), written[-1], written[-age])
             return Request("read", rolls.choice(keys))
@@ -56,7 +56,7 @@ class Register(Workload):
             return None  # The subclass chooses its own keys.
 
         def choose() -> Request:
-            number = next(self._numbers)
+            number = next(self.__numbers)
             return Request("write", f"{ONCE}w/{number}", f"w.{number}")
 
         return Repeat(choose)
@@ -77,7 +77,7 @@ class Register(Workload):
             return ok(request.value) if swapped else fail(MISMATCH)
         self._keys[request.key] = None
         await call("write", request.key, request.value)
-        self._acknowledged.append(request.key)
+        self.__acknowledged.append(request.key)
         return ok(request.value)
 
     def probe(self) -> Request:
