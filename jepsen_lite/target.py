@@ -25,7 +25,7 @@ from jepsen_lite.plan import RunPlan
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """A group of nodes that do the same job. See docs/jepsen-lite/roles.md."""
+    """A group of nodes that do the same job. See docs/jepsen-lite/target-reference.md."""
 
     name: str
     nodes: int = 1
@@ -181,7 +181,7 @@ class Target:
     def extra_workloads(self) -> Mapping[str, type[Any]]:
         """Return the workloads that only this system has, by name.
 
-        See docs/jepsen-lite/workloads.md.
+        See docs/jepsen-lite/extending.md.
         """
         return {}
 

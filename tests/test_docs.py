@@ -129,8 +129,8 @@ def test_a_cluster_is_used_as_the_pages_say(reader: Reader) -> None:
 
 
 @pytest.mark.deep
-def test_the_commands_of_the_page_on_networks(reader: Reader) -> None:
-    reader.reads("docs/jepsen-lite/networks.md")
+def test_the_commands_of_the_page_on_gaps(reader: Reader) -> None:
+    reader.reads("docs/jepsen-lite/gaps.md")
 
 
 @pytest.mark.deep
@@ -157,8 +157,8 @@ def test_snapshots_are_kept_in_files_as_the_page_says(reader: Reader) -> None:
 
 
 @pytest.mark.deep
-def test_the_examples_of_the_pages_on_workloads_and_histories_run(reader: Reader) -> None:
-    reader.reads("docs/jepsen-lite/workloads.md", "docs/jepsen-lite/checking-histories.md")
+def test_the_examples_of_the_page_on_invariants_models_and_workloads_run(reader: Reader) -> None:
+    reader.reads("docs/jepsen-lite/extending.md")
 
 
 @pytest.mark.deep
@@ -224,9 +224,9 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embed/replicated-class.md",
         "embed/snapshots.md",
         "store/etcd-api.md",
-        "jepsen-lite/checking-histories.md",
+        "jepsen-lite/extending.md",
         "store/locks.md",
-        "jepsen-lite/networks.md",
+        "jepsen-lite/gaps.md",
         "operate/cluster.md",
         "operate/recovery.md",
         "operate/upgrading.md",
@@ -234,7 +234,6 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embed/memory-cluster.md",
         "store/clients.md",
         "store/watches.md",
-        "jepsen-lite/workloads.md",
     }
 
     assert {
@@ -288,7 +287,7 @@ def kill(running: Running) -> None:
 def test_what_pages_name_is_there() -> None:
     """Every make target, module, link and heading that a page names exists."""
     targets = re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
-    others = [ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", ROOT / "benchmarks" / "README.md"]
+    others = [ROOT / "ARCHITECTURE.md", ROOT / "CHANGELOG.md", *ROOT.glob("benchmarks/**/*.md")]
     for page in [*PAGES, *others, *(DOCS / "decisions").glob("*.md")]:
         text = page.read_text("utf-8")
         for target in re.findall(r"(?:^ *|`)make ([a-z][a-z0-9-]*)", text, re.MULTILINE):
@@ -302,8 +301,8 @@ def test_what_pages_name_is_there() -> None:
 
 
 def test_the_map_links_to_every_page() -> None:
-    """The book and the decisions list their own pages, and `site` holds the site's home page."""
-    maps = [DOCS / "README.md", DOCS / "book" / "README.md", DOCS / "decisions" / "README.md"]
+    """Three folders list their own pages, and `site` holds the site's home page."""
+    maps = [DOCS / folder / "README.md" for folder in ("", "book", "decisions", "jepsen-lite")]
     linked = {
         (page.parent / link).resolve()
         for page in maps

@@ -1,4 +1,4 @@
 """A benchmark of how many bugs jepsen-lite catches.
 
-See docs/jepsen-lite/detection.md.
+See benchmarks/detection/README.md.
 """

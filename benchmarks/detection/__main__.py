@@ -1,6 +1,6 @@
 """Measure how often jepsen-lite catches each bug of six small services.
 
-The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See docs/jepsen-lite/detection.md.
+The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See benchmarks/detection/README.md.
 """
 
 import argparse

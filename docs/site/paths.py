@@ -16,6 +16,7 @@ _RENAMED: Final = {
     "CONTRIBUTING.md": "contributing.md",
     "ARCHITECTURE.md": "architecture.md",
     "benchmarks/README.md": "benchmarks.md",
+    "benchmarks/detection/README.md": "detection-benchmark.md",
     "spec/README.md": "tla.md",
     "tests/tools/README.md": "test-tools.md",
 }

@@ -23,13 +23,10 @@ nav:
       - changelog.md
   - jepsen-lite:
       - Overview: jepsen-lite/index.md
-      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/targets.md, jepsen-lite/thorough.md, jepsen-lite/pytest.md, jepsen-lite/reports.md, jepsen-lite/workloads.md, jepsen-lite/faults.md, jepsen-lite/fault-evidence.md, jepsen-lite/roles.md, jepsen-lite/replay.md, jepsen-lite/power-loss.md, jepsen-lite/crash-test.md, jepsen-lite/crash-model.md, jepsen-lite/clocks.md, jepsen-lite/networks.md, jepsen-lite/maelstrom.md]
-      - Known anomalies: jepsen-lite/known-anomalies.md
-      - Defects found by crash tests: jepsen-lite/crash-defects.md
-      - Campaigns: jepsen-lite/campaigns.md
-      - What a run detects: jepsen-lite/detection.md
-      - Checking histories: [jepsen-lite/isolation-levels.md, jepsen-lite/checking-histories.md]
+      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/crash-test.md, jepsen-lite/targets.md, jepsen-lite/workloads.md, jepsen-lite/choosing-faults.md, jepsen-lite/reports.md, jepsen-lite/gaps.md, jepsen-lite/replay.md, jepsen-lite/pytest.md, jepsen-lite/campaigns.md, jepsen-lite/maelstrom.md]
       - Testing huffleraft: [jepsen-lite/testing-huffleraft.md, jepsen-lite/simulated-runs.md]
+      - Reference: [jepsen-lite/target-reference.md, jepsen-lite/faults.md, jepsen-lite/networks.md, jepsen-lite/clocks.md, jepsen-lite/power-loss.md, jepsen-lite/crash-model.md, jepsen-lite/checking-histories.md, jepsen-lite/models.md, jepsen-lite/isolation-levels.md, jepsen-lite/extending.md]
+      - What it finds: [jepsen-lite/known-anomalies.md, jepsen-lite/crash-defects.md, jepsen-lite/detection.md]
   - Internals:
       - architecture.md
       - learn/reading-the-code.md
@@ -38,6 +35,7 @@ nav:
           [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, verification/progress.md, verification/progress-check.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
       - Decisions: [decisions/index.md, decisions/*]
       - benchmarks.md
+      - detection-benchmark.md
       - contributing.md
   - API: [api/index.md, api/*]
 

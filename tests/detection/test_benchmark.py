@@ -142,6 +142,6 @@ def test_the_target_changes_no_setting():
 
 
 def test_the_page_lists_every_bug():
-    page = (ROOT / "docs" / "jepsen-lite" / "detection.md").read_text("utf-8")
+    page = (ROOT / "benchmarks" / "detection" / "README.md").read_text("utf-8")
 
     assert [case.bug for case in CASES if f"`{case.bug}`" not in page] == []

@@ -3,5 +3,5 @@
 Each of `ledger`, `cache`, `jobs`, `pair` and `ids` is one service. They use only the standard
 library, and do all their I/O through a `Host`, so tests can run them in virtual time. Each bug is a
 comparison with `bug` at the place where the mistake would be made. Without a bug, their safety does
-not depend on any clock or timeout. docs/jepsen-lite/detection.md cites the reports.
+not depend on any clock or timeout. benchmarks/detection/README.md cites the reports.
 """

@@ -348,12 +348,10 @@ def test_a_model_that_cannot_judge_the_file_is_refused_in_one_sentence(
     assert said in told.err
 
 
-def test_the_model_of_the_page_on_histories_is_found_in_the_current_folder(
+def test_the_model_in_the_manual_is_found_in_the_current_folder(
     check: Check, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    page = (
-        Path(__file__).parents[3] / "docs" / "jepsen-lite" / "checking-histories.md"
-    ).read_text()
+    page = (Path(__file__).parents[3] / "docs" / "jepsen-lite" / "extending.md").read_text()
     (tmp_path / "stack.py").write_text(re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0])
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", list(sys.path))
