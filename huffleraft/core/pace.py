@@ -58,7 +58,8 @@ def pace_at_check(server: Server, progress: Progress) -> Pace | None:
     pace = progress.pace
     if pace is None or not progress.recently_active:
         return None
-    # Even a lone append gets only half of the interval, so that every check sees a response.
+    # An append must take at most half of the time between two checks, even if it is the only one
+    # in flight. Otherwise a check could find that the peer has not responded.
     share = pace.since_check // max(server.limits.appends_in_flight, 2)
     had_backlog = progress.match_index < pace.due
     at_least = FIRST_APPEND_BYTES if had_backlog else pace.append_bytes

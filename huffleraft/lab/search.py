@@ -97,7 +97,10 @@ class Search:
     def perform(
         self, run: Run, world: World, storm: Callable[[], None], patience: Patience = PATIENT
     ) -> Result:
-        """Start the servers, call *storm*, and demand progress if *run* has a calm."""
+        """Start the servers, and call *storm*, which takes the steps that include faults.
+
+        If `run.calm` names any servers, they must then make progress without further faults.
+        """
         calm = None
         try:
             for node in world.nodes:

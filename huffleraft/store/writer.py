@@ -207,7 +207,8 @@ class Writer:
         return None
 
     def _watch(self) -> None:
-        # Count intervals instead of reading a clock, so that a paused process blames no job.
+        # Count intervals instead of reading a clock. Otherwise, if the whole process is paused,
+        # the current job would appear to have hung for that long.
         seen, intervals = None, 0
         while not self._exited.wait(_WATCH_EVERY):
             job = self._current

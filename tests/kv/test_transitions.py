@@ -231,7 +231,7 @@ def test_one_session_too_many_ends_the_oldest_used() -> None:
 
 
 @pytest.mark.parametrize("sequence", [2, 1])
-def test_a_run_and_a_repeat_use_the_session(sequence: int) -> None:
+def test_a_new_or_retried_command_marks_its_session_as_recently_used(sequence: int) -> None:
     state = full(result=encode_result(Changed(1, 1)))
     state.apply(Set("k", b"", SessionStamp(1, sequence)))
     state.apply(Register())
@@ -239,7 +239,7 @@ def test_a_run_and_a_repeat_use_the_session(sequence: int) -> None:
     assert state.sessions.get(2) is None
 
 
-def test_a_passed_number_uses_the_session() -> None:
+def test_an_outdated_sequence_number_marks_its_session_as_recently_used() -> None:
     state = full()
     state.sessions.write(1, SessionRow(9, 1, b""))
     state.apply(Set("k", b"", SessionStamp(1, 5)))

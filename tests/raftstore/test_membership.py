@@ -96,7 +96,7 @@ async def test_a_learner_gets_the_log_and_never_votes() -> None:
         await one.set("k", b"nobody waits for it")
 
 
-async def test_a_learner_stays_one_whoever_lets_it_in_until_it_is_promoted() -> None:
+async def test_a_learner_that_joins_again_or_moves_remains_a_learner_until_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
         two = await cluster.open("n2", join=cluster.addresses["n1"], learner=True)
@@ -105,9 +105,7 @@ async def test_a_learner_stays_one_whoever_lets_it_in_until_it_is_promoted() -> 
             joined = await one.join(cluster.addresses["n2"])
             assert (joined.done, joined.member.standing) == (True, "learner")
 
-            await cluster.close(
-                "n2"
-            )  # nor does it forget what it was told, or vote for having moved
+            await cluster.close("n2")
             two = await cluster.open("n2", moved=True)
             await two.joined()
             assert dict(one.server.configuration.addresses)["n2"] == cluster.addresses["n2"]

@@ -65,7 +65,7 @@ async def sender() -> tuple[MemoryStore, SnapshotCopy, bytes]:
     return store, copy, await read_whole(store, copy)
 
 
-async def with_another_past(open_store: Open) -> Store:
+async def with_conflicting_log(open_store: Open) -> Store:
     """A store with rows, sessions and entries of its own."""
     store, _ = await open_store()
     await store.write((Persist(1, entries=commands(2, 9)),))
@@ -91,7 +91,7 @@ async def test_equal_states_are_equal_copies_in_every_store(open_store: Open) ->
 
 
 async def test_a_copy_stays_as_it_was_until_the_next(open_store: Open) -> None:
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     first = await store.copy_rows()
     assert first.index == 5
     data = await read_whole(store, first)
@@ -119,7 +119,7 @@ async def test_an_empty_state_has_a_copy_too(open_store: Open) -> None:
 
 async def test_a_restored_store_is_its_sender_to_the_last_bit(open_store: Open) -> None:
     theirs, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
     await store.write((INSTALL,))
     await store.restore(SNAPSHOT)
@@ -238,7 +238,7 @@ async def test_a_copy_is_discarded_where_the_node_has_taken_the_same_snapshot(
 
 async def test_a_copy_that_was_finished_and_not_installed_is_but_a_part(open_store: Open) -> None:
     theirs, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
     await store.close()
     store, recovered = await open_store()
@@ -259,7 +259,7 @@ async def test_an_install_that_was_not_restored_is_restored_after_the_restart(
     open_store: Open,
 ) -> None:
     theirs, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
     await store.write((INSTALL,))
     await store.close()
@@ -365,8 +365,8 @@ async def test_a_record_and_a_log_that_disagree_are_refused(
         await open_store()
 
 
-async def test_an_install_over_a_log_of_another_past_leaves_nothing_of_it(open_store: Open) -> None:
-    """The log held a higher term at the snapshot's index than what follows the snapshot has."""
+async def test_installing_a_snapshot_discards_a_conflicting_log(open_store: Open) -> None:
+    """The old entries have a higher term than those that follow the snapshot."""
     _, copy, data = await sender()
     store, _ = await open_store()
     await store.write((Persist(1, Vote(5, None), entries=commands(2, 49, term=5)),))
@@ -401,7 +401,7 @@ async def test_a_group_that_appends_and_then_installs_is_one_write(open_store: O
 
 async def test_an_install_is_one_write_and_leaves_nothing_if_it_fails(open_store: Open) -> None:
     _, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     await receive(store, SNAPSHOT, copy, data)
     with pytest.raises(StorageFailed, match="entry 45 does not follow the last log entry, 40"):
         await store.write((replace(INSTALL, entries=commands(45, 1, term=3)),))
@@ -417,7 +417,7 @@ async def test_an_install_is_one_write_and_leaves_nothing_if_it_fails(open_store
 
 async def test_a_full_disk_leaves_nothing_of_what_was_begun(open_store: Open) -> None:
     theirs, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     before = await store.digest()
 
     async def fill(full: bool) -> None:
@@ -454,7 +454,7 @@ async def test_a_full_disk_leaves_nothing_of_what_was_begun(open_store: Open) ->
 @pytest.mark.long
 async def test_a_caller_that_is_cancelled_leaves_the_store_whole(open_store: Open) -> None:
     theirs, copy, data = await sender()
-    store = await with_another_past(open_store)
+    store = await with_conflicting_log(open_store)
     mine = await store.digest()
     for steps in range(12):
         for call in (store.copy_rows, store.finish_staged):

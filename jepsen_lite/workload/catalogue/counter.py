@@ -44,7 +44,11 @@ class Counter(Workload):
         return Request("add", None, amount)
 
     def generator(self, rolls: Random, client: int) -> Generator:
-        """Return a generator of increments, which mostly reads after an unknown outcome."""
+        """Return a generator of increments.
+
+        After an unknown outcome, it sends mostly reads until the node responds again, because each
+        increment with an unknown outcome could hide a lost one.
+        """
         return Cautious(
             super().generator(rolls, client),
             lambda: _READ if rolls.randrange(3) else self.request(rolls),

@@ -75,7 +75,7 @@ def test_there_is_a_trap_for_each_wrong_rule_and_a_wrong_rule_for_each_trap() ->
 
 
 @pytest.mark.parametrize("rule", TRAPS)
-def test_no_trap_catches_the_search(rule: str) -> None:
+def test_the_search_is_correct_on_the_counterexample_to_each_wrong_rule(rule: str) -> None:
     trap = TRAPS[rule]
 
     assert is_linearizable(trap.calls) is trap.possible
@@ -84,7 +84,7 @@ def test_no_trap_catches_the_search(rule: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rule", TRAPS)
-def test_each_trap_catches_the_rule_it_is_for(rule: str) -> None:
+def test_each_wrong_rule_fails_on_its_counterexample(rule: str) -> None:
     trap = TRAPS[rule]
 
     order = wrong_search(rule)(trap.calls)

@@ -76,7 +76,7 @@ def test_a_skippable_fault_is_left_out_with_the_reason(no_disks):
         (type("Alone", (Lenient,), {"faults": ("power-loss",)}), {}, "no FUSE."),
     ],
 )
-def test_any_other_run_is_refused_with_the_faults_that_work(
+def test_the_error_for_an_unavailable_fault_suggests_the_available_ones(
     no_disks, tmp_path, target, arguments, ending
 ):
     with pytest.raises(FaultUnavailable, match=f"{ending}$"):

@@ -150,7 +150,7 @@ async def test_a_node_that_never_says_ready_is_not_left_running(tmp_path: Path) 
 
 
 @pytest.mark.deep
-async def test_the_run_folder_tells_of_every_process_and_every_poll(tmp_path: Path) -> None:
+async def test_the_run_folder_records_every_process_and_every_poll(tmp_path: Path) -> None:
     async with Cluster.start(stand_ins(2), tmp_path) as cluster:
         await cluster.ready(within=PATIENCE)
         await cluster.kill(["n2"])
