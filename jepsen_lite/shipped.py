@@ -1,4 +1,4 @@
-"""The names of the targets that come with jepsen_lite, and of what they add to a run.
+"""The targets and workloads that come with jepsen_lite, and what the targets add to a run.
 
 The general parts of the package reach a shipped target only through these tables, whose values have
 the form `module:name`. Reading a run folder therefore never imports a user's code.
@@ -16,6 +16,33 @@ SHIPPED: Final[Mapping[str, str]] = {
     "maelstrom": "jepsen_lite.targets.maelstrom:Maelstrom",
 }
 """Maps each name that `--target` accepts to its class."""
+
+WORKLOAD_CLASSES: Final[Mapping[str, str]] = {
+    "register": "jepsen_lite.workload.catalogue.register:Register",
+    "set": "jepsen_lite.workload.catalogue.sets:Set",
+    "set-full": "jepsen_lite.workload.catalogue.sets:SetFull",
+    "bank": "jepsen_lite.workload.catalogue.bank:Bank",
+    "counter": "jepsen_lite.workload.catalogue.counter:Counter",
+    "unique-ids": "jepsen_lite.workload.catalogue.unique_ids:UniqueIds",
+    "queue": "jepsen_lite.workload.catalogue.queues:Queue",
+    "lock": "jepsen_lite.workload.catalogue.lock:Lock",
+    "list-append": "jepsen_lite.workload.catalogue.list_append:ListAppend",
+}
+"""Maps each name that `--workload` accepts for any target to its class."""
+
+MAELSTROM_WORKLOAD_CLASSES: Final[Mapping[str, str]] = {
+    "echo": "jepsen_lite.targets.maelstrom.workloads:Echo",
+    "unique-ids": "jepsen_lite.targets.maelstrom.workloads:UniqueIds",
+    "broadcast": "jepsen_lite.targets.maelstrom.workloads:Broadcast",
+    "g-set": "jepsen_lite.targets.maelstrom.workloads:GSet",
+    "g-counter": "jepsen_lite.targets.maelstrom.workloads:GCounter",
+    "pn-counter": "jepsen_lite.targets.maelstrom.workloads:PnCounter",
+    "kafka": "jepsen_lite.targets.maelstrom.kafka:Kafka",
+    "lin-kv": "jepsen_lite.targets.maelstrom.workloads:LinKv",
+    "txn-list-append": "jepsen_lite.targets.maelstrom.workloads:TxnListAppend",
+    "txn-rw-register": "jepsen_lite.targets.maelstrom.workloads:TxnRwRegister",
+}
+"""The same for `--target maelstrom`."""
 
 REPORT_ADDITIONS: Final[Mapping[str, str]] = {
     "huffleraft": "jepsen_lite.targets.huffleraft.report:read_additions",

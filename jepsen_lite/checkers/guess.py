@@ -5,28 +5,9 @@ from typing import Final
 
 from jepsen_lite.history.records import Records
 from jepsen_lite.history.text import open_text
+from jepsen_lite.model_table import CHECKERS
 
 _RECORDS_READ: Final = 200
-
-# The first entry that occurs in the file decides. A step of a transaction has the prefix "txn ".
-_MODELS: Final = {
-    "txn append": ("list-append",),
-    "txn w": ("rw-register",),
-    "txn write": ("multi-register",),
-    "transfer": ("bank",),
-    "acquire": ("mutex", "lock"),
-    "enqueue": ("total-queue", "queue", "unordered-queue"),
-    "generate": ("unique-ids",),
-    "broadcast": ("g-set",),
-    "poll": ("kafka",),
-    "echo": ("echo",),
-    "add": ("set", "set-full", "g-set", "counter", "eventual-counter"),
-    "put": ("kv-append", "kv"),
-    "append": ("kv-append", "kv"),
-    "delete": ("kv",),
-    "cas": ("cas-register", "kv"),
-    "write": ("register", "cas-register", "kv"),
-}
 
 
 def likely_models(path: Path) -> tuple[str, ...]:
@@ -43,7 +24,11 @@ def likely_models(path: Path) -> tuple[str, ...]:
     except (OSError, ValueError):
         return ()
     names = {name for record in records for name in _operations(record)}
-    return next((models for name, models in _MODELS.items() if name in names), ())
+    suggestions = [
+        tuple(checker.name for checker in CHECKERS if name in checker.signs)
+        for name in sorted(names)
+    ]
+    return min(filter(None, suggestions), key=len, default=())  # The most specific sign decides.
 
 
 def _operations(record: object) -> list[str]:

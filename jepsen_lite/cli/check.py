@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.model_table import model_names
 from jepsen_lite.support.values import printable
 
 if TYPE_CHECKING:
@@ -39,8 +40,7 @@ def check(
             "--model",
             "-m",
             metavar="NAME",
-            help="The model to check against, such as register, cas-register, kv, mutex, set, "
-            "bank, counter or list-append, or your own as MODULE:FUNCTION. "
+            help=f"The model to check against: {model_names()} for your own. "
             "A history file needs this or --invariant.",
         ),
     ] = None,
@@ -245,7 +245,7 @@ def _check_file(
     name = ascii(str(path))
     if model is None:
         raise UsageError(
-            f"--model is required to check {name}; choose from {registry.model_names()}"
+            f"--model is required to check {name}; choose from {model_names()}"
             + _suggest_models(path, None)
         )
     if ":" in model:
@@ -323,7 +323,7 @@ def _print_result(history: "History", result: "Check", *, as_json: bool) -> None
         print(json.dumps(result.to_json() | {"operations": counts}))
         return
     counted = f"{ok + failed:,} of {total:,} operations completed: {ok:,} ok and {failed:,} failed."
-    if history.model.name in _ONE_LINE_MODELS:
+    if not history.model.free_form:  # Scripts rely on one line, which starts with the verdict.
         print(*(line for line in _describe(result) if not line.startswith(" ")), "In all,", counted)
     else:
         print(*_describe(result), counted, sep="\n")
@@ -418,5 +418,3 @@ def _explain_missing_files(folder: Path) -> str | None:
 _JEPSEN_FILES = ("history.edn", "history.txt")
 _FINDINGS_SHOWN = 5
 _SEE = "(see docs/jepsen-lite/checking-histories.md for the format)"
-_ONE_LINE_MODELS = ("register", "cas-register", "kv")
-"""Scripts rely on these models to print one line, which starts with the verdict."""

@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
+from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.history import Operation
+from jepsen_lite.model_table import Losses
 from jepsen_lite.report.data import ReportData, is_final, outcome
 from jepsen_lite.report.wording import steps_of
 from jepsen_lite.verdict import Finding
 
 
+def losses_of(data: ReportData) -> Losses:
+    """Return where the model of the run shows which writes were lost."""
+    settings: Mapping[str, Any] = data.settings
+    return resolve_model(settings["model"], settings.get("model_options", {})).losses
+
+
 def missing_writes(data: ReportData, finding: Finding) -> Sequence[Operation]:
     """Return the writes that *finding* is about and that a final read lacks, if they are known."""
-    if data.settings.get("model") == "list-append":
+    if losses_of(data) is Losses.IN_LISTS:
         # A lost append shows up as a cycle or as a fork, which names only a few transactions.
         keys = {str(key) for one in data.proof(finding) for _, key, _ in steps_of(one.invoke.value)}
         lost = _lost_appends(data.history)

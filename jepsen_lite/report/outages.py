@@ -15,9 +15,10 @@ from math import inf
 from typing import Final
 
 from jepsen_lite.history import Operation
+from jepsen_lite.model_table import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.data import ReportData, ended_ns, node_of, off_ns, outcome
-from jepsen_lite.report.missing_writes import missing_writes
+from jepsen_lite.report.missing_writes import losses_of, missing_writes
 from jepsen_lite.report.wording import clip, count, describe_request, duration
 from jepsen_lite.verdict import Finding
 
@@ -56,7 +57,7 @@ def outages_of(data: ReportData, finding: Finding) -> Outages:
         return Outages()
     if writes := missing_writes(data, finding):
         return _after_writes(data, writes)
-    if data.settings.get("model") == "counter" and (drops := tuple(_counter_drops(data))):
+    if losses_of(data) is Losses.IN_COUNTS and (drops := tuple(_counter_drops(data))):
         return Outages(drops)
     return _within_proof(data, finding, proof)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from jepsen_lite.checkers.registry import bind, checker_named
+from jepsen_lite.checkers.transactions.levels import levels_named
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan, RunPlan, is_setting
 from jepsen_lite.target import Target
@@ -62,12 +63,10 @@ def checked(kind: type[Workload]) -> type[Workload]:
 
 def model_options_of(kind: type[Workload], plan: RunPlan, target: Target) -> dict[str, object]:
     """Return the options of the workload's checker, with the isolation level if it takes one."""
-    if kind.model not in {"list-append", "rw-register"}:
+    if not checker_named(kind.model).has_levels:
         if plan.consistency is not None and not plan.thorough:
             raise InvalidPlan(f"the workload {kind.name} has no isolation level to choose")
         return dict(kind.options)
-    from jepsen_lite.checkers.transactions.levels import levels_named  # noqa: PLC0415
-
     if (level := plan.consistency or target.consistency) is None:
         return dict(kind.options)
     try:

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from itertools import count
+from pkgutil import resolve_name
 from random import Random
 from typing import Any, ClassVar, Final
 
 from jepsen_lite.checkers.echo import ERROR_RESPONSE
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import MISMATCH, EventType
+from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES
 from jepsen_lite.targets.maelstrom.base import MaelstromWorkload
 from jepsen_lite.targets.maelstrom.client import DefiniteError, IndefiniteError, Result
-from jepsen_lite.targets.maelstrom.kafka import Kafka
 from jepsen_lite.targets.maelstrom.options import Sizes
 from jepsen_lite.targets.maelstrom.protocol import Code
 from jepsen_lite.workload.catalogue.base import Call, Cautious, Repeat, fail, is_integer, ok
@@ -302,17 +303,5 @@ class TxnRwRegister(TxnListAppend):
 
 
 WORKLOADS: Final[Mapping[str, type[MaelstromWorkload]]] = {
-    kind.name: kind
-    for kind in (
-        Echo,
-        UniqueIds,
-        Broadcast,
-        GSet,
-        GCounter,
-        PnCounter,
-        Kafka,
-        LinKv,
-        TxnListAppend,
-        TxnRwRegister,
-    )
+    name: resolve_name(path) for name, path in MAELSTROM_WORKLOAD_CLASSES.items()
 }

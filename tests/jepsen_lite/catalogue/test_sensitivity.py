@@ -3,12 +3,13 @@
 import json
 from dataclasses import replace
 from itertools import islice
+from pkgutil import resolve_name
 
 import pytest
 
 from jepsen_lite.checkers import check_history
+from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.checkers.sensitivity.score import (
-    PLANTERS,
     damaged,
     in_order,
     measure_sensitivity,
@@ -31,7 +32,7 @@ def correct_history(name, network, seed=0, outages=0):
 
 
 def test_every_workload_has_damage_to_plant():
-    assert {kind.model for kind in KINDS.values()} <= PLANTERS.keys()
+    assert all(resolve_model(kind.model, kind.options).planter for kind in KINDS.values())
 
 
 @pytest.mark.long
@@ -54,7 +55,8 @@ def test_half_a_second_of_a_correct_server_is_enough_unless_the_checker_is_blind
 @pytest.mark.deep
 @pytest.mark.parametrize("name", KINDS)
 def test_damage_that_an_excerpt_shows_is_also_noticed_in_the_whole_history(name):
-    kind, planter = KINDS[name], PLANTERS[KINDS[name].model]
+    kind = KINDS[name]
+    planter = resolve_name(resolve_model(kind.model, kind.options).planter)
     network = RELIABLE if name == "at-least-once" else LOSSY  # Timeouts would make it unknown.
     history = correct_history(name, network, outages=2)
 

@@ -1,0 +1,241 @@
+"""The table of models, which holds all that the rest of the package knows about each one.
+
+Options can change a model's properties, so get its row from `checkers.registry.resolve_model`.
+The table refers to code as `module:name`, so that `--help` can read it without loading a checker.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Final
+
+
+class Losses(Enum):
+    """Where a report can see which writes were lost."""
+
+    IN_FINDINGS = auto()
+    IN_LISTS = auto()
+    """The lists in the final reads lack them."""
+    IN_COUNTS = auto()
+    """Every read is up to date, so a count that is too low shows when they were lost."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Checker:
+    """A model, the *function* that checks it, and its properties."""
+
+    name: str
+    function: str
+    planter: str | None
+    """The class that damages a history to measure a run's sensitivity, if there is one."""
+    lag_explains: tuple[str, ...]
+    """The kinds of finding that a correct system can cause until its replicas have caught up."""
+    signs: tuple[str, ...]
+    """The operations that suggest this model for a file. "txn w" is the step w of a transaction."""
+    operations: tuple[str, ...] = ()
+    """The values of `f` that a free-form history may have. By default, it may have any."""
+    aliases: tuple[str, ...] = ()
+    """The model's names in other tools."""
+    variants: Mapping[str, str] = field(default_factory=dict)
+    """The options that turn this model into another one, each with the name of that model."""
+    no_lag_with: str = ""
+    """The option that requires every read to be up to date."""
+    has_levels: bool = False
+    """Whether the option `consistency` names isolation levels, which may forbid lag."""
+    redelivers: bool = False
+    """Whether a value must come back after a dequeue with an unknown outcome."""
+    losses: Losses = Losses.IN_FINDINGS
+    is_step_function: bool = False
+
+    @property
+    def may_lag(self) -> bool:
+        """Whether a run must give the replicas time before it reports a missing write."""
+        return bool(self.lag_explains)
+
+
+_QUEUE: Final = ("enqueue", "dequeue", "drain", "receive", "acknowledge")
+
+CHECKERS: Final = (
+    Checker(
+        name="register",
+        function="jepsen_lite.checkers.linearizability.registers:check",
+        planter="jepsen_lite.checkers.sensitivity.registers:Registers",
+        lag_explains=(),
+        signs=("write",),
+        aliases=("knossos-register",),
+    ),
+    Checker(
+        name="cas-register",
+        function="jepsen_lite.checkers.linearizability.registers:check",
+        planter="jepsen_lite.checkers.sensitivity.registers:Registers",
+        lag_explains=(),
+        signs=("cas", "write"),
+        aliases=("knossos-cas-register", "linearizable-register", "lin-kv"),
+    ),
+    Checker(
+        name="kv",
+        function="jepsen_lite.checkers.linearizability.registers:check",
+        planter="jepsen_lite.checkers.sensitivity.registers:Registers",
+        lag_explains=(),
+        signs=("put", "append", "delete", "cas", "write"),
+    ),
+    Checker(
+        name="kv-append",
+        function="jepsen_lite.checkers.linearizability.objects:check_kv_append",
+        planter=None,
+        lag_explains=(),
+        signs=("put", "append"),
+    ),
+    Checker(
+        name="multi-register",
+        function="jepsen_lite.checkers.linearizability.objects:check_multi_register",
+        planter=None,
+        lag_explains=(),
+        signs=("txn write",),
+    ),
+    Checker(
+        name="mutex",
+        function="jepsen_lite.checkers.linearizability.objects:check_mutex",
+        planter=None,
+        lag_explains=(),
+        operations=("acquire", "release"),
+        signs=("acquire",),
+        aliases=("knossos-mutex",),
+    ),
+    Checker(
+        name="set",
+        function="jepsen_lite.checkers.sets:check",
+        planter="jepsen_lite.checkers.sensitivity.elements:Sets",
+        lag_explains=("lost", "stale"),
+        operations=("add", "read"),
+        signs=("add",),
+        aliases=("jepsen-set",),
+    ),
+    Checker(
+        name="set-full",
+        function="jepsen_lite.checkers.sets:check_full",
+        planter="jepsen_lite.checkers.sensitivity.elements:Sets",
+        lag_explains=("lost", "stale"),
+        operations=("add", "read"),
+        signs=("add",),
+        aliases=("jepsen-set-full",),
+        no_lag_with="linearizable",
+    ),
+    Checker(
+        name="g-set",
+        function="jepsen_lite.checkers.sets:check_g_set",
+        planter="jepsen_lite.checkers.sensitivity.elements:Sets",
+        lag_explains=("lost", "stale"),
+        operations=("add", "broadcast", "read"),
+        signs=("broadcast", "add"),
+        aliases=("broadcast",),
+    ),
+    Checker(
+        name="bank",
+        function="jepsen_lite.checkers.bank:check",
+        planter="jepsen_lite.checkers.sensitivity.sums:Bank",
+        lag_explains=("wrong-balance",),
+        signs=("transfer",),
+        aliases=("jepsen-bank",),
+    ),
+    Checker(
+        name="counter",
+        function="jepsen_lite.checkers.counter:check",
+        planter="jepsen_lite.checkers.sensitivity.sums:Counter",
+        lag_explains=(),
+        operations=("add", "read"),
+        signs=("add",),
+        aliases=("jepsen-counter",),
+        variants={"final_only": "eventual-counter"},
+        losses=Losses.IN_COUNTS,
+    ),
+    Checker(
+        name="eventual-counter",
+        function="jepsen_lite.checkers.counter:check_final",
+        planter="jepsen_lite.checkers.sensitivity.sums:EventualCounter",
+        lag_explains=("lost", "stale", "wrong-count"),
+        operations=("add", "read"),
+        signs=("add",),
+        aliases=("g-counter", "pn-counter"),
+    ),
+    Checker(
+        name="echo",
+        function="jepsen_lite.checkers.echo:check",
+        planter="jepsen_lite.checkers.sensitivity.responses:Responses",
+        lag_explains=(),
+        operations=("echo",),
+        signs=("echo",),
+    ),
+    Checker(
+        name="unique-ids",
+        function="jepsen_lite.checkers.unique_ids:check",
+        planter="jepsen_lite.checkers.sensitivity.responses:Responses",
+        lag_explains=(),
+        signs=("generate",),
+    ),
+    Checker(
+        name="queue",
+        function="jepsen_lite.checkers.queues:check",
+        planter="jepsen_lite.checkers.sensitivity.queues:Queue",
+        lag_explains=("lost",),
+        operations=_QUEUE,
+        signs=("enqueue",),
+    ),
+    Checker(
+        name="total-queue",
+        function="jepsen_lite.checkers.queues:check_total",
+        planter="jepsen_lite.checkers.sensitivity.queues:AtLeastOnce",
+        lag_explains=("lost",),
+        operations=_QUEUE,
+        signs=("enqueue",),
+        redelivers=True,
+    ),
+    Checker(
+        name="unordered-queue",
+        function="jepsen_lite.checkers.queues:check_unordered",
+        planter="jepsen_lite.checkers.sensitivity.queues:AtMostOnce",
+        lag_explains=(),
+        operations=_QUEUE,
+        signs=("enqueue",),
+    ),
+    Checker(
+        name="kafka",
+        function="jepsen_lite.checkers.kafka.check:check",
+        planter="jepsen_lite.checkers.sensitivity.elements:Logs",
+        lag_explains=("lost", "lost-commit"),
+        operations=("send", "poll", "commit_offsets", "list_committed_offsets", "assign", "crash"),
+        signs=("poll",),
+    ),
+    Checker(
+        name="lock",
+        function="jepsen_lite.checkers.locks:check",
+        planter="jepsen_lite.checkers.sensitivity.responses:Locks",
+        lag_explains=(),
+        operations=("acquire", "release", "probe"),
+        signs=("acquire",),
+    ),
+    Checker(
+        name="list-append",
+        function="jepsen_lite.checkers.transactions.check:check_list_append",
+        planter="jepsen_lite.checkers.sensitivity.transactions:Lists",
+        lag_explains=("lost",),
+        signs=("txn append",),
+        aliases=("elle-list-append", "txn-list-append", "append"),
+        has_levels=True,
+        losses=Losses.IN_LISTS,
+    ),
+    Checker(
+        name="rw-register",
+        function="jepsen_lite.checkers.transactions.check:check_rw_register",
+        planter="jepsen_lite.checkers.sensitivity.transactions:Values",
+        lag_explains=("lost",),
+        signs=("txn w",),
+        aliases=("elle-rw-register", "txn-rw-register", "wr"),
+        has_levels=True,
+    ),
+)
+
+
+def model_names() -> str:
+    """Return what a user can choose from, for messages and help."""
+    return f"{', '.join(checker.name for checker in CHECKERS)}, or MODULE:FUNCTION"
