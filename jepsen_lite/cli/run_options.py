@@ -106,6 +106,10 @@ Values = Annotated[
 KeepGoing = Annotated[
     bool, typer.Option("--keep-going", help="Continue the faults after a violation or a crash.")
 ]
+FailOnGaps = Annotated[
+    bool,
+    typer.Option("--fail-on-gaps", help="Treat a test that passed only in part as inconclusive."),
+]
 Trace = Annotated[
     bool,
     typer.Option("--trace", help="Record traces for `huffleraft spec trace`, under a light load."),

@@ -59,12 +59,6 @@ def unchangeable_clocks(cluster: BaseCluster) -> Gap | None:
     return problems[0] if all(problems) else None
 
 
-def why_unchangeable(cluster: BaseCluster) -> str | None:
-    """Return the reason of `unchangeable_clocks`."""
-    gap = unchangeable_clocks(cluster)
-    return gap.reason if gap else None
-
-
 def _node(cluster: BaseCluster, node: str) -> tuple[dict[int, int], tuple[int, ...]]:
     """Return the parent of each process of *node*, and the node's ports."""
     parents = {one.pid: one.parent for one in cluster.nodes[node].family()}

@@ -48,9 +48,9 @@ second is written after the fault has been undone, and supersedes the first line
 
 Journals from older versions lack `fault` and `leader`.
 
-Suggested reading order: `faults`, `tracks`, `kinds`, `catalogue`, `rounds`, `journal`, `effects`,
-`inject`, `observer`, `series`, `stages`, `requests`, `power_losses`, `policy`, `turns`, `nemesis`,
-`quorum`.
+Suggested reading order: `faults`, `tracks`, `kinds`, `table`, `built_in`, `catalogue`, `obstacles`,
+`rounds`, `journal`, `effects`, `inject`, `observer`, `series`, `stages`, `requests`,
+`power_losses`, `policy`, `turns`, `nemesis`, `quorum`.
 """
 
 from typing import TYPE_CHECKING

@@ -7,12 +7,12 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from random import Random
 from typing import Final
 
-from jepsen_lite.cluster.clock_changes import why_unchangeable
 from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause, isolation
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track, spare
 
@@ -209,6 +209,6 @@ CLOCK_JUMP: Final = Kind(
     aim=lambda _view, _rng: None,
     takes=lambda size: size,
     alone=True,  # it cuts links itself
-    obstacle=why_unchangeable,
+    obstacle=needs_of(NAME),
     series=jump_clocks,
 )

@@ -91,7 +91,7 @@ async def _flip(series: Series) -> None:
         await _while_running(series, node)
 
 
-DISK_FAULTS: Final = (
-    *(disk_kind(one.value, partial(_trouble, trouble=one)) for one in Trouble),
-    disk_kind("bit-flip", _flip),
-)
+DISK_FULL: Final = disk_kind("disk-full", partial(_trouble, trouble=Trouble.FULL))
+FSYNC_ERROR: Final = disk_kind("fsync-error", partial(_trouble, trouble=Trouble.FAILING_SYNC))
+SLOW_DISK: Final = disk_kind("slow-disk", partial(_trouble, trouble=Trouble.SLOW))
+BIT_FLIP: Final = disk_kind("bit-flip", _flip)

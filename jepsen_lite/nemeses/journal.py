@@ -9,6 +9,7 @@ from typing import Final
 import msgspec
 
 from jepsen_lite.disks.values import FlippedBit, Losses
+from jepsen_lite.gaps import Gap
 from jepsen_lite.nemeses.faults import Fault, MemberChange
 from jepsen_lite.proxy.links import Link
 from jepsen_lite.support.jsonl import Lines, read_lines
@@ -48,6 +49,7 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `messages_lost` and `messages_late` count the single messages that the network hit.
     - `kept_down` lists the killed nodes that were not restarted when the fault ended.
     - `interrupted` lists the nodes that were waiting for a held sync when the power went off.
+    - `gap` is the reason why no server was seen to notice a clock jump.
     """
 
     bytes_held: int | None = None
@@ -79,6 +81,7 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     messages_late: int | None = None
     kept_down: tuple[str, ...] | None = None
     interrupted: tuple[str, ...] | None = None
+    gap: Gap | None = None
 
 
 class FaultRecord(msgspec.Struct, frozen=True):

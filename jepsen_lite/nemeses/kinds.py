@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.former_names import former_arguments, former_attribute
+from jepsen_lite.gaps import Gap
 from jepsen_lite.nemeses.custom import Action
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
@@ -104,11 +105,12 @@ class Kind:
       missing, so that the target needs a snapshot.
     - *before* names a kind that must come after this one in every round.
     - *stages* plans a series of faults, which replaces the single fault of *aim*.
-    - *obstacle* returns the reason why the kind cannot be used on a cluster, or None.
+    - *obstacle* returns a `Gap` if the kind cannot be used on a cluster, and otherwise None. A
+      string stands for a gap with that reason and the code `out-of-reach`.
     - *series* injects faults that are timed by what the system does, instead of *aim* or *stages*.
     - *needs_disks*: the nodes must run on the disks of `jepsen_lite.disks`.
     - *alone*: no other fault may be active, whatever the policy.
-    - *optional*: if it has no effect, it is reported as not tested, and the run can still pass.
+    - *optional*: if it has no effect, the run can still pass in part.
     """
 
     name: str
@@ -121,7 +123,7 @@ class Kind:
     outdates: bool = False
     before: str | None = None
     stages: Callable[[View, Random], Sequence[Stage]] | None = None
-    obstacle: Callable[[BaseCluster], str | None] | None = None
+    obstacle: Callable[[BaseCluster], Gap | str | None] | None = None
     series: Callable[[Series], Awaitable[None]] | None = field(default=None, repr=False)
     needs_disks: bool = False
     alone: bool = field(default=False, repr=False)

@@ -20,16 +20,20 @@ from statistics import fmean
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.nemeses.journal import NO_PEER_TRAFFIC, FaultRecord, Journal
-from jepsen_lite.nemeses.kinds import Kind, View, fits
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
+from jepsen_lite.nemeses.kinds import Kind, View
 from jepsen_lite.nemeses.observer import Expectations, Observer
-from jepsen_lite.nemeses.policy import Policy
+from jepsen_lite.nemeses.obstacles import why_unusable
+from jepsen_lite.nemeses.policy import ATTEMPTS, Policy
 from jepsen_lite.nemeses.rounds import FaultQueue, Pace, PlannedFault, fault_rounds
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.stages import run_stages, stages_of
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.nemeses.turns import TargetPolicy
+from jepsen_lite.outcome_text import describe_gap, merged
 from jepsen_lite.proxy import CLIENTS
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.activity import Activity
@@ -49,12 +53,13 @@ SERIES_LENGTH: Final = 2.0
 class NemesisOutcome:
     """The faults that were injected. `unbitten` names the kinds that never had an effect.
 
-    `untested` has a sentence for each reason why some kinds could not be used at all.
+    `gaps` says which kinds could not be used, or not fully. `untested` says so in sentences.
     """
 
     faults: tuple[FaultRecord, ...]
     unbitten: tuple[str, ...]
     untested: tuple[str, ...] = ()
+    gaps: tuple[Gap, ...] = ()
 
     @property
     def leader_changes(self) -> tuple[FaultRecord, ...]:
@@ -69,7 +74,7 @@ class Nemesis:
     `most * time_limit` seconds. The *policy* decides which kinds may overlap, and which are still
     owed after the limit. By default, every kind is tried, however short the limit is.
 
-    A kind that cannot be used on this cluster is reported in the outcome's `untested`. The clients'
+    A kind that cannot be used on this cluster is reported in the outcome's `gaps`. The clients'
     *activity* shows when the system has failed over or recovered, and *expected* says how long that
     may take. `run` raises `ClusterNotReady` if the system does not recover from a fault.
     """
@@ -97,13 +102,10 @@ class Nemesis:
         fails_over = self._observer.expects_failover
         self._policy = policy or TargetPolicy(cluster, journal, kinds, fails_over=fails_over)
         self._size = self._policy.size
-        self._untested = {
-            kind.name: reason
-            for kind in kinds
-            if (reason := kind.obstacle and kind.obstacle(cluster))
-        }
-        usable = [kind for kind in kinds if kind.name not in self._untested]
-        self._kinds = tuple(kind for kind in usable if fits(kind, self._size))
+        self._gaps = {kind.name: why_unusable(kind, cluster, self._size) for kind in kinds}
+        self._kinds = tuple(kind for kind in kinds if not self._gaps[kind.name])
+        self._complete: set[str] = set()
+        """The kinds of which one turn had an effect and no gap. Other turns then do not matter."""
         self._without_effect = {kind.name for kind in self._kinds}
         self._seed = seed
         self._pace = pace
@@ -139,14 +141,17 @@ class Nemesis:
         return self.outcome()
 
     def outcome(self) -> NemesisOutcome:
-        """Return the faults so far, the kinds without an effect, and the kinds not tested."""
-        by_reason: dict[str, list[str]] = {}
-        for name, reason in self._untested.items():
-            by_reason.setdefault(reason, []).append(name)
-        sentences = tuple(_not_tested(names, reason) for reason, names in by_reason.items())
-        sentences += tuple(self._coverage.untested())
-        faults = sorted(self._journal.closed[self._earlier_faults :], key=lambda one: one.begin_ns)
-        return NemesisOutcome(tuple(faults), tuple(sorted(self._without_effect)), sentences)
+        """Return the faults so far, the kinds without an effect, and the gaps."""
+        table = BUILT_IN if self._cluster.names_leader else BUILT_IN.without_leader()
+        gaps = (*table.grouped(filter(None, self._gaps.values())), *self._coverage.gaps())
+        excused = {kind.name for kind in self._kinds if kind.optional and self._gaps[kind.name]}
+        faults = self._journal.closed[self._earlier_faults :]
+        return NemesisOutcome(
+            faults=tuple(sorted(faults, key=lambda fault: fault.begin_ns)),
+            unbitten=tuple(sorted(self._without_effect - excused)),
+            untested=tuple(map(describe_gap, merged(gaps))),
+            gaps=gaps,
+        )
 
     def first_round_seconds(self) -> float:
         """Estimate how long it takes to inject each kind once, if no faults overlap."""
@@ -257,20 +262,30 @@ class Nemesis:
         else:
             await kind.series(series)
             had_effect = any(one.did_bite for one in series.records if one.kind == kind.name)
-            if series.untested:
-                self._untested[kind.name] = series.untested
             if series.expects_health:
                 await asyncio.sleep(planned.calm)
+        if had_effect and not series.gap:
+            self._complete.add(kind.name)
+            self._gaps[kind.name] = None
+        elif series.gap and kind.name not in self._complete:
+            self._gaps[kind.name] = series.gap
         if had_effect and policy.is_satisfied(kind, series.records):
             self._without_effect.discard(kind.name)
             return True
         if kind.optional and kind.name in self._without_effect:
-            self._untested.setdefault(kind.name, NO_TRAFFIC)
-            self._without_effect.remove(kind.name)
-            self._kinds = tuple(one for one in self._kinds if one.name != kind.name)
+            self._note_miss(series)
         if not had_effect and kind.track is Track.NETWORK:
             await self._drop_partitions_if_unused()
         return False
+
+    def _note_miss(self, series: Series) -> None:
+        """Note that an optional kind had no effect. Give it up unless that may be bad luck."""
+        name = series.kind
+        self._gaps[name] = series.gap or Gap(GapCode.OUT_OF_REACH, name, NO_TRAFFIC)
+        was_injected = any(record.kind == name for record in series.records)
+        if not was_injected or self._attempts[name] >= ATTEMPTS:
+            self._without_effect.remove(name)
+            self._kinds = tuple(kind for kind in self._kinds if kind.name != name)
 
     async def _drop_partitions_if_unused(self) -> None:
         """Give up the network faults if the network has never carried traffic between nodes.
@@ -283,11 +298,5 @@ class Nemesis:
                 return
         for kind in self._kinds:
             if kind.track is Track.NETWORK:
-                self._untested[kind.name] = NO_PEER_TRAFFIC
+                self._gaps[kind.name] = Gap(GapCode.NO_PEER_TRAFFIC, kind.name)
         self._kinds = tuple(kind for kind in self._kinds if kind.track is not Track.NETWORK)
-
-
-def _not_tested(names: Sequence[str], reason: str) -> str:
-    if len(names) == 1:
-        return f"The fault {names[0]} was not tested, because {reason}."
-    return f"The faults {', '.join(names[:-1])} and {names[-1]} were not tested, because {reason}."

@@ -8,8 +8,10 @@ from typing import Final
 
 from jepsen_lite.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.cluster.process import LOG_LINES
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
 from jepsen_lite.nemeses.kinds import Kind, kill_several
+from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track, majority, spare
 
@@ -219,7 +221,8 @@ async def _partitioned(series: Series) -> None:
             nodes = [node for node in series.nodes if node not in side]
             await _cut_power(series, nodes, hold=series.rng.choice((True, False)), keep_down=late)
         if not partition.record.did_bite:
-            series.untested = "its partition held back no traffic between nodes"
+            reason = "its partition held back no traffic between nodes"
+            series.gap = Gap(GapCode.OUT_OF_REACH, series.kind, reason)
 
 
 async def _restarting_all(series: Series) -> None:
@@ -261,17 +264,7 @@ async def _interrupt_starts(series: Series, nodes: tuple[str, ...]) -> None:
         start.note(sync, was_reached=bool(series.records[-1].bit.interrupted))
 
 
-def _too_few_to_partition(cluster: BaseCluster) -> str | None:
-    if not spare(len(cluster.nodes)):
-        return "the cluster has fewer than three nodes"
-    return getattr(cluster.proxy, "cannot_cut", None)
-
-
-def disk_kind(
-    name: str,
-    series: Callable[[Series], Awaitable[None]],
-    obstacle: Callable[[BaseCluster], str | None] | None = None,
-) -> Kind:
+def disk_kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
     """Return a kind that runs *series* on nodes with our disks, while no other fault is active."""
 
     def everything(size: int) -> int:
@@ -284,28 +277,23 @@ def disk_kind(
         aim,
         everything,
         series=series,
-        obstacle=obstacle,
+        obstacle=needs_of(name),
         needs_disks=True,
         alone=True,
     )
 
 
-POWER_LOSSES: Final = (
-    disk_kind("power-loss-one", _one),
-    disk_kind("power-loss-majority", _majority),
-    disk_kind("power-loss-all", _all),
-    disk_kind("power-loss-partitioned", _partitioned, _too_few_to_partition),
-    disk_kind(RESTARTING, _restarting_all),
-)
-
-
+ONE_NODE: Final = disk_kind("power-loss-one", _one)
+MAJORITY: Final = disk_kind("power-loss-majority", _majority)
+ALL_NODES: Final = disk_kind("power-loss-all", _all)
+PARTITIONED: Final = disk_kind("power-loss-partitioned", _partitioned)
+WHILE_RESTARTING: Final = disk_kind(RESTARTING, _restarting_all)
 RESTARTING_ONE: Final = disk_kind(f"{RESTARTING}-one", _restarting_one)
 RESTARTING_ALL: Final = disk_kind(f"{RESTARTING}-all", _restarting_all)
-"""`RESTARTING` means this, except under huffleraft's `mixed`, where it means `RESTARTING_ONE`."""
 
 
 def cuts_all_power(kinds: Collection[Kind], size: int) -> bool:
     """Return whether one of *kinds* makes all of *size* nodes lose power at once."""
-    known = (*POWER_LOSSES, RESTARTING_ONE, RESTARTING_ALL)
-    losses = (kind for kind in known if kind in kinds and kind.obstacle is None)
-    return any(size == 1 or kind.series in {_all, _restarting_all} for kind in losses)
+    on_all = (ALL_NODES, WHILE_RESTARTING, RESTARTING_ALL)
+    on_some = (ONE_NODE, MAJORITY, RESTARTING_ONE)
+    return any(kind in on_all or (size == 1 and kind in on_some) for kind in kinds)

@@ -11,11 +11,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.effects import messages_hit
 from jepsen_lite.nemeses.faults import DELAY_SECONDS, Cut, Delay, Disturb, Kill, links_between
-from jepsen_lite.nemeses.inject import DisturbableNetwork
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.proxy.links import CLIENTS, STALL_SECONDS_MAX, Disturbance, Link
@@ -138,7 +138,12 @@ async def _used_links(series: Series, *, notes: bool = True) -> tuple[list[Link]
     used = [one.link for one in report.links if one.bytes_passed]
     clients = [link for link in used if CLIENTS in {link.source, link.target}]
     if notes and not clients:
-        series.untested = "no client used the public ports, so no client's link was hit"
+        series.gap = Gap(
+            GapCode.OUT_OF_REACH,
+            series.kind,
+            "no client used the public ports, so no client's link was hit",
+            "connect the clients to node.public, or leave out the fault",
+        )
     return clients, list(links_between(series.nodes)) if len(used) > len(clients) else []
 
 
@@ -154,42 +159,22 @@ def _is_follower(series: Series, node: str) -> bool:
     return leader is not None and node != leader and roles.get(node) == roles.get(leader)
 
 
-def cannot_cut(cluster: BaseCluster) -> str | None:
-    """Return why the links between the nodes of *cluster* cannot be cut, or None."""
-    if len(cluster.nodes) == 1:
-        return "the cluster has only one node"
-    return getattr(cluster.proxy, "cannot_cut", None)
-
-
-def cannot_disturb(cluster: BaseCluster) -> str | None:
-    """Return why the network of *cluster* cannot stall or reset a connection, or None."""
-    can = isinstance(cluster.proxy, DisturbableNetwork)
-    return None if can else "this network has no connections"
-
-
-def _kind(
-    name: str,
-    series: Callable[[Series], Awaitable[None]],
-    obstacle: Callable[[BaseCluster], str | None] | None = None,
-) -> Kind:
+def _kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
     return Kind(
         name,
         Track.PROCESSES,  # Unlike a partition, it means something even if other traffic leaks.
         aim=lambda _view, _rng: None,
         takes=lambda size: size,
-        obstacle=obstacle,
+        obstacle=needs_of(name),
         series=series,
         alone=True,
         optional=True,
     )
 
 
-CONNECTION_FAULTS: Final = (
-    _kind("lost-response", _lose_responses, cannot_disturb),
-    _kind("late-request", _deliver_late, cannot_disturb),
-)
-REQUEST_FAULTS: Final = (
-    *CONNECTION_FAULTS,
-    _kind("cut-mid-request", _cut_each, cannot_cut),
-    _kind("kill-mid-request", _kill_each),
-)
+LOST_RESPONSE: Final = _kind("lost-response", _lose_responses)
+LATE_REQUEST: Final = _kind("late-request", _deliver_late)
+CUT_MID_REQUEST: Final = _kind("cut-mid-request", _cut_each)
+KILL_MID_REQUEST: Final = _kind("kill-mid-request", _kill_each)
+
+REQUEST_FAULTS: Final = (LOST_RESPONSE, LATE_REQUEST, CUT_MID_REQUEST, KILL_MID_REQUEST)

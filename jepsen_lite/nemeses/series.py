@@ -10,6 +10,7 @@ from random import Random
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.gaps import Gap
 from jepsen_lite.nemeses.custom import CustomFault
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
@@ -49,7 +50,7 @@ class Series:
     expects_health: bool = True
     """False if faults on other tracks may keep the system from serving during this turn."""
     records: list[FaultRecord] = field(default_factory=list)
-    untested: str = ""
+    gap: Gap | None = None
     """Why this turn did not test what its kind is meant to test, although it had an effect."""
     coverage: SyncCoverage = field(kw_only=True)
     _turns: int = 0

@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.observer import WRITES
 from jepsen_lite.support.values import join_names
 from jepsen_lite.workload.activity import Activity
@@ -78,21 +79,22 @@ class SyncCoverage:
         elif watcher:
             watcher.cancel()
 
-    def untested(self) -> Iterator[str]:
-        """Yield a sentence on the syncs that were never interrupted, if any were counted."""
+    def gaps(self) -> Iterator[Gap]:
+        """Yield a gap for the syncs that were never interrupted, if any were counted."""
         start, write = self.start, self.write
         if not (start.total or write.total):
             return
         # A power loss that waits for more syncs than a write has interrupts a later write.
         in_writes = {sync % write.total for sync in write.interrupted} if write.total else ()
-        gaps = [*_gaps("start", start.total, start.interrupted)]
-        gaps += _gaps("write", write.total, in_writes)
+        missed = [*_missed("start", start.total, start.interrupted)]
+        missed += _missed("write", write.total, in_writes)
         what = (
-            f"never interrupted {', or '.join(gaps)}"
-            if gaps
+            f"never interrupted {', or '.join(missed)}"
+            if missed
             else "tried few of the states that each sync can leave, and may have missed rare syncs"
         )
-        yield f"The fault power-loss {what}; jepsen-lite crash-test crashes a program at each sync."
+        remedy = "use jepsen-lite crash-test to crash a program at each sync"
+        yield Gap(GapCode.METHOD_LIMIT, "power-loss", f"it {what}", remedy)
 
     async def _count_start(self, before: Mapping[str, int], since_ns: int) -> None:
         activity, first = self._activity, self._activity.writes
@@ -110,7 +112,7 @@ class SyncCoverage:
         return max(syncs - before.get(node, 0) for node, syncs in (await self._counts()).items())
 
 
-def _gaps(activity: str, total: int | None, interrupted: Collection[int]) -> Iterator[str]:
+def _missed(activity: str, total: int | None, interrupted: Collection[int]) -> Iterator[str]:
     """Yield a phrase for the syncs of *activity* that were not *interrupted*, counting from 1."""
     if total != 0 and not interrupted:
         yield f"any sync of a {activity}"

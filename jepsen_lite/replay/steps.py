@@ -17,8 +17,6 @@ import msgspec
 
 from jepsen_lite.clients import Request
 from jepsen_lite.nemeses import Fault, Kill, MemberChange, read_faults
-from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
-from jepsen_lite.nemeses.disk_faults import DISK_FAULTS
 from jepsen_lite.nemeses.faults import (
     BitFlip,
     ClockJump,
@@ -27,10 +25,11 @@ from jepsen_lite.nemeses.faults import (
     PowerLoss,
     stopped_nodes,
 )
-from jepsen_lite.nemeses.requests import CONNECTION_FAULTS
+from jepsen_lite.nemeses.table import Nodes
 from jepsen_lite.plan import FILE as PLAN
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import show
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.verdicts.run_data import all_operations
 from jepsen_lite.workload.recorder import FINAL
@@ -109,8 +108,8 @@ def recorded_plan(folder: Path) -> Plan:
 
 
 def _simulated_kind(name: str) -> str:
-    only_real = {"disk", *(kind.name for kind in (CLOCK_JUMP, *DISK_FAULTS, *CONNECTION_FAULTS))}
-    return "kill" if name.startswith("power-loss") or name in only_real else name
+    works_on = {row.works_on for row in MIXED.names().get(name, ())}
+    return "kill" if works_on == {Nodes.REAL} else name
 
 
 def recorded_steps(folder: Path) -> Steps:

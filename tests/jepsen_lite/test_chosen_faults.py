@@ -81,9 +81,9 @@ def test_delay_is_another_name_for_slow():
 def test_a_kind_that_is_left_out_of_a_group_is_reported():
     choice = Plan(seed=1, nodes=2, faults=("kill",)).fault_choice()
 
-    assert choice.left_out["kill-leader"] == "that needs more nodes"
-    assert "kill-leader" in " ".join(choice.untested({"kill-one"}))
-    assert "kill-one" not in " ".join(choice.untested({"kill-one"}))
+    reasons = {gap.subject: gap.reason for gap in choice.gaps({"kill-one"})}
+    assert reasons["kill-leader"] == "that needs at least 3 nodes"
+    assert "kill-one" not in reasons
 
 
 def test_a_removal_waits_for_a_partition_only_if_one_can_come():
@@ -112,7 +112,7 @@ def test_the_faults_survive_json_and_are_in_the_repeat_command():
         ("-w mixed --faults flood", "transfer-leader"),
         ("-w mixed --faults kill,loss", "cannot inject the fault loss"),
         ("--faults break-disk", "needs --simulated"),
-        ("-w mixed --faults bridge --nodes 2", "needs more nodes"),
+        ("-w mixed --faults bridge --nodes 2", "needs at least 3 nodes"),
         ("-w bank --faults transfer-leader", "it needs the workload mixed"),
         ("-w bank --simulated", "it needs the workload mixed"),
         ("--trace --option trace=false", "given twice"),

@@ -151,7 +151,7 @@ class Huffleraft(Target):
         except ValueError as error:
             raise InvalidPlan(str(error)) from None
         if plan.crash_model is not None and mixed.config.crash_model is None:
-            reason = choice.left_out["power-loss-all"]
+            reason = choice.why_left_out("power-loss-all")
             raise InvalidPlan(
                 f"--crash-model has no effect: power loss is left out, because {reason}"
             )

@@ -7,11 +7,10 @@ import pytest
 
 from jepsen_lite import Target
 from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
-from jepsen_lite.nemeses.catalogue import select_kinds
 from jepsen_lite.nemeses.faults import Kill, PowerLoss, links_between
 from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.policy import Policy
-from jepsen_lite.targets.huffleraft.nemeses.choice import groups
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.virtual_time import InstantLoop
 
@@ -75,7 +74,7 @@ LATE_RETURN = [1, 1, 5, 2, 5, 2]
 def test_each_step_of_a_fault_stops_the_documented_number_of_nodes(tmp_path, name, general, mixed):
     for kinds, counts in (
         (kinds_named([name], Target()), general),
-        (select_kinds([name], groups()), mixed),
+        ([MIXED[name].kind], mixed),
     ):
         faults = inject(tmp_path, kinds)
 
@@ -84,7 +83,7 @@ def test_each_step_of_a_fault_stops_the_documented_number_of_nodes(tmp_path, nam
 
 
 def test_an_overlapping_power_loss_hits_only_running_nodes_with_and_without_held_syncs(tmp_path):
-    faults = inject(tmp_path, select_kinds(["power-loss-all"], groups()), running=NODES[1:])
+    faults = inject(tmp_path, MIXED.kinds(["power-loss-all"]), running=NODES[1:])
 
     assert {one.nodes for one in faults} == {NODES[1:]}
     assert {one.fault.syncs is None for one in faults} == {True, False}

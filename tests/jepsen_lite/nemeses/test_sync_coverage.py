@@ -72,7 +72,8 @@ def run(folder, faults, *, start, write, pause=0, seed=1, time_limit=1e-9):
             kinds = kinds_named([faults], Target())
             outcome = await Nemesis(service, journal, kinds, pace=Pace.lasting(1), **options).run()
         assert not outcome.faults[-1].bit.kept_down  # A replay would leave the node down.
-        return service.hit, outcome.untested[-1]
+        assert outcome.gaps[-1].code == "method-limit"
+        return service.hit, outcome.gaps[-1].reason
 
     with asyncio.Runner(loop_factory=InstantLoop) as runner:
         return runner.run(main())
@@ -90,10 +91,7 @@ def test_a_sync_that_was_aimed_at_but_not_reached_is_reported(tmp_path):
     hit, sentence = run(tmp_path, "power-loss-restarting", start=3, write=1, pause=5)
 
     assert hit["start"] == {1, 2}
-    assert sentence == (
-        "The fault power-loss never interrupted syncs 3-4 of about 4 in a start; "
-        "jepsen-lite crash-test crashes a program at each sync."
-    )
+    assert sentence == "it never interrupted syncs 3-4 of about 4 in a start"
 
 
 def test_a_long_start_is_sampled_and_later_turns_try_the_rest(tmp_path):

@@ -52,7 +52,7 @@ def test_a_careful_journal_survives_every_kind_of_power_loss(run, model):
     assert len(kinds_with_effect(result)) == 4
     losses = [one.fault for one in read_faults(result.folder / "faults.jsonl")]
     assert {one.syncs for one in losses} >= {None, 0, 1, 2, 3}  # Each step of a write is tried.
-    assert any("power-loss-partitioned was not tested" in one for one in result.untested)
+    assert any("power-loss-partitioned:" in line for line in result.untested)
     assert not list(result.folder.glob("nodes/*/images"))
 
 

@@ -2,127 +2,73 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from jepsen_lite.nemeses.catalogue import (
-    BRIDGE,
-    CHURN,
-    FREEZE,
-    KILL_TOGETHER,
-    LATE_RETURN,
-    LOSS,
-    fault_names,
-    select_kinds,
-)
-from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
-from jepsen_lite.nemeses.kinds import Kind, fits
-from jepsen_lite.nemeses.machine import beyond_the_machine
-from jepsen_lite.nemeses.power_losses import RESTARTING
-from jepsen_lite.nemeses.requests import CONNECTION_FAULTS
-from jepsen_lite.nemeses.tracks import spare
-from jepsen_lite.support.values import join_names
-from jepsen_lite.target import Node, Target
-from jepsen_lite.targets.huffleraft.nemeses.kinds import (
-    BREAK_DISK,
-    DEFAULT_KINDS,
-    DEFAULT_POWER_LOSSES,
-    HALVES,
-    JOIN,
-    KILL_ALL,
-    KILL_MINORITY,
-    PARTITIONED_LOSS,
-    POWER_LOSSES,
-    REMOVE_LEADER,
-    RESTARTING_ONE,
-    SLOW_FOLLOWERS,
-)
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.machine import beyond_the_machine, why_refused
+from jepsen_lite.nemeses.table import ALL, EVERYTHING, Need, Nodes, Row, not_selected
+from jepsen_lite.outcome_text import untested_sentences
+from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS, DEFAULT_POWER_LOSSES
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 
-DEFAULT: Final = ("all",)
-"""The faults of the default run. `all` stands for `DEFAULT_KINDS`, and `BREAK_DISK` if it can."""
-
-EVERYTHING: Final = "everything"
-"""The name for every kind that the run can inject."""
-
-_SYNONYMS: Final = {KILL_TOGETHER.name: KILL_ALL.name, RESTARTING_ONE.name: RESTARTING}
-_NEED_THREE_NODES: Final = (
-    BRIDGE,
-    HALVES,
-    FREEZE,
-    CHURN,
-    LATE_RETURN,
-    PARTITIONED_LOSS,
-    SLOW_FOLLOWERS,
-)
-_NOT_SELECTED: Final = "that was not selected with --faults"
-
-
-class _WithLeader(Target):
-    """A target for which the catalogue includes the kinds that hit the leader."""
-
-    def leader(self, nodes: Sequence[Node]) -> None:
-        """Return None. Only the presence of this method matters."""
+DEFAULT: Final = (ALL,)
+"""The faults of the default run."""
 
 
 @dataclass(frozen=True, slots=True)
 class FaultChoice:
-    """The *kinds* that a run injects, and the reason why each other kind is *left_out*."""
+    """The *kinds* that a run injects, and a gap for each kind that is *left_out*."""
 
     kinds: tuple[Kind, ...]
-    left_out: dict[str, str]
+    left_out: dict[str, Gap]
+
+    def gaps(self, effective: Collection[str], explained: Iterable[Gap] = ()) -> tuple[Gap, ...]:
+        """Return the gaps of a run in which the kinds *effective* had an effect.
+
+        Leave out the kinds that the gaps of the nemesis have already *explained*.
+        """
+        subjects = {gap.subject for gap in explained if gap.code is not GapCode.METHOD_LIMIT}
+        covered = {
+            _meaning(row)
+            for row in MIXED
+            if row.name in effective or subjects & {row.name, *row.groups}
+        }
+        chosen = {_meaning(MIXED[kind.name]) for kind in self.kinds}
+        gaps = {kind.name: Gap(GapCode.NOT_REACHED, kind.name) for kind in self.kinds}
+        for name, gap in self.left_out.items():
+            if name in gaps or not (MIXED[name].is_synonym or name in chosen):
+                gaps[name] = gap
+        return MIXED.grouped(
+            gap for name, gap in gaps.items() if _meaning(MIXED[name]) not in covered
+        )
+
+    def why_left_out(self, name: str) -> str:
+        """Return in full why the kind *name* is left out, as a clause for an error message."""
+        gap = self.left_out[name]
+        if gap.code is GapCode.MACHINE_CANNOT:
+            return f"this machine cannot run that: {why_refused(MIXED[name].kind)}"
+        if gap.code is GapCode.NOT_SELECTED:
+            return "that was not selected with --faults"
+        return gap.reason
 
     def untested(self, effective: Collection[str]) -> tuple[str, ...]:
-        """Return up to three lines on what a run left out, given its *effective* kinds."""
-        tested = {_SYNONYMS.get(name, name) for name in effective}
-        possible = (one.name for one in self.kinds if one.name not in self.left_out)
-        late = [name for name in possible if _SYNONYMS.get(name, name) not in tested]
-        by_reason: dict[str, list[str]] = {}
-        for name, reason in self.left_out.items():
-            if name not in tested and name not in _SYNONYMS:
-                by_reason.setdefault(reason, []).append(name)
-        lines = []
-        if late:
-            lines.append(
-                f"{_listed(late)}, which had no turn or no effect in time. Raise --time-limit."
-            )
-        if unselected := by_reason.pop(_NOT_SELECTED, None):
-            lines.append(f"{_listed(unselected)}. Use --faults {EVERYTHING}.")
-        reasons = (f"{_listed(names)}, because {reason}" for reason, names in by_reason.items())
-        return (*lines, f"{'; '.join(reasons)}.")
-
-
-def _listed(names: Sequence[str]) -> str:
-    """List the kinds *names*, with the name of a group in place of all its kinds."""
-    known = groups()
-    known["power-loss"] = tuple(one for one in POWER_LOSSES if one.name not in _SYNONYMS)
-    for group in ("kill", "pause", "partition", "members", "power-loss", "disk"):
-        if (members := {kind.name for kind in known[group]}) <= set(names):
-            names = list(dict.fromkeys(group if name in members else name for name in names))
-    return join_names(names, "and")
-
-
-def groups() -> dict[str, tuple[Kind, ...]]:
-    """Return the names of the catalogue, with huffleraft's versions of its kinds and new kinds."""
-    own = {kind.name: kind for kind in (*DEFAULT_KINDS, BREAK_DISK, *POWER_LOSSES)}
-    names = {
-        name: tuple(own.get(kind.name, kind) for kind in kinds)
-        for name, kinds in fault_names(_WithLeader()).items()
-    }
-    names["kill"] += (KILL_MINORITY,)
-    names["members"] += (JOIN, REMOVE_LEADER)
-    del names["all"], names["none"]
-    grouped = {kind.name for kinds in names.values() for kind in kinds}
-    names |= {name: (kind,) for name, kind in own.items() if name not in grouped}
-    everything = tuple(one for one in select_kinds(names, names) if one.name not in _SYNONYMS)
-    return names | {"all": (*DEFAULT_KINDS, BREAK_DISK), EVERYTHING: everything, "none": ()}
+        """Return the `gaps` as sentences."""
+        return untested_sentences(self.gaps(effective))
 
 
 def needing_mixed(names: Sequence[str]) -> list[str]:
     """Return those of *names* that huffleraft can inject only under the workload `mixed`."""
-    common = {kind.name for kind in fault_names(_WithLeader())["all"]}
-    own = {kind.name for kind in (*DEFAULT_KINDS, BREAK_DISK)} - common
-    return [name for name in names if name in {*own, EVERYTHING, "members", "replace-member"}]
+    common = BUILT_IN.names()
+    own = {
+        name
+        for name, rows in MIXED.names().items()
+        if name not in common or (rows and all(Need.MEMBER_HOOKS in row.needs for row in rows))
+    }
+    return [name for name in names if name in {*own, EVERYTHING}]
 
 
 def choose_faults(
@@ -133,39 +79,43 @@ def choose_faults(
     If *power_loss* is true, the default faults also include the power losses that are possible.
     Raise `ValueError` for a name that is unknown, or that selects only kinds that cannot be used.
     """
-    known = groups()
-    left_out = {}
-    for kind in select_kinds(known, known):
-        if reason := _obstacle(kind, size, simulated=simulated):
-            left_out[kind.name] = reason
-    adds_power_loss = power_loss and tuple(names) == DEFAULT
-    wanted = (*select_kinds(names, known), *(DEFAULT_POWER_LOSSES if adds_power_loss else ()))
-    if not simulated:
-        left_out |= beyond_the_machine(wanted, select_kinds(known, known))
+    is_default = tuple(names) == DEFAULT
+    added = DEFAULT_POWER_LOSSES if power_loss and is_default else ()
+    left_out = {row.name: gap for row in MIXED if (gap := _misfit(row, size, simulated=simulated))}
+    left_out |= _beyond_the_machine([*names, "power-loss"] if added else names, left_out)
+    chosen = tuple(kind for kind in (*MIXED.kinds(names), *added) if kind.name not in left_out)
+    if is_default:  # Seeds depend on this order. A kind that does not fit is owed.
+        chosen = tuple(dict.fromkeys((*DEFAULT_KINDS, *chosen)))
+    unselected = {row.name: not_selected(row.name) for row in MIXED if row.kind not in chosen}
+    choice = FaultChoice(chosen, unselected | left_out)
     for name in names:
-        kinds = select_kinds([name], known)
+        kinds = MIXED.kinds([name])
         if kinds and all(kind.name in left_out for kind in kinds):
-            raise ValueError(f"cannot inject the fault {name}, because {left_out[kinds[0].name]}")
-    chosen: tuple[Kind, ...]
-    if tuple(names) == DEFAULT:  # Seeds depend on this order. A kind that does not fit is owed.
-        chosen = (*DEFAULT_KINDS, BREAK_DISK) if simulated else DEFAULT_KINDS
-        if adds_power_loss:
-            chosen += tuple(kind for kind in DEFAULT_POWER_LOSSES if kind.name not in left_out)
+            reason = choice.why_left_out(kinds[0].name)
+            raise ValueError(f"cannot inject the fault {name}, because {reason}")
+    return choice
+
+
+def _meaning(row: Row) -> str:
+    """Return the name of the kind that *row* is a synonym of, or else its own."""
+    return row.variant_of if row.variant_of and row.is_synonym else row.name
+
+
+def _misfit(row: Row, size: int, *, simulated: bool) -> Gap | None:
+    """Return a gap if a run with such nodes does not offer what *row* requires."""
+    if Need.PACKET_LOSS in row.needs:
+        needed = f"{'real nodes and ' * simulated}--workload register --network namespaces"
+    elif row.works_on is Nodes.SIMULATED and not simulated:
+        needed = "--simulated"
+    elif row.works_on is Nodes.REAL and simulated:
+        needed = "real nodes, without --simulated"
     else:
-        chosen = tuple(kind for kind in select_kinds(names, known) if kind.name not in left_out)
-    for kind in select_kinds(known, known):
-        if kind not in chosen:
-            left_out.setdefault(kind.name, _NOT_SELECTED)
-    return FaultChoice(chosen, left_out)
+        return row.too_few_nodes(size)
+    return Gap(GapCode.NOT_APPLICABLE, row.name, f"that needs {needed}")
 
 
-def _obstacle(kind: Kind, size: int, *, simulated: bool) -> str | None:
-    if kind is LOSS:
-        return f"that needs {'real nodes and ' * simulated}--workload register --network namespaces"
-    if kind is BREAK_DISK and not simulated:
-        return "that needs --simulated"
-    if (kind.needs_disks or kind in (CLOCK_JUMP, *CONNECTION_FAULTS)) and simulated:
-        return "that needs real nodes, without --simulated"
-    if not fits(kind, size) or (kind in _NEED_THREE_NODES and not spare(size)):
-        return "that needs more nodes"
-    return None
+def _beyond_the_machine(names: Sequence[str], misfits: Collection[str]) -> dict[str, Gap]:
+    """Return the machine's gaps for the kinds that *names* select, and for their synonyms."""
+    meanings = {_meaning(MIXED[kind.name]) for kind in MIXED.kinds(names)}
+    wanted = [row.kind for row in MIXED if _meaning(row) in meanings and row.name not in misfits]
+    return beyond_the_machine(wanted, wanted)

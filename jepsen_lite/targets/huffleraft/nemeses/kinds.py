@@ -8,6 +8,7 @@ from random import Random
 from typing import Final
 
 from jepsen_lite.nemeses import catalogue, power_losses
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import (
     BreakDisk,
     Cut,
@@ -202,8 +203,7 @@ It lacks the timed series, because they need the activity of clients.
 
 def _overlapping(name: str, takes: Callable[[int], int] = lambda size: size) -> Kind:
     """Return the catalogue's power loss *name*, but let it overlap with other faults."""
-    (kind,) = catalogue.select_kinds([name], catalogue.optional_faults())
-    return replace(kind, takes=takes, alone=False)
+    return replace(BUILT_IN[name].kind, takes=takes, alone=False)
 
 
 PARTITIONED_LOSS: Final = _overlapping("power-loss-partitioned")

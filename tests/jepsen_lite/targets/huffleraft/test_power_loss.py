@@ -12,8 +12,8 @@ from jepsen_lite.nemeses import Kill, machine, read_faults
 from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps
 from jepsen_lite.support.jsonl import Lines
-from jepsen_lite.targets.huffleraft.nemeses import choice
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
 from jepsen_lite.verdict import Verdict
 from jepsen_lite.verdicts import check_run
@@ -21,7 +21,7 @@ from tests.jepsen_lite.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
 
 REASON = "/dev/fuse is missing; load the module fuse."
-POWER_LOSSES = choice.groups()["power-loss"]
+POWER_LOSSES = MIXED.kinds(["power-loss"])
 ONE = POWER_LOSSES[0]
 
 
@@ -82,9 +82,9 @@ def test_without_disks_the_default_run_reports_why_it_has_no_power_loss(without_
     chosen = plan.fault_choice()
 
     assert (chosen.kinds, plan.config.crash_model) == (DEFAULT_KINDS, None)
-    assert any(
-        "power-loss and disk, because" in one and REASON[:-1] in one for one in chosen.untested(())
-    )
+    assert [gap.subject for gap in chosen.gaps(()) if gap.code == "machine-cannot"] == [
+        "power-loss"
+    ]
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,6 @@ from jepsen_lite.nemeses import FaultEffect, fault_names, machine, read_faults
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.kinds import View
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps, replay
-from jepsen_lite.report.untested import as_lines
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
@@ -55,9 +54,10 @@ def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machin
         "lost-response",
         "late-request",
     }
+    expected = {name, "kill-all-late-return"} if name == "kill-all" else {name}
 
-    assert names_of(plan) == {name}
-    assert (names_of(recorded_plan(tmp_path)) == {name}) != needs_real_nodes
+    assert names_of(plan) == expected
+    assert (names_of(recorded_plan(tmp_path)) == expected) != needs_real_nodes
 
 
 def test_default_runs_and_campaigns_have_the_timed_series():
@@ -69,19 +69,11 @@ def test_the_advised_option_adds_all_that_was_not_selected(capable_machine, simu
     default = Plan(seed=1, simulated=simulated, power_loss=not simulated)
     full = Plan(seed=1, simulated=simulated, faults=["everything"])
 
-    advice, impossible = default.fault_choice().untested(names_of(default))
+    gaps = default.fault_choice().gaps(names_of(default))
+    impossible = {gap for gap in gaps if gap.code == "not-applicable"}
 
-    assert advice.endswith("Use --faults everything.")
-    assert full.fault_choice().untested(names_of(full)) == (impossible,)
-    assert len(default.fault_choice().untested(())) == 3
-
-
-@pytest.mark.parametrize("count", range(7))
-def test_any_number_of_omissions_fits_into_three_lines(count):
-    sentences = [f"Sentence {number}." for number in range(count)]
-
-    assert len(as_lines(sentences)) == min(count, 3)
-    assert " ".join(as_lines(sentences)) == " ".join(sentences)
+    assert {gap.remedy for gap in set(gaps) - impossible} == {"use --faults everything"}
+    assert set(full.fault_choice().gaps(names_of(full))) == impossible
 
 
 @pytest.mark.parametrize("code", [0, 1, 11, 20, 24, -11])
@@ -128,7 +120,6 @@ def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_pat
     faults = read_faults(result.folder / "faults.jsonl")
 
     assert "All 12 checks passed" in result.output
-    assert result.output.count("\nnot tested: ") <= 3
     assert {one.kind for one in faults if one.did_bite} > SERIES
     overlaps = [{a.kind, b.kind} for a, b in combinations(faults, 2) if a.is_on(b.begin_ns)]
     assert all(one in ({"freeze"}, {"churn", "slow"}) for one in overlaps if one & SERIES)

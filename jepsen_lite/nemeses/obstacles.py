@@ -1,0 +1,64 @@
+"""Find out why a kind of fault cannot be used on a running cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import assert_never
+
+from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.cluster.clock_changes import unchangeable_clocks
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.inject import DisturbableNetwork, LossyNetwork
+from jepsen_lite.nemeses.kinds import Kind, fits
+from jepsen_lite.nemeses.table import Need
+
+
+def why_unusable(kind: Kind, cluster: BaseCluster, size: int) -> Gap | None:
+    """Return a gap if *kind* cannot be used on *cluster*, which normally has *size* nodes."""
+    obstacle = kind.obstacle(cluster) if kind.obstacle else None
+    if isinstance(obstacle, Gap):
+        return replace(obstacle, subject=kind.name)
+    if obstacle:
+        return Gap(GapCode.OUT_OF_REACH, kind.name, obstacle)
+    if not fits(kind, size):
+        return Gap(GapCode.NOT_APPLICABLE, kind.name, "that needs more nodes")
+    return None
+
+
+def needs_of(name: str) -> Callable[[BaseCluster], Gap | None]:
+    """Return a `Kind.obstacle` that checks what the table requires for the kind *name*."""
+    row = BUILT_IN[name]
+
+    def obstacle(cluster: BaseCluster) -> Gap | None:
+        unmet = filter(None, (_unmet(need, name, cluster) for need in row.needs))
+        return row.too_few_nodes(len(cluster.nodes)) or next(unmet, None)
+
+    return obstacle
+
+
+def _unmet(need: Need, name: str, cluster: BaseCluster) -> Gap | None:
+    def unless(is_met: bool, reason: str, remedy: str = "") -> Gap | None:
+        return None if is_met else Gap(GapCode.NOT_APPLICABLE, name, reason, remedy)
+
+    network = cluster.proxy
+    match need:
+        case Need.CUTS:
+            problem = getattr(network, "cannot_cut", None)
+            return Gap(GapCode.MACHINE_CANNOT, name, problem) if problem else None
+        case Need.CLOCKS:
+            return unchangeable_clocks(cluster)
+        case Need.CONNECTIONS:
+            reason = "this network has no connections"
+            return unless(isinstance(network, DisturbableNetwork), reason)
+        case Need.PACKET_LOSS:
+            reason = "this network cannot drop single messages"
+            return unless(isinstance(network, LossyNetwork), reason, "use --network namespaces")
+        case Need.MEMBER_HOOKS:
+            reason = "the target does not define add_member() and remove_member()"
+            return unless(cluster.can_replace, reason)
+        case Need.DISKS | Need.LEADER:  # These are checked before the nodes start.
+            return None
+        case _:
+            assert_never(need)

@@ -1,0 +1,121 @@
+"""The table of the faults of the workload `mixed`, which extends the built-in one."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import count
+from typing import Final
+
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.kinds import fits
+from jepsen_lite.nemeses.table import FaultTable, Need, Nodes, Row
+from jepsen_lite.targets.huffleraft.nemeses import kinds
+
+_CHANGED_ROWS: Final = (
+    replace(BUILT_IN["halves"], least_nodes=3),
+    replace(BUILT_IN["kill-all"], description=BUILT_IN["kill-all-together"].description),
+    replace(BUILT_IN["kill-all-together"], is_synonym=True),
+    replace(BUILT_IN["kill-all-late-return"], groups=("kill-all",), is_synonym=False),
+    replace(
+        BUILT_IN["power-loss-restarting"],
+        description=BUILT_IN["power-loss-restarting-one"].description,
+    ),
+    replace(BUILT_IN["power-loss-restarting-one"], is_synonym=True),
+    replace(BUILT_IN["power-loss-restarting-all"], is_synonym=False),
+)
+
+
+def _adapted(built_in: Row) -> Row:
+    """Return the row with huffleraft's version of its kind.
+
+    A built-in kind is in `all` only if `DEFAULT_KINDS` has it, so a new one changes no schedule.
+    """
+    row = next((row for row in _CHANGED_ROWS if row.name == built_in.name), built_in)
+    versions = (*kinds.DEFAULT_KINDS, *kinds.POWER_LOSSES)
+    kind = next((kind for kind in versions if kind.name == row.name), row.kind)
+    least_nodes = next(size for size in count(row.least_nodes) if fits(kind, size))
+    return replace(row, source=kind, in_all=kind in kinds.DEFAULT_KINDS, least_nodes=least_nodes)
+
+
+MIXED: Final = FaultTable(*map(_adapted, BUILT_IN)).extended(
+    Row(
+        name="kill-minority",
+        source=kinds.KILL_MINORITY,
+        description="The largest minority of the nodes is killed.",
+        groups=("kill",),
+        in_all=True,
+        least_nodes=1,
+        needs=(),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="join",
+        source=kinds.JOIN,
+        description="A new node joins the cluster.",
+        groups=("members",),
+        in_all=True,
+        least_nodes=2,
+        needs=(Need.MEMBER_HOOKS,),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="remove-leader",
+        source=kinds.REMOVE_LEADER,
+        description="The leader is removed from the cluster.",
+        groups=("members",),
+        in_all=True,
+        least_nodes=3,
+        needs=(Need.MEMBER_HOOKS, Need.LEADER),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="fall-behind",
+        source=kinds.FALL_BEHIND,
+        description="A node is isolated until it needs a snapshot.",
+        groups=(),
+        in_all=True,
+        least_nodes=3,
+        needs=(Need.CUTS,),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="cut-clients",
+        source=kinds.CUT_CLIENTS,
+        description="Clients cannot reach one node.",
+        groups=(),
+        in_all=True,
+        least_nodes=2,
+        needs=(Need.CUTS,),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="transfer-leader",
+        source=kinds.TRANSFER_LEADER,
+        description="The leader hands over to another node.",
+        groups=(),
+        in_all=True,
+        least_nodes=3,
+        needs=(Need.LEADER,),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="slow-followers",
+        source=kinds.SLOW_FOLLOWERS,
+        description="A minority receives its messages late, while the others commit writes.",
+        groups=(),
+        in_all=True,
+        least_nodes=3,
+        needs=(Need.CUTS,),
+        works_on=Nodes.ANY,
+    ),
+    Row(
+        name="break-disk",
+        source=kinds.BREAK_DISK,
+        description="One node's disk fails.",
+        groups=(),
+        in_all=True,
+        least_nodes=1,
+        needs=(),
+        works_on=Nodes.SIMULATED,
+    ),
+)
