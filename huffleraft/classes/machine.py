@@ -281,7 +281,7 @@ class ClassMachine(Engine[Operation]):
         changed: dict[str, Row | None] = {
             key: Row(piece, 1, 1) for key, piece in pieces.items() if self._pieces.get(key) != piece
         }
-        changed |= dict.fromkeys(self._pieces.keys() - pieces.keys())
+        changed |= dict.fromkeys(sorted(self._pieces.keys() - pieces.keys()))
         self._pieces, self._is_saved_by_this_class = pieces, True
         self._memtable.save(changed)
 

@@ -5,12 +5,15 @@ from __future__ import annotations
 import socket
 import struct
 from collections.abc import Awaitable, Callable
+from itertools import permutations
+from types import SimpleNamespace
 
 import anyio
 import pytest
 from anyio.abc import SocketAttribute, SocketStream
 
 from huffleraft.errors import MemberUnreachable
+from huffleraft.runtime.peers import discovery
 from huffleraft.runtime.peers.dialling import identify_newcomer
 from huffleraft.runtime.peers.discovery import ask_whether_known, find_members
 from huffleraft.runtime.peers.frames import MAGIC, framed
@@ -79,3 +82,21 @@ async def test_whatever_answers_at_an_address_harms_nobody_who_dials_it(
 
         one.network.connect({"n2": two.address})
         await deliver(one, two, a_message("n1"))
+
+
+@pytest.mark.parametrize("anyio_backend", ["asyncio"])  # trio starts tasks in a random order
+async def test_a_search_for_members_dials_in_the_same_order_however_its_set_is_ordered(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    addresses, dialled = ["first", "second", "third"], []
+
+    async def identify(_me: Member, address: str, _timeout: float, **_: object) -> object:
+        dialled.append(address)
+        return SimpleNamespace(node_id=address, boot=1)
+
+    monkeypatch.setattr(discovery, "identify", identify)
+    gate = SimpleNamespace(believes=None, objection=lambda _: None)
+    for places in permutations(addresses):
+        await find_members(Member("c1", "n1", 1), places, 1, pytest.fail, gate)
+
+    assert dialled == addresses * 6

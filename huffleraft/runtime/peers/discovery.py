@@ -72,7 +72,7 @@ async def find_processes(
     me: Member, peer: NodeId, places: Collection[str], timeout: float
 ) -> list[Welcome]:
     """Return the response of each process that runs as *peer* at one of the addresses *places*."""
-    callees = dict.fromkeys(sorted(places), peer)
+    callees = dict.fromkeys(places, peer)
     answers = await _identify_all(me, callees, timeout, lambda *_: None, lambda _: False)
     return list(answers.values())
 
@@ -105,7 +105,8 @@ async def _identify_all(
             refused(address, refusal)
 
     async with anyio.create_task_group() as asking:
-        for address, callee in callees.items():
+        # The addresses may come from a set, whose order would keep a simulation from repeating.
+        for address, callee in sorted(callees.items()):
             asking.start_soon(ask, address, callee)
     if removed:
         raise removed[0]

@@ -158,7 +158,7 @@ class PeerNetwork:
             self._tasks.start_soon(self._renew_links, name="renewing links")
 
     async def _renew_links(self) -> None:
-        for peer in {*self._links, *self._incoming}:
+        for peer in sorted({*self._links, *self._incoming}):
             for link in (self._links.pop(peer, None), self._incoming.get(peer)):
                 if link is not None:
                     link.close()
