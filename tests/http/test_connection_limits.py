@@ -171,3 +171,25 @@ async def test_many_that_waited_too_long_do_not_all_end_in_one_turn_of_the_loop(
             await anyio.lowlevel.checkpoint()
             most = max(most, before - len(waiting))
     assert 0 < most <= 2 * listener._CANCEL_BATCH
+
+
+@pytest.mark.parametrize("waiting", ["_unidentified", "_clients"])
+async def test_connections_are_closed_in_the_order_of_their_arrival(
+    waiting: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    arrived, closed = [], []
+
+    def record(self: Connection) -> None:
+        closed.append(self)
+
+    async with open_server() as server, AsyncExitStack() as stack:
+        for _ in range(20):
+            stream = await stack.enter_async_context(await server.connect())
+            if waiting == "_clients":
+                await stream.send(PUT[:-1])
+            while not (new := set(getattr(server.listener, waiting)).difference(arrived)):
+                await anyio.lowlevel.checkpoint()
+            arrived += new
+        monkeypatch.setattr(Connection, "close_after_response", record)
+        server.listener.close_after_responses()
+        assert closed == arrived

@@ -17,6 +17,7 @@ import ipaddress
 import logging
 import socket
 import time
+from collections.abc import Iterable
 from operator import itemgetter
 from typing import Final
 
@@ -76,8 +77,9 @@ class Listener:
         self._settings = settings or HttpSettings()
         self._make_parser = make_parser
         self._budgets = MemoryBudgets(self._settings)
-        self._unidentified: set[Connection] = set()
-        self._clients: set[Connection] = set()
+        # These are ordered sets, so that memory addresses never decide which client closes first.
+        self._unidentified: dict[Connection, None] = {}
+        self._clients: dict[Connection, None] = {}
         # the most recent ranking of idle clients, with the next one to evict at the end
         self._idle: list[Connection] = []
         self._rank_again = 0.0
@@ -221,12 +223,12 @@ class Listener:
             make_parser=self._make_parser,
             caller=Caller(host, self._credentials, self._access) if is_checked else None,
         )
-        self._unidentified.add(connection)
+        self._unidentified[connection] = None
         try:
             try:
                 received = await connection.first_bytes()
             finally:
-                self._unidentified.discard(connection)
+                self._unidentified.pop(connection, None)
             if received.startswith(MAGIC):
                 await self._serve_peer(connection.stream, received)
             elif received and not self._stopping:
@@ -240,17 +242,17 @@ class Listener:
 
     async def _serve_client(self, connection: Connection, received: bytes) -> None:
         if len(self._clients) >= self._settings.connections and not self._evict(for_client=True):
-            self._unidentified.add(connection)
+            self._unidentified[connection] = None
             try:
                 await connection.refuse(received)
             finally:
-                self._unidentified.discard(connection)
+                self._unidentified.pop(connection, None)
             return
-        self._clients.add(connection)
+        self._clients[connection] = None
         try:
             await connection.serve_http(received)
         finally:
-            self._clients.discard(connection)
+            self._clients.pop(connection, None)
             if not self._clients and self._all_closed is not None:
                 self._all_closed.set()
 
@@ -280,7 +282,7 @@ class Listener:
                         await anyio.lowlevel.checkpoint()
 
 
-def _ranked(connections: set[Connection], now: float) -> list[Connection]:
+def _ranked(connections: Iterable[Connection], now: float) -> list[Connection]:
     """Return the *connections* that may be evicted, sorted so that the best candidate is last."""
     ranked = [(rank, conn) for conn in connections if (rank := conn.rank(now)) is not None]
     ranked.sort(key=itemgetter(0), reverse=True)

@@ -16,7 +16,7 @@ from huffleraft.core import Limits
 from huffleraft.core.invariants import require
 from huffleraft.runtime.requests.change_requests import ChangeRequest
 from huffleraft.settings import NodeSettings
-from tests.tools.node_simulator.ordering import fix_order
+from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from tests.tools.node_simulator.running import ENDED, simulate
 from tests.tools.node_simulator.supervised import Site
 from tests.tools.node_simulator.tcp import both_ways
@@ -224,7 +224,7 @@ def run(seed, clock):
 
 
 async def _run(first, folder, rng):
-    fix_order(asyncio.get_running_loop())
+    await fix_order()
     mistakes = [
         first,
         *rng.sample([one for one in MISTAKES if one is not first], rng.randint(0, 1)),

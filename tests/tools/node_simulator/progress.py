@@ -28,6 +28,7 @@ from huffleraft.errors import HuffleraftError
 from huffleraft.kv.queries import Found
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.settings import NodeSettings
+from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
 from jepsen_lite.targets.huffleraft.small_limits import small_limits
 from tests.tools.node_simulator.cluster import Gone
@@ -35,7 +36,6 @@ from tests.tools.node_simulator.disks import QUICK
 from tests.tools.node_simulator.faults import Faults
 from tests.tools.node_simulator.healing import Healing
 from tests.tools.node_simulator.members import ChangingCluster
-from tests.tools.node_simulator.ordering import fix_order
 from tests.tools.node_simulator.running import ENDED, simulate, watch
 from tests.tools.node_simulator.tally import Progressed
 
@@ -104,7 +104,7 @@ def _settings(chance: Random) -> NodeSettings:
 
 
 async def _run(folder: Path, chance: Random) -> Progressed:
-    fix_order(asyncio.get_running_loop())
+    await fix_order()
     names = [f"n{number}" for number in range(1, chance.choice([3, 3, 3, 4, 5]) + 1)]
     cluster = ChangingCluster(
         names, _settings(chance), folder, chance, bandwidth=chance.choice(BANDWIDTHS)

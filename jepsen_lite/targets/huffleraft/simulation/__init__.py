@@ -12,6 +12,10 @@ operating system underneath them is replaced:
 - `disk` is an in-memory disk that is sometimes slow or full.
 - `node` and `incarnation` replace processes.
 - `loop` is an event loop whose clock jumps straight to the next timer.
+- `ordering` keeps memory addresses from deciding the order of tasks.
+
+The simulated code must not act in the order of a set of strings or objects, because that order
+differs between processes. Sort the set, or use a dict. `make search ONLY=twice` checks this.
 
 `run` assembles these parts. `subprocesses` starts runs and compares them. `values` is a faster mode
 that also skips the encoding of peer frames and HTTP.

@@ -26,6 +26,7 @@ from jepsen_lite.targets.huffleraft.simulation.figures import Figures
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.network import SimulatedNetwork
 from jepsen_lite.targets.huffleraft.simulation.node import NodeLogs, SimulatedNode
+from jepsen_lite.targets.huffleraft.simulation.ordering import fix_order
 from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 from jepsen_lite.targets.huffleraft.simulation.system import Clock
 
@@ -73,6 +74,7 @@ def simulated_runner(clock: Clock, seed: int) -> asyncio.Runner:
     runner = asyncio.Runner(loop_factory=lambda: SimulatedLoop(clock))
     loop = runner.get_loop()
     assert isinstance(loop, SimulatedLoop), "the loop factory creates a SimulatedLoop"
+    runner.run(fix_order())
     SimulatedSocket.network = SimulatedNetwork(loop, seed)
     # Replace `socket.socket` last, because creating the first event loop may need a real socket
     # pair.
