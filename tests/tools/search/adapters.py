@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import closing
 from importlib import import_module
 from pathlib import Path
 
@@ -192,3 +193,35 @@ def chaos(bug: str | None = None) -> Prepared:
 
     hours = LONG_RUN * plan_for_seed(0).faults_seconds / 3600
     return Prepared(run, [event for event, needed in EXPECTED_HOURS.items() if needed <= hours])
+
+
+def twice(bug: str | None = None, schedule: str | None = None) -> Prepared:
+    """Run a seed as a campaign does, and again as `run --simulated` does, with other hashes."""
+    import asyncio
+
+    from jepsen_lite.campaign import plan_for_seed
+    from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
+        ForkServer,
+        first_difference,
+        simulate_in_subprocess,
+    )
+
+    def run(seed: int, folder: Path) -> Result:
+        plan = plan_for_seed(seed, plant=bug, values=seed % 4 == 0)
+        first, second = folder / "first", folder / "second"
+        first.mkdir()
+        second.mkdir()
+        with closing(ForkServer(plan, schedule)) as server:
+            server.run(plan, first, lambda: False)
+        hash_seed = 1 + seed % 1000  # the first run had 0
+        asyncio.run(
+            simulate_in_subprocess(
+                plan, second, lambda _: None, schedule=schedule, hash_seed=hash_seed
+            )
+        )
+        difference = first_difference(first, second)
+        failures = {"repeatable": f"the second run diverged at {difference}"} if difference else {}
+        events = (first / "history.jsonl").read_bytes().count(b"\n")
+        return Result({"events": events}, failures, f"{plan.nodes} nodes")
+
+    return Prepared(run, ["events"])

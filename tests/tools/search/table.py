@@ -50,5 +50,6 @@ _ROWS = (
     Search("conformance", "correct hosts under the conformance check", adapters.conformance),
     Search("traces", "traces of cores against the specification; needs Java", adapters.traces),
     Search("chaos", "jepsen-lite campaign --simulated", adapters.chaos, ("bug",)),
+    Search("twice", "a simulated chaos run, which must repeat exactly", adapters.twice, ("bug",)),
 )
 SEARCHES = {search.name: search for search in _ROWS}

@@ -43,7 +43,7 @@ class Worker:
                 [sys.executable, "-m", __name__, str(theirs.fileno())],
                 stdin=subprocess.DEVNULL,
                 pass_fds=[theirs.fileno()],
-                # Nodes dial in the order of a set of addresses, which depends on the hash seed.
+                # A failure must repeat even if it depends on the order of a set of strings.
                 env={"PYTHONHASHSEED": "0", **os.environ, "TMPDIR": self._folder},
                 process_group=0,
             )
