@@ -202,6 +202,7 @@ async def test_a_cancelled_send_does_not_cancel_the_next() -> None:
             assert scope.cancel_called
 
 
+@pytest.mark.slow
 def test_a_stream_can_be_closed_again_after_its_buffer_drained_while_it_closed() -> None:
     async def main() -> None:
         async with both_ends() as (stream, caller):
