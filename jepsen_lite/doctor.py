@@ -75,14 +75,6 @@ def try_target(name: str) -> tuple[bool, str]:
         return False, " ".join(str(error).split()) or type(error).__name__
 
 
-def hides_processes(mounts: Path = Path("/proc/mounts")) -> bool:
-    """Return whether /proc is mounted with hidepid, which hides the processes of other users."""
-    with suppress(OSError):
-        options = [line.split()[3] for line in mounts.read_text().splitlines() if " /proc " in line]
-        return bool(options) and "hidepid=" in options[-1]
-    return False
-
-
 async def _try_faults(network: NodeNetwork) -> str | None:
     link = Link("n1", "n2")
 

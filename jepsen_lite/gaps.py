@@ -138,6 +138,18 @@ class GapCode(StrEnum):
         "the check did not notice damage that was planted to test it",
         "use a check or a workload that reads back what was written",
     )
+    OVERLOADED = (
+        "overloaded",
+        _VOIDS,
+        "a check timed out beside other checks on this machine, but passed alone",
+        "lower --jobs, or raise --timeout",
+    )
+    NOT_REPEATABLE = (
+        "not-repeatable",
+        _VOIDS,
+        "a check gave two results for the same state",
+        "use --jobs 1 if checks share a port or a file",
+    )
     UNDECIDED = (
         "undecided",
         _VOIDS,
@@ -163,6 +175,12 @@ class GapCode(StrEnum):
         "this machine does not let jepsen-lite observe the processes",
         "run jepsen-lite doctor to see what is missing",
     )
+    SYNCS_UNSEEN = (
+        "syncs-unseen",
+        _NARROWS,
+        "this machine hides these calls from the disks, so they made nothing durable",
+        "run jepsen-lite doctor to see what is missing",
+    )
     NOT_REACHED = (
         "not-reached",
         _NARROWS,
@@ -174,6 +192,18 @@ class GapCode(StrEnum):
         _NARROWS,
         "the fault could not reach the system, or a part of it",
         "change the target so that it can, or leave out the fault",
+    )
+    WEAK_PROMISES = (
+        "weak-promises",
+        _NARROWS,
+        "a crash test may not notice that acknowledged work is lost",
+        "flush each line of output, and make the check compare the files with those lines",
+    )
+    OVER_BUDGET = (
+        "over-budget",
+        _NARROWS,
+        "a crash test left out whole crash points or errors",
+        "raise --states, or test a smaller piece of work",
     )
     PARTLY_CHECKED = (
         "partly-checked",
@@ -199,6 +229,12 @@ class GapCode(StrEnum):
         _INFORMS,
         "no fault made another node take over",
         "if the system has failover, add kill or partition to --faults",
+    )
+    SAMPLED = (
+        "sampled",
+        _INFORMS,
+        "a crash test checked only a sample of these",
+        "raise --states to check more",
     )
     METHOD_LIMIT = (
         "method-limit",
@@ -250,3 +286,14 @@ def in_order(gaps: Iterable[Gap]) -> tuple[Gap, ...]:
 def with_effect(gaps: Iterable[Gap], effect: GapEffect) -> tuple[Gap, ...]:
     """Return those of *gaps* that have *effect*, in the order of the table."""
     return in_order(gap for gap in gaps if gap.effect is effect)
+
+
+UNSEEN_SYNCS: Final = Gap(GapCode.SYNCS_UNSEEN, "sync and syncfs")
+
+LOSS_UNPROVEN: Final = Gap(
+    GapCode.UNMODELLED,
+    UNSEEN_SYNCS.subject,
+    "this machine hides sync and syncfs, which may have saved the lost data",
+    "treat the failure as real if the program calls neither, or else run jepsen-lite doctor",
+)
+"""Replaces a violation that was found after a power loss, in a test that has `UNSEEN_SYNCS`."""

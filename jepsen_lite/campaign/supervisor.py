@@ -62,7 +62,7 @@ def supervise(
     if (code := run.poll()) is None:
         code = TIMED_OUT if time.monotonic() >= deadline else -signal.SIGTERM
         _stop(run)
-    if run.returncode not in _VERDICTS and Path(folder, "latest").exists():
+    if run.returncode not in _VERDICTS and any(map(Path.is_dir, Path(folder).glob("*"))):
         clean(program, folder)
     with suppress(BrokenPipeError):
         os.write(1, b"%d\n" % code)

@@ -71,6 +71,9 @@ def crash_test(  # one argument for each option
         typer.Option(metavar="RUN_FOLDER", help="Use the recording of an earlier test, not --run."),
     ] = None,
     runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
+    fail_on_gaps: Annotated[
+        bool, typer.Option("--fail-on-gaps", help="Exit with 2 if the test passes only in part.")
+    ] = False,
 ) -> int:
     """Test whether a program's files survive a power loss.
 
@@ -99,6 +102,7 @@ def crash_test(  # one argument for each option
             replay=replay,
             runs=runs,
             progress=_show,
+            fail_on_gaps=fail_on_gaps,
         )
     except InvalidPlan as error:
         raise UsageError(str(error)) from None

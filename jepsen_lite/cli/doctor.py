@@ -1,10 +1,5 @@
 """`jepsen-lite doctor`: report what this machine allows, and which targets are installed."""
 
-_HIDEPID = (
-    "/proc is mounted with hidepid. If a target runs its nodes as another user, the proxy cannot "
-    "identify them. Run the nodes as yourself, or use namespaces."
-)
-
 
 def doctor() -> int:
     """Show which faults and targets work on this machine.
@@ -15,6 +10,7 @@ def doctor() -> int:
     import asyncio  # noqa: PLC0415
 
     from jepsen_lite import doctor as trials  # noqa: PLC0415
+    from jepsen_lite import probe  # noqa: PLC0415
     from jepsen_lite.clocks import self_test as clocks  # noqa: PLC0415
     from jepsen_lite.disks import client as disks  # noqa: PLC0415
     from jepsen_lite.networks import NETWORKS  # noqa: PLC0415
@@ -30,8 +26,12 @@ def doctor() -> int:
     _print_row("disks", problem is None, problem or "power loss and disk faults work")
     problem = clocks.why_unavailable()
     _print_row("clocks", problem is None, problem or "clock jumps work")
-    if trials.hides_processes():
-        print(f"  Note: {_HIDEPID}")
+    print("Machine")
+    problem = probe.why_syncs_are_unseen()
+    _print_row("syncs", problem is None, problem or "the disks can see sync and syncfs")
+    problem = probe.why_other_users_are_hidden()
+    _print_row("other users", problem is None, problem or "nodes of any user can be inspected")
+    print(f"  {'cores':<12}{probe.usable_cores()}")
     print("Targets")
     for name in SHIPPED:
         _print_row(name, *trials.try_target(name))

@@ -38,6 +38,8 @@ class Clocks:
         self.library = folder / NAME
         self.problem: str | None = None
         """Why the clocks cannot be tested. If it is set, nodes start without libfaketime."""
+        self.problem_code = GapCode.OUT_OF_REACH
+        """Tells a `problem` of the machine from one of the target."""
         self.replaces_malloc = False
         """Whether the nodes get the C library's `malloc` instead of one that they link to."""
         self._owners: dict[str, set[int] | None] = {}

@@ -54,7 +54,7 @@ def unchangeable_clocks(cluster: BaseCluster) -> Gap | None:
     if clocks is None:
         return Gap(GapCode.OUT_OF_REACH, FAULT, "the target starts its nodes in its own way")
     if clocks.problem is not None:
-        return Gap(GapCode.OUT_OF_REACH, FAULT, clocks.problem)
+        return Gap(clocks.problem_code, FAULT, clocks.problem)
     problems = [clocks.why_unreachable(node, *_node(cluster, node)) for node in cluster.nodes]
     return problems[0] if all(problems) else None
 

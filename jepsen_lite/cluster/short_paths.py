@@ -2,7 +2,8 @@
 
 If the run folder is too deep, the nodes work in a private temporary directory, and their files move
 to the run folder when they have stopped. A symlink would not do, because a server may resolve it,
-or build the path from its working directory.
+or build the path from its working directory. The same happens if the run folder cannot hold
+symlinks, which the disks need.
 
 The temporary directory has a link to its run folder, and the harness locks it. If the harness is
 killed, `restore_abandoned` can therefore finish the job.
@@ -19,7 +20,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.support.folders import in_use, reclaim
+from jepsen_lite.support.folders import allows_symlinks, in_use, reclaim
 
 DIRECTORY_BYTES_MAX: Final = 60
 """The longest path of a node's directory. A socket's path has at most 103 to 107 bytes."""
@@ -33,7 +34,9 @@ def data_directories(run_folder: Path, names: Sequence[str]) -> Iterator[dict[st
     """Yield the directory of each node. Afterwards, they are `nodes/NAME/data` in *run_folder*."""
     run_folder = run_folder.resolve()
     final = {name: run_folder / "nodes" / name / "data" for name in names}
-    parent = None if all(map(_is_short, final.values())) else _best_parent(run_folder)
+    has_links = allows_symlinks(run_folder)
+    is_usable = has_links and all(map(_is_short, final.values()))
+    parent = None if is_usable else _best_parent(run_folder)
     if parent is None:
         yield final
         return
@@ -50,7 +53,8 @@ def data_directories(run_folder: Path, names: Sequence[str]) -> Iterator[dict[st
                 data.mkdir(0o755)
                 data.with_name("log").symlink_to(final[name].with_name("log"))
                 final[name].parent.mkdir(parents=True, exist_ok=True)
-                final[name].symlink_to(data)
+                if has_links:
+                    final[name].symlink_to(data)
             yield short
         finally:
             _restore(root, run_folder)

@@ -54,7 +54,7 @@ class Checker:
         self.directory = directory
         self.seconds = seconds
         self._check = check
-        self._jobs = jobs
+        self.jobs = jobs
         self._known: dict[Hashable, Rejection | None] = {}
         self._idle: list[_Worker] = []
         self._busy: set[_Worker] = set()
@@ -93,7 +93,7 @@ class Checker:
         try:
             for state in states:
                 if state.key not in self._known and state.key not in running:
-                    while len(running) == self._jobs:
+                    while len(running) == self.jobs:
                         yield finish_oldest()
                     running[state.key] = self._start(state.after.walk(), state.acknowledged), state
                 waiting.append(Checked(state.point, state.rank, state.key, state.is_new))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import textwrap
 import time
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from jepsen_lite.crashes.checker import message_of
@@ -15,6 +16,7 @@ from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.disks import copying
 from jepsen_lite.disks.unseen import is_written_outside
 from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.gaps import UNSEEN_SYNCS, Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
 
 
@@ -42,26 +44,39 @@ def record_run(
                 reasons = "".join(f"; it {what}" for what in take.unmodelled)
                 raise refusal(f"the {name} fails without a crash{reasons}", take.exit)
             disk = Recording(disk, take.events).final_disk()
-    doubts = [f"The run {what}." for what in takes["run"].unmodelled]
+    gaps = list(_gaps_of(takes))
     for entry in disk.walk():
         link = directory / os.fsdecode(entry.path)
         target = link.parent / os.fsdecode(entry.target)
         if entry.target and is_written_outside(directory, target, began["run"]):
-            doubts.append(f"The run wrote through the symlink {link.name}, outside the directory.")
-    if not any(event.name in CHANGES for event in takes["run"].events):
-        doubts.append(
-            "The run wrote nothing in the directory under test. "
-            "Use relative paths, or name the program's directory with --dir."
-        )
-    notes = [
-        f"The {name} left processes behind, which were killed after {LINGER_SECONDS:g} s."
-        for name, take in takes.items()
-        if take.left_processes
-    ]
-    if not takes["run"].sees_global_syncs:
-        notes.append("This machine hides sync and syncfs. A program that needs them fails wrongly.")
+            reason = f"the run wrote through the symlink {link.name}, outside the directory"
+            remedy = "keep all data in the directory under test"
+            gaps.append(Gap(GapCode.DATA_ELSEWHERE, "--run", reason, remedy))
     before = loader.events + (takes["setup"].events if "setup" in takes else [])
-    return SavedRecording(1, bytes(directory), before, takes["run"].events, doubts, notes)
+    return SavedRecording(2, bytes(directory), before, takes["run"].events, gaps)
+
+
+def _gaps_of(takes: Mapping[str, Take]) -> Iterator[Gap]:
+    run = takes["run"]
+    for what in run.unmodelled:
+        yield Gap(GapCode.UNMODELLED, "--run", f"the run {what}", "make the program avoid that")
+    if not any(event.name in CHANGES for event in run.events):
+        yield Gap(
+            GapCode.DATA_ELSEWHERE,
+            "--run",
+            "the run wrote nothing in the directory under test",
+            "use relative paths, or name the program's directory with --dir",
+        )
+    if not run.sees_global_syncs:
+        yield UNSEEN_SYNCS
+    for name, take in takes.items():
+        if take.left_processes:
+            yield Gap(
+                GapCode.PARTLY_CHECKED if take is run else GapCode.METHOD_LIMIT,
+                "work in the background",
+                f"the {name} left processes behind, which were killed after {LINGER_SECONDS:g} s",
+                "stop them, or wait for them, at the end of the command",
+            )
 
 
 def refusal(problem: str, ended: Exit, hint: str = "") -> InvalidPlan:

@@ -27,6 +27,7 @@ def crash_test(  # one argument for each option of the command
     replay: str | os.PathLike[str] | None = None,
     runs: str | os.PathLike[str] = "runs",
     progress: Callable[[str], None] | None = None,
+    fail_on_gaps: bool = False,
 ) -> CrashResult:
     """Record *run*, and give *check* the states that a power loss could leave.
 
@@ -56,5 +57,6 @@ def crash_test(  # one argument for each option of the command
         replay=None if replay is None else Path(replay),
         runs=Path(runs),
         progress=progress or (lambda _: None),
+        fail_on_gaps=fail_on_gaps,
     )
     return perform(options)

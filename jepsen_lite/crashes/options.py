@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TypeAlias
 
 from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
 
 Action: TypeAlias = str | Callable[[], object]
@@ -36,6 +37,7 @@ class Options:
     replay: Path | None
     runs: Path
     progress: Callable[[str], None]
+    fail_on_gaps: bool = False
 
     def __post_init__(self) -> None:
         if (self.replay is None) == (self.run is None):
@@ -55,17 +57,23 @@ class Options:
             if (number := getattr(self, name)) is not None and not 0 < number <= most:
                 raise InvalidPlan(f"--{name} must be above 0 and at most {most:,}, not {number}")
 
-    def untested(self) -> Iterator[str]:
-        """Yield phrases on what a pass with these options leaves open."""
-        yield "other ways to tear data, other thread schedules, the order of stores through mmap"
-        options = {
-            "crashes between other calls (--every-call)": self.every_call,
-            "crashes during recovery (--during-recovery)": self.during_recovery,
-            "failing calls (--errors ENOSPC,EIO)": self.errors,
-            "other file systems (--crash-model strict)": self.crash_model == CrashModel.STRICT,
-        }
-        if unused := [text for text, is_used in options.items() if not is_used]:
-            yield ", ".join(unused)
+    def untested(self) -> Iterator[Gap]:
+        """Yield what any pass with these options leaves open."""
+        for subject in (
+            "other ways to tear data",
+            "other thread schedules",
+            "the order of stores through mmap",
+        ):
+            yield Gap(GapCode.METHOD_LIMIT, subject, "no crash test covers these")
+        is_strict = self.crash_model == CrashModel.STRICT
+        for subject, option, is_used in (
+            ("crashes between other calls", "--every-call", self.every_call),
+            ("crashes during recovery", "--during-recovery", self.during_recovery),
+            ("failing calls", "--errors ENOSPC,EIO", bool(self.errors)),
+            ("other file systems", "--crash-model strict", is_strict),
+        ):
+            if not is_used:
+                yield Gap(GapCode.NOT_SELECTED, subject, remedy=f"add {option}")
 
 
 def _is_program(thing: object) -> bool:

@@ -132,11 +132,11 @@ def record(
         output, stdout = os.pipe()
         os.set_blocking(output, False)
         recorder.read_output = partial(read_available, output)
-        is_watched = mmap.mmap(-1, 1)  # shared with the program's process
+        missed_syncs = mmap.mmap(-1, 1)  # shared with the program's process
 
         def prepare() -> None:
             os.close(device)
-            is_watched[0] = watch_syncs(directory) is not None
+            watch_syncs(directory, partial(missed_syncs.__setitem__, 0, 1))
 
         program = Program(action, directory, stdin, stdout if acknowledges else None, prepare)
         program.watch(device, drive.serve)
@@ -147,7 +147,7 @@ def record(
             drive.serve()
         recorder.record_output(is_complete=is_over)
         return Take(
-            recorder.events, ended, disk.counts().unmodelled, not is_over, bool(is_watched[0])
+            recorder.events, ended, disk.counts().unmodelled, not is_over, not missed_syncs[0]
         )
 
     with closing(Sandbox(serve)) as sandbox:

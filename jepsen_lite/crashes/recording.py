@@ -12,6 +12,7 @@ import msgspec
 
 from jepsen_lite.disks.model.trail import TracedDisk
 from jepsen_lite.disks.values import CrashModel, Trouble
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support.values import show
 
 PRINT: Final = "print"
@@ -112,14 +113,16 @@ class Recording:
 class SavedRecording(msgspec.Struct, frozen=True):
     """The content of the file `recording` in a crash test's folder, as MessagePack."""
 
-    version: Literal[1]
+    version: Literal[1, 2]
     directory: bytes
     setup: list[Event]
     """The events that lead from an empty disk to the start of the run."""
     run: list[Event]
-    doubts: list[str]
-    """Sentences on why the recording may be incomplete, which make a pass unknown."""
-    notes: list[str]
+    gaps: list[Gap] = []
+    """What the recording may lack."""
+    doubts: list[str] = []
+    notes: list[str] = []
+    """Version 1 had sentences instead of gaps: *doubts* voided a pass, and *notes* did not."""
 
     def under(self, model: CrashModel) -> Recording:
         """Return the run, on a disk with the crash model *model*."""
@@ -139,7 +142,13 @@ class SavedRecording(msgspec.Struct, frozen=True):
             saved.under(CrashModel.EXT4).final_disk()
         except (msgspec.DecodeError, TypeError, LookupError, AttributeError) as error:
             raise ValueError(f"it is damaged, or from a later version ({error})") from None
-        return saved
+        old = {GapCode.UNDECIDED: saved.doubts, GapCode.PARTLY_CHECKED: saved.notes}
+        gaps = [
+            Gap(code, "the recorded run", text.removesuffix("."), "record it again with --run")
+            for code, sentences in old.items()
+            for text in sentences
+        ]
+        return cls(2, saved.directory, saved.setup, saved.run, saved.gaps + gaps)
 
 
 def lines_of(output: bytes) -> list[str]:

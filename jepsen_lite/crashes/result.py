@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from jepsen_lite.disks.values import Call, CrashModel, Losses
+from jepsen_lite.gaps import Gap, GapEffect
+from jepsen_lite.outcome_text import gap_rows, verdict_line
 from jepsen_lite.report.calls import call_lines
 from jepsen_lite.report.disk_wording import list_losses
 from jepsen_lite.report.wording import count
@@ -85,8 +88,13 @@ class CrashResult:
     """How many distinct states were checked."""
     failures: tuple[CrashFailure, ...]
     notes: tuple[str, ...]
+    """The `statistics`, and sentences on the gaps of the recording and of the check."""
     untested: tuple[str, ...]
     folder: Path
+    gaps: tuple[Gap, ...] = ()
+    """What the test did not reach or could not see, the most serious first."""
+    statistics: tuple[str, ...] = ()
+    """Sentences that add to the `coverage`, such as how many errors were injected."""
 
     @property
     def passed(self) -> bool:
@@ -111,15 +119,29 @@ class CrashResult:
         return self.passed
 
     def __str__(self) -> str:
-        lines = []
+        lines = [self.headline, ""]
         for number, failure in enumerate(self.failures, 1):
             lines.append(f"Failure {number}, in {count(failure.states, 'state')}")
             lines += [*(f"  {line}" for line in failure.lines()), ""]
-        lines += [self.coverage, *(f"note: {note}" for note in self.notes)]
-        if self.passed:
-            lines += (f"not tested: {line}" for line in self.untested)
+        shown = (gap for gap in self.gaps if self.passed or gap.effect is not GapEffect.INFORMS)
+        lines += [self.coverage, *self.statistics, *gap_rows(shown)]
         lines.append(f"report: {(self.folder / 'report.html').as_uri()}")
-        return printable_lines("\n".join([*lines, f"{self.verdict.value}: {self.headline}"]))
+        return printable_lines("\n".join([*lines, verdict_line(self.verdict, self.gaps)]))
 
     def __repr__(self) -> str:
         return f"<{self.verdict.value}: {self.headline} In {self.folder}>"
+
+
+def write_results(result: CrashResult) -> None:
+    """Write `results.json` in the test's folder."""
+    stored = {
+        "valid": result.verdict.to_json(),
+        "headline": result.headline,
+        "states": result.states,
+        "failures": [
+            {"message": failure.message, "advice": failure.advice, "folder": failure.folder.name}
+            for failure in result.failures
+        ],
+        "gaps": [gap.to_json() for gap in result.gaps],
+    }
+    (result.folder / "results.json").write_text(json.dumps(stored, indent=2) + "\n", "utf-8")

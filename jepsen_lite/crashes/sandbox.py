@@ -26,6 +26,7 @@ from jepsen_lite.disks.mounts import Mounts
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.namespaces.privileges import call_libc
 from jepsen_lite.proxy.server import CommandRefused
+from jepsen_lite.support.descriptors import close_all_but
 
 _STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 _LOG_BYTES: Final = 8192
@@ -254,7 +255,7 @@ def _abandon(*_: object) -> NoReturn:
     signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
     signal.set_wakeup_fd(-1)
     # A process that waits for the disk cannot die until the connection is closed.
-    os.closerange(3, max(int(each.name) for each in Path("/proc/self/fd").iterdir()) + 1)
+    close_all_but(0, 1, 2)
     _kill_descendants()
     os._exit(0)
 

@@ -10,10 +10,11 @@ from typing import Final, TypeVar
 from jepsen_lite.crashes.causes import Failed, Symptoms
 from jepsen_lite.crashes.checker import Checked, Checker
 from jepsen_lite.crashes.options import Action, Options
-from jepsen_lite.crashes.recorder import FALLIBLE, Injection, record
+from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take, record
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
 from jepsen_lite.crashes.states import Exploration, Point, rebuild
+from jepsen_lite.gaps import UNSEEN_SYNCS, Gap, GapCode
 from jepsen_lite.report.wording import count
 
 TIMEOUTS_MAX: Final = 5
@@ -31,8 +32,8 @@ class Search:
     def __init__(self, checker: Checker, options: Options) -> None:
         self.points: list[PointTally] = []
         self.failures: list[Failed] = []
-        self.notes: list[str] = []
-        self.doubts: list[str] = []
+        self.statistics: list[str] = []
+        self.gaps: list[Gap] = []
         self.states = self.failed_states = 0
         self._checker = checker
         self._budget = options.states
@@ -64,7 +65,6 @@ class Search:
                     f"checked {count(self.states, 'state')}, and {self.failed_states:,} failed"
                 )
                 if self._timeouts >= TIMEOUTS_MAX:
-                    self.notes.append(f"The search stopped after {TIMEOUTS_MAX} timeouts.")
                     break
         return passed
 
@@ -72,20 +72,29 @@ class Search:
         """Run the program again for each write or sync and each error, and crash those runs."""
         calls = sum(event.name in FALLIBLE for event in main.events)
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
-        injected = hung = 0
+        tried = injected = hung = 0
         for injection, share, stage in self._share(injections, "error"):
             take = record(run, main.start, self._checker.directory, seconds, injection=injection)
+            self._note_unseen(take)
             if failed := next((event for event in take.events if event.error), None):
                 injected += 1
                 context = f"A {failed.name} fails with {failed.error}."
                 self.crash(Recording(main.start, take.events, context), share, stage)
+            tried += 1
             hung += take.exit.status is None
             self._timeouts += take.exit.status is None
-        self.notes.append(f"Injected {injected:,} of {count(len(injections), 'possible error')}.")
+        possible = count(len(injections), "possible error")
+        self.statistics.append(f"Injected {injected:,} of {possible}.")
         if hung:
-            self.doubts.append(f"After {count(hung, 'error')}, the run did not exit in time.")
+            reason = f"after {count(hung, 'error')}, the run did not exit in time"
+            remedy = "make it exit after an error, or raise --timeout"
+            self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
         elif not injected:
-            self.doubts.append("No error could be injected.")
+            reason, remedy = "no error could be injected", "leave out --errors"
+            self.gaps.append(Gap(GapCode.NO_EFFECT, "--errors", reason, remedy))
+        elif tried < len(injections):
+            reason = f"only {tried:,} of {possible} had a turn"
+            self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
 
     def crash_recoveries(self, main: Recording, states: Sequence[Checked]) -> None:
         """Record the check on each of *states*, and crash it in the same way."""
@@ -95,17 +104,46 @@ class Search:
             action, place = checker.action(output), checker.directory
             take = record(action, disk, place, checker.seconds, stdin=output, acknowledges=False)
             if take.exit.status != 0 or take.unmodelled:
-                self.doubts.append("The check passed a state, but not while it was being recorded.")
+                reason = "the check passed a state, but not while it was being recorded"
+                remedy = "raise --timeout, or leave out --during-recovery"
+                self.gaps.append(Gap(GapCode.NOT_REPEATABLE, "--check", reason, remedy))
                 break
+            self._note_unseen(take)
             recorded += 1
             if any(event.name in CHANGES for event in take.events):
                 changing += 1
                 context = f"After a first power loss ({when}), the check begins to recover."
                 self.crash(Recording(disk, take.events, context, output), share, stage)
-        self.notes.append(
+        if recorded < len(states):
+            reason = f"{len(states) - recorded:,} were left out"
+            self.gaps.append(Gap(GapCode.SAMPLED, "some recoveries", reason))
+        self.statistics.append(
             f"Recorded the recovery from {recorded:,} of {count(len(states), 'state')}. "
             f"It changed the files in {changing:,} of them, and those were crashed again."
         )
+
+    def left_out(self) -> Iterator[Gap]:
+        """Yield what the search had no time for.
+
+        Any crash test samples the states of a point, starting with the most revealing. But a point
+        without a single checked state is a part of the run that was not tested at all.
+        """
+        main = [point for point in self.points if not point.context]
+        if self._timeouts >= TIMEOUTS_MAX:
+            reason = f"the search stopped after {TIMEOUTS_MAX} timeouts"
+            yield Gap(GapCode.PARTLY_CHECKED, "the remaining states", reason, "raise --timeout")
+        elif skipped := sum(not (point.passed or point.failed) for point in main):
+            reason = f"{skipped:,} of {len(main):,} had no turn"
+            yield Gap(GapCode.OVER_BUDGET, "some crash points", reason)
+        elif states := sum(point.left_out for point in self.points):
+            yield Gap(GapCode.SAMPLED, "some crash states", f"the budget left out {states:,}")
+
+    def _note_unseen(self, take: Take) -> None:
+        if not take.sees_global_syncs:
+            self.gaps.append(UNSEEN_SYNCS)
+        for what in take.unmodelled:
+            reason, remedy = f"after an error, the run {what}", "make the program avoid that"
+            self.gaps.append(Gap(GapCode.PARTLY_CHECKED, "some failing calls", reason, remedy))
 
     def _share(self, cases: Sequence[_T], noun: str) -> Iterator[tuple[_T, int, str]]:
         """Yield as many *cases* as the budget allows, each with its share and a progress label."""

@@ -10,21 +10,49 @@ from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, lines_of
 from jepsen_lite.disks.model import PAGE, SnapshotEntry
 from jepsen_lite.disks.model.content import Content
+from jepsen_lite.gaps import Gap, GapCode
 
-_IGNORES_DATA: Final = (
-    "The check accepts the final state with the changed files emptied, and also with them garbled. "
-    "Make it compare their content with the acknowledgements."
+_COMPARE: Final = "make it compare the files with the acknowledgements"
+_IGNORES_DATA: Final = Gap(
+    GapCode.INSENSITIVE,
+    "--check",
+    "the check accepts the final state with the changed files emptied, and also with them garbled",
+    _COMPARE,
 )
-_IGNORES_NAMES: Final = "The check accepts an emptied directory, with all acknowledgements."
-_IGNORES_OUTPUT: Final = (
-    "The check accepts the files from before the run with all acknowledgements, "
-    "so it may not notice a lost update."
+_IGNORES_NAMES: Final = Gap(
+    GapCode.INSENSITIVE,
+    "--check",
+    "the check accepts an emptied directory, with all acknowledgements",
+    _COMPARE,
 )
-_NO_OUTPUT: Final = "The run printed nothing, so durability was not tested."
+_IGNORES_OUTPUT: Final = Gap(
+    GapCode.WEAK_PROMISES,
+    "lost updates",
+    "the check accepts the files from before the run, with all acknowledgements",
+    _COMPARE,
+)
+_LATE_OUTPUT: Final = Gap(
+    GapCode.WEAK_PROMISES,
+    "durability before the exit",
+    "all output arrived only at the exit, so durability was barely tested",
+    "flush each line, as `python -u` and `stdbuf -oL` do",
+)
+# A program may promise only atomicity, or only that its work is safe once it is done.
+_NO_OUTPUT: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    "durability",
+    "the run printed nothing, so it promised nothing",
+    "print a line once the work is safe",
+)
+_ONE_LINE: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    "durability before the exit",
+    "the one line of output arrived only at the exit",
+)
 
 
-def probe_check(recording: Recording, checker: Checker) -> tuple[list[str], list[str]]:
-    """Give the check damaged files. Return the reasons for the verdict unknown, and other notes.
+def probe_check(recording: Recording, checker: Checker) -> list[Gap]:
+    """Give the check damaged files, and return what it does not notice.
 
     Only the files that the run has changed are damaged. The others may include the check itself.
     """
@@ -45,27 +73,19 @@ def probe_check(recording: Recording, checker: Checker) -> tuple[list[str], list
         return [damage(one) if one.attributes.inode in changed else one for one in final]
 
     if changed and accepts(damaged(_emptied)) and accepts(damaged(_garbled)):
-        return [_IGNORES_DATA], []
+        return [_IGNORES_DATA]
     notices_no_work = not accepts(list(initial.values()))
     if not changed and not notices_no_work and accepts(final[:1]):
-        return [_IGNORES_NAMES], []
-    return [], [] if notices_no_work else [_IGNORES_OUTPUT if output else _NO_OUTPUT]
+        return [_IGNORES_NAMES]
+    return [] if notices_no_work else [_IGNORES_OUTPUT if output else _NO_OUTPUT]
 
 
-def late_output(recording: Recording, *, has_failed: bool) -> Iterator[str]:
-    """Yield a note if all output came after the last change and sync."""
+def late_output(recording: Recording) -> Iterator[Gap]:
+    """Yield a gap if all output came after the last change and sync."""
     names = [one.name for one in recording.events if one.name in CHANGES | SYNCS | {PRINT}]
     if PRINT not in names or set(names[names.index(PRINT) :]) != {PRINT}:
         return
-    if len(lines_of(recording.output())) > 1:
-        yield (
-            "All output arrived only at the exit, so durability was barely tested. "
-            "If it is buffered, flush each line, as `python -u` and `stdbuf -oL` do."
-        )
-    elif not has_failed:
-        yield (
-            "The one line of output arrived only at the exit, so durability was tested only there."
-        )
+    yield _LATE_OUTPUT if len(lines_of(recording.output())) > 1 else _ONE_LINE
 
 
 def _emptied(entry: SnapshotEntry) -> SnapshotEntry:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Final
@@ -17,13 +17,17 @@ from jepsen_lite.crashes.first_run import record_run, refusal
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.page import write_page
 from jepsen_lite.crashes.recording import Recording, SavedRecording
-from jepsen_lite.crashes.result import CrashFailure, CrashResult
+from jepsen_lite.crashes.result import CrashFailure, CrashResult, write_results
+from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.crashes.search import Search
 from jepsen_lite.crashes.states import key_of, rebuild
 from jepsen_lite.disks import copying
 from jepsen_lite.disks.boot import loaded_reader
 from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.gaps import LOSS_UNPROVEN, Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome_text import describe_gap, headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.probe import usable_cores
 from jepsen_lite.report.wording import count
 from jepsen_lite.support import folders
 from jepsen_lite.verdict import Verdict
@@ -42,7 +46,7 @@ def perform(options: Options) -> CrashResult:
         options.runs, os.fsdecode(saved.directory) if saved else options.directory
     )
     run, seconds = options.run, options.timeout or FIRST_TIMEOUT
-    jobs = options.jobs or len(os.sched_getaffinity(0))
+    jobs = options.jobs or usable_cores()
     with folders.in_use(folder), closing(Checker(options.check, place, jobs, seconds)) as checker:
         options.progress("recording")
         began = time.monotonic()
@@ -53,27 +57,16 @@ def perform(options: Options) -> CrashResult:
         saved.write(folder)
         main = saved.under(CrashModel(options.crash_model))
         search = Search(checker, options)
-        search.doubts += saved.doubts
-        search.notes += saved.notes
-        if not saved.doubts:
+        search.gaps += saved.gaps
+        if not with_effect(saved.gaps, GapEffect.VOIDS):
             passed = _search_main(main, checker, search, options.states, options.timeout)
             if options.during_recovery:
                 search.crash_recoveries(main, passed)
             if options.errors and run is not None:
                 search.fail_calls(main, run, run_seconds)
         failures = _explain(main, search, checker, folder, options)
-        verdict, headline = _judge(search, failures, options)
-        result = CrashResult(
-            verdict=verdict,
-            headline=headline,
-            crash_model=main.start.model,
-            points=tuple(search.points),
-            states=search.states,
-            failures=failures,
-            notes=tuple(one for one in search.doubts + search.notes if one != headline),
-            untested=tuple(options.untested()),
-            folder=folder,
-        )
+        result = _judge(search, failures, options, folder)
+        write_results(result)
         write_page(result)
         return result
 
@@ -115,7 +108,7 @@ def _search_main(
         raise refusal("the check fails without a crash, on the files that the run left", ended)
     checker.seconds = timeout or _generous_timeout(began)
     passed = search.crash(main, budget)
-    search.notes += sensitivity.late_output(main, has_failed=bool(search.failures))
+    search.gaps += sensitivity.late_output(main)
     untouched = key_of(main.start.walk(), b"")
     is_suspect = any(failed.state.key == untouched for failed in search.failures)
     if is_suspect and (ended := checker.check_alone(main.start.walk(), b"")).status != 0:
@@ -134,13 +127,13 @@ def _explain(
     """Return the failures that repeat. If there are none, find out whether the check can fail."""
     if not search.failures:
         if search.states:
-            doubts, notes = sensitivity.probe_check(main, checker)
-            search.doubts += doubts
-            search.notes += notes
+            search.gaps += sensitivity.probe_check(main, checker)
         return ()
     causes = advise(group(search.failures), checker, options)
     if len(causes) > CAUSES_MAX:
-        search.notes.append(f"Only {CAUSES_MAX} of {len(causes):,} kinds of failure are shown.")
+        search.statistics.append(
+            f"Only {CAUSES_MAX} of {len(causes):,} kinds of failure are shown."
+        )
     options.progress("checking the failures again")
     if (ended := checker.check_alone(main.final_disk().walk(), main.output())).status != 0:
         hint = "It must not depend on anything that it changes outside the directory."
@@ -150,12 +143,23 @@ def _explain(
         if failure := _confirm(cause, checker, folder / f"failure-{len(failures) + 1}"):
             failures.append(failure)
         else:
-            said = gist_of(cause.example.rejection.exit)
-            search.doubts.append(
-                f"The check rejected a state, and accepted it the second time. It had said: {said} "
-                "(If checks share a port or a file, use --jobs 1.)"
-            )
+            search.gaps.append(_unconfirmed(cause.example.rejection.exit, checker.jobs))
     return tuple(failures)
+
+
+def _unconfirmed(ended: Exit, jobs: int) -> Gap:
+    """Return the gap for a check that first *ended* badly, and then passed when it ran alone."""
+    if ended.status is None and jobs > 1:
+        reason = (
+            f"this machine, with {count(usable_cores(), 'core')}, may be too slow for {jobs} "
+            "checks at once, because one that timed out passed when it ran alone"
+        )
+        return Gap(GapCode.OVERLOADED, "--jobs", reason)
+    reason = f"the check rejected a state ({gist_of(ended)}), and accepted it the second time"
+    remedy = (
+        "" if jobs > 1 else "make it depend only on its input and the files, or raise --timeout"
+    )
+    return Gap(GapCode.NOT_REPEATABLE, "--check", reason, remedy)
 
 
 def _confirm(cause: Cause, checker: Checker, folder: Path) -> CrashFailure | None:
@@ -181,16 +185,43 @@ def _confirm(cause: Cause, checker: Checker, folder: Path) -> CrashFailure | Non
 
 
 def _judge(
-    search: Search, failures: Sequence[CrashFailure], options: Options
-) -> tuple[Verdict, str]:
+    search: Search, failures: tuple[CrashFailure, ...], options: Options, folder: Path
+) -> CrashResult:
+    doubts = list(_doubts_about_failures(search, options)) if failures else []
+    noticed = in_order([*doubts, *search.gaps])
+    gaps = in_order([*noticed, *search.left_out(), *options.untested()])
     states = count(search.states, "crash state")
-    if failures and callable(options.check) and (library := loaded_reader()):
-        return Verdict.UNKNOWN, (
-            f"The check has failed, but {library} was loaded before the test, and may have missed "
-            "the new boot ID. Import it only inside the functions, or use commands."
+    if failures and not doubts:
+        verdict = Verdict.FALSE
+        headline = f"The check rejected {search.failed_states:,} of {states}."
+    else:
+        verdict = Verdict.TRUE.with_gaps(gaps, fail_on_gaps=options.fail_on_gaps)
+        passed = f"The crash test passed: the check accepted the {states} that it was given."
+        headline = headline_of(verdict, gaps, passed=passed, test="The crash test")
+    return CrashResult(
+        verdict=verdict,
+        headline=headline,
+        crash_model=CrashModel(options.crash_model),
+        points=tuple(search.points),
+        states=search.states,
+        failures=failures,
+        notes=(*map(describe_gap, noticed), *search.statistics),
+        untested=untested_sentences(gaps),
+        folder=folder,
+        gaps=gaps,
+        statistics=tuple(search.statistics),
+    )
+
+
+def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
+    """Yield the reasons why the check could have rejected the files of a correct program."""
+    if any(gap.code is GapCode.SYNCS_UNSEEN for gap in search.gaps):
+        yield LOSS_UNPROVEN
+    if callable(options.check) and (library := loaded_reader()):
+        yield Gap(
+            GapCode.UNMODELLED,
+            "the boot ID",
+            f"the check has failed, but {library} was loaded before the test, and may have missed "
+            "the new boot ID",
+            "import it only inside the functions, or use commands",
         )
-    if failures:
-        return Verdict.FALSE, f"The check rejected {search.failed_states:,} of {states}."
-    if search.doubts:
-        return Verdict.UNKNOWN, search.doubts[0]
-    return Verdict.TRUE, f"The check accepted the {states} that it was given."

@@ -19,7 +19,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext, suppress
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -58,6 +58,8 @@ class Disks:
 
     def __init__(self, process: asyncio.subprocess.Process, log: Path, beside: int | None) -> None:
         self.pid = process.pid
+        self.missed_syncs: set[str] = set()
+        """The nodes whose calls of `sync` or `syncfs` may not have reached their disks."""
         self._process = process
         self._log = log
         self._beside = beside
@@ -258,7 +260,10 @@ def watching_syncs(
     disks: Disks | None, node: str
 ) -> AbstractContextManager[Callable[[], object] | None]:
     """Provide the `preexec_fn` without which the disk of *node* misses `sync` and `syncfs`."""
-    return nullcontext() if disks is None else watching_children(disks._directories[node])  # noqa: SLF001
+    if disks is None:
+        return nullcontext()
+    directory = disks._directories[node]  # noqa: SLF001
+    return watching_children(directory, partial(disks.missed_syncs.add, node))
 
 
 def _resolved(path: Path) -> Path:

@@ -2,6 +2,8 @@
 
 A seccomp filter stops these calls, and a helper repeats each as an ioctl of the disk. The helper is
 a process in a crash test, and a thread of the harness in a cluster run.
+
+*on_missed* is called if the machine forbids the filter, or does not let us inspect a caller.
 """
 
 from __future__ import annotations
@@ -20,9 +22,11 @@ from jepsen_lite.disks import protocol as fuse
 from jepsen_lite.disks.seccomp import StoppedCall, install_filter, resume, stopped_calls
 from jepsen_lite.disks.unseen import flush_mappings, flush_pages
 from jepsen_lite.namespaces.privileges import call_libc
+from jepsen_lite.support.descriptors import close_all_but
+from jepsen_lite.support.visibility import is_hidden
 
 
-def watch_syncs(directory: Path) -> int | None:
+def watch_syncs(directory: Path, on_missed: Callable[[], object] = lambda: None) -> int | None:
     """Make the syncs of this process and its descendants reach the disk at *directory*.
 
     Return the pid of the helper, or None if the machine does not allow it. The helper is an orphan
@@ -34,16 +38,21 @@ def watch_syncs(directory: Path) -> int | None:
             if (child := os.fork()) == 0:
                 try:
                     if os.fork() == 0:  # the program may wait for all of its children
-                        _run_helper(theirs, directory)
+                        _run_helper(theirs, directory, on_missed)
                 finally:
                     os._exit(0)
         os.waitpid(child, 0)
         helper = ours.recv(32)
-        return int(helper) if helper and _send_listener(ours) else None
+        if helper and _send_listener(ours):
+            return int(helper)
+    on_missed()
+    return None
 
 
 @contextmanager
-def watching_children(directory: Path) -> Iterator[Callable[[], object]]:
+def watching_children(
+    directory: Path, on_missed: Callable[[], object]
+) -> Iterator[Callable[[], object]]:
     """Yield a `preexec_fn` that makes the syncs of a child reach the disk at *directory*.
 
     They are served from the end of the block, until the child and its descendants have exited.
@@ -54,12 +63,14 @@ def watching_children(directory: Path) -> Iterator[Callable[[], object]]:
             yield lambda: _send_listener(theirs)
         finally:
             theirs.shutdown(socket.SHUT_WR)
-            while (listener := _receive_listener(ours)) is not None:
-                threading.Thread(target=_serve, args=(listener, directory), daemon=True).start()
+            for listener in _listeners(ours, on_missed):
+                arguments = listener, directory, on_missed
+                threading.Thread(target=_serve, args=arguments, daemon=True).start()
 
 
 def _send_listener(channel: socket.socket) -> bool:
     if (listener := install_filter()) is None:
+        channel.send(b".")
         return False
     # `socket.send_fds` imports a module, which is unsafe after a process with threads has forked.
     channel.sendmsg([b"."], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, ctypes.c_int(listener))])
@@ -67,26 +78,30 @@ def _send_listener(channel: socket.socket) -> bool:
     return True
 
 
-def _receive_listener(channel: socket.socket) -> int | None:
-    for listener in socket.recv_fds(channel, 1, 1)[1]:
-        os.set_inheritable(listener, False)
-        return listener
-    return None
+def _listeners(channel: socket.socket, on_missed: Callable[[], object]) -> Iterator[int]:
+    """Yield the listeners that arrive. A message without one means that the filter was refused."""
+    while (message := socket.recv_fds(channel, 1, 1))[0]:
+        if not message[1]:
+            on_missed()
+        for listener in message[1]:
+            os.set_inheritable(listener, False)
+            yield listener
 
 
-def _run_helper(channel: socket.socket, directory: Path) -> None:
+def _run_helper(channel: socket.socket, directory: Path, on_missed: Callable[[], object]) -> None:
     gc.disable()  # an inherited object could close a descriptor whose number we have reused
     os.setsid()
-    os.closerange(0, channel.fileno())
-    os.closerange(channel.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
+    close_all_but(channel.fileno())
     channel.send(b"%d" % os.getpid())
-    if (listener := _receive_listener(channel)) is not None:
-        _serve(listener, directory)
+    if (listener := next(_listeners(channel, on_missed), None)) is not None:
+        _serve(listener, directory, on_missed)
 
 
-def _serve(listener: int, directory: Path) -> None:
+def _serve(listener: int, directory: Path, on_missed: Callable[[], object]) -> None:
     try:
         for call in stopped_calls(listener):
+            if is_hidden(call.thread):
+                on_missed()
             is_done = call.name == "sync"  # the host's own disks are of no interest
             with suppress(OSError):  # the kernel reports bad arguments and a dead disk itself
                 is_done = _pass_on(call, directory)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import errno
 import platform
+import re
 import select
 import sys
 from collections.abc import Iterator
@@ -41,6 +42,9 @@ _SET_NO_NEW_PRIVILEGES: Final = 38
 _SET_MODE_FILTER: Final = 1
 _NEW_LISTENER: Final = 1 << 3
 _WAIT_KILLABLE: Final = 1 << 5  # since Linux 5.19
+_KERNEL: Final = tuple(map(int, re.findall(r"\d+", platform.release())[:2]))
+_OLDEST_KERNEL: Final = (5, 9)
+"""Earlier kernels do not report that the last process with a filter has exited."""
 
 _RECEIVE, _SEND = 0xC050_2100, 0xC018_2101
 _NOTIFICATION: Final = Struct("=QI4xi12x6q")  # ID, thread, number of the call, arguments
@@ -79,7 +83,15 @@ def install_filter() -> int | None:
     ]
     code = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*one) for one in program))
     header = pack("HP", len(program), ctypes.addressof(code))
-    arguments = _NUMBERS.seccomp, _SET_MODE_FILTER, _NEW_LISTENER | _WAIT_KILLABLE, header
+    listener = _install(_NEW_LISTENER | _WAIT_KILLABLE, header)
+    if listener is None and _KERNEL >= _OLDEST_KERNEL:
+        listener = _install(_NEW_LISTENER, header)
+    return listener
+
+
+def _install(flags: int, header: bytes) -> int | None:
+    assert _NUMBERS is not None
+    arguments = _NUMBERS.seccomp, _SET_MODE_FILTER, flags, header
     listener: int = _LIBC.syscall(*arguments)
     if listener < 0 and ctypes.get_errno() == errno.EACCES:
         # An ordinary user must give up setuid programs, which fail in our user namespace anyway.

@@ -12,7 +12,8 @@ NO_TUN: Final = (
 )
 NO_FUSE: Final = (
     "Run `sudo modprobe fuse`, and check that /dev/fuse has mode 0666. "
-    "Start a container with `--device /dev/fuse`."
+    "Start a container with `--device /dev/fuse --cap-add SYS_ADMIN --cap-add SYS_PTRACE "
+    "--security-opt apparmor=unconfined`."
 )
 NO_SYSCTL: Final = (
     "Containers mount /proc/sys read-only. Start Docker with `--security-opt "

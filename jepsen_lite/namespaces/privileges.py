@@ -14,6 +14,7 @@ from jepsen_lite.namespaces.obstacles import NO_NSENTER, why_forbidden
 from jepsen_lite.proxy.server import CommandRefused
 
 CAP_NET_ADMIN: Final = 1 << 12
+CAP_SYS_PTRACE: Final = 1 << 19
 CAP_SYS_ADMIN: Final = 1 << 21
 
 CLONE_NEWNS: Final = 0x0002_0000

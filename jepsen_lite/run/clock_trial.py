@@ -20,6 +20,7 @@ from jepsen_lite.clocks.self_test import why_broken
 from jepsen_lite.clocks.servers import has_loaded
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, left_behind
 from jepsen_lite.errors import TargetError
+from jepsen_lite.gaps import GapCode
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.progress import Progress
@@ -51,6 +52,8 @@ async def tried_clocks(
         if problem is None:
             trying = _try_target(clocks, partial(new_run, short, clocks), run_folder / CLOCK_TRIAL)
             problem = await unless_stopped(trying, progress.stop)
+        else:
+            clocks.problem_code = GapCode.MACHINE_CANNOT
         clocks.problem = STOPPED if problem is None else problem or clocks.problem
         progress.phase = "starting"
         yield clocks

@@ -45,7 +45,7 @@ _NAME: Final = re.compile(r"\d{8}T\d{6}Z--?\d+(\.\d+)?")
 
 
 def new_run_folder(runs: Path, seed: int) -> Path:
-    """Create a folder for a new run in *runs*, and point the `latest` symlink at it.
+    """Create a folder for a new run in *runs*, and point the `latest` symlink at it if possible.
 
     Also delete all but the newest `KEPT` run folders, unless they are in use. Raise `OSError` if
     the folder cannot be created.
@@ -59,12 +59,26 @@ def new_run_folder(runs: Path, seed: int) -> Path:
             break
         folder = runs / f"{name}.{next(numbers)}"
     link, made = runs / LATEST, folder / LATEST
-    made.symlink_to(folder.name)
-    made.replace(link)  # atomic, because another run may be starting at the same time
+    if allows_symlinks(folder):
+        made.symlink_to(folder.name)
+        made.replace(link)  # atomic, because another run may be starting at the same time
+    elif link.is_symlink():
+        link.unlink(missing_ok=True)  # it would pass an older run off as this one
     for path in run_folders(runs)[:-KEPT]:
         with suppress(OSError), in_use(path, alone=True):
             shutil.rmtree(path)
     return folder
+
+
+def allows_symlinks(folder: Path) -> bool:
+    """Return whether *folder* can hold symlinks, unlike FAT and many shared folders."""
+    trial = folder / f".symlink-{os.urandom(4).hex()}"
+    try:
+        trial.symlink_to(LATEST)
+    except OSError:
+        return False
+    trial.unlink()
+    return True
 
 
 @contextmanager

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from jepsen_lite import Target, TargetError, doctor
+from jepsen_lite import Target, TargetError, doctor, probe
 from jepsen_lite.cli import main
 from jepsen_lite.networks import NodeNetwork
 
@@ -52,6 +52,6 @@ def test_doctor_notices_a_proxy_that_cannot_identify_nodes(monkeypatch):
 
 
 @pytest.mark.parametrize("options, hides", [("rw", False), ("rw,hidepid=invisible", True)])
-def test_doctor_notices_hidepid(tmp_path, options, hides):
+def test_the_probe_notices_hidepid(tmp_path, options, hides):
     (tmp_path / "mounts").write_text(f"proc /proc proc {options} 0 0\n")
-    assert doctor.hides_processes(tmp_path / "mounts") == hides
+    assert probe.hides_processes(tmp_path / "mounts") == hides

@@ -173,7 +173,7 @@ def test_a_check_that_hangs_has_failed(crash, monkeypatch):
     monkeypatch.setattr(stages, "_generous_timeout", lambda _: 3)
     result = crash(careless, "! read line || grep -q 1 f || kill -STOP $$", setup=old, timeout=None)
     assert "timeout" in result.failures[0].message
-    assert "The search stopped" in str(result)
+    assert "the search stopped" in str(result)
 
 
 @pytest.mark.parametrize("is_buffered", [False, True])
