@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from jepsen_lite.crashes.launch import crash_test
     from jepsen_lite.crashes.result import CrashResult
     from jepsen_lite.errors import Refused, TargetError
+    from jepsen_lite.gaps import Gap, GapCode, GapEffect
     from jepsen_lite.launch import run_target
     from jepsen_lite.result import RunResult
     from jepsen_lite.target import Node, Role, Target
@@ -35,6 +36,9 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CrashResult",
+    "Gap",
+    "GapCode",
+    "GapEffect",
     "Node",
     "Refused",
     "Request",
@@ -50,6 +54,9 @@ __all__ = [
 
 _HOMES = {
     "CrashResult": "crashes.result",
+    "Gap": "gaps",
+    "GapCode": "gaps",
+    "GapEffect": "gaps",
     "Node": "target",
     "Refused": "errors",
     "Request": "clients",

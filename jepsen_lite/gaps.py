@@ -76,6 +76,12 @@ class GapCode(StrEnum):
         "traffic between nodes did not go through the proxy",
         "make the nodes dial their peers' public ports, or use --network namespaces",
     )
+    NO_WRITES = (
+        "no-writes",
+        _VOIDS,
+        "no write succeeded before the faults",
+        "look at the errors in the report, and check the target's client",
+    )
     STOPPED = (
         "stopped",
         _VOIDS,

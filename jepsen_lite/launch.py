@@ -17,10 +17,14 @@ from typing import Any, Final
 
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
 from jepsen_lite.errors import StartFailed, TargetError
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.networks import NETWORKS
+from jepsen_lite.outcome_text import (
+    closing,
+)
 from jepsen_lite.plan import (
     REPLAY,
     InvalidPlan,
@@ -32,6 +36,7 @@ from jepsen_lite.plan import (
 from jepsen_lite.report.summary import summarize_run
 from jepsen_lite.result import RunResult
 from jepsen_lite.run import Run
+from jepsen_lite.run.chaos_run import ChaosRun
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.target_run import TargetRun
 from jepsen_lite.shipped import SHIPPED
@@ -74,6 +79,7 @@ def run_target(
     thorough: bool = False,
     keep_going: bool = False,
     replay: str | os.PathLike[str] | None = None,
+    fail_on_gaps: bool = False,
 ) -> RunResult:
     """Test *target* as `jepsen-lite run` does, and return the result. This prints nothing.
 
@@ -99,6 +105,7 @@ def run_target(
         thorough=thorough,
         keep_going=keep_going,
         replay=replay,
+        fail_on_gaps=fail_on_gaps,
     )
     first, perform = create(), partial(_test, runs=Path(runs), keep=keep)
     if not thorough or replay is not None:
@@ -141,6 +148,7 @@ def new_run(
     thorough: bool = False,
     keep_going: bool = False,
     replay: str | os.PathLike[str] | None = None,
+    fail_on_gaps: bool = False,
 ) -> Run[Any]:
     """Return the run for the arguments of `run_target`. Raise `InvalidPlan` or `TargetError`.
 
@@ -172,6 +180,8 @@ def new_run(
             thorough=thorough,
             keep_going=keep_going,
             replay=None if replay is None else os.fspath(replay),
+            fail_on_gaps=fail_on_gaps,
+            workload_class=None if isinstance(chosen, str) else chosen,
             given=frozenset(name for name, value in given.items() if value is not None),
         )
         _check_plan(plan, instance.rate_max)
@@ -179,15 +189,16 @@ def new_run(
         own: Run[Any] | None = instance.own_run(plan)
         if simulated and (own is None or not own.is_simulated):
             raise InvalidPlan("--simulated works only for huffleraft, with its own workload")
-        if replay is not None and not isinstance(own, TargetRun | None):
+        if replay is not None and not isinstance(own, ChaosRun | None):
             raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
         if own is not None:
             _read_members(own, instance)
-            if not isinstance(own, TargetRun):  # It may not know that it should report them.
-                own.warnings += plan.skipped
+            if not isinstance(own, ChaosRun):  # It may not know about these parts of the plan.
+                own.gaps += plan.gaps
+                own.fail_on_gaps = fail_on_gaps
             return own
         _check_target(instance)
-        run = TargetRun(instance, plan, None if isinstance(chosen, str) else chosen)
+        run = TargetRun(instance, plan)
         _read_members(run, instance)
         run.warnings += misspelled_members(run.kind, Workload)
         return run
@@ -225,15 +236,19 @@ def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
     skipped = {}
     for name in plan.faults:
         kinds = kinds_named([name], target) if name in added(target).skippable_faults else ()
-        for reason in beyond_the_machine(kinds, kinds).values():
-            skipped[name] = f"The fault {name} was left out, because {reason}."
+        for gap in beyond_the_machine(kinds, kinds).values():
+            skipped[name] = replace(gap, subject=name)
     rest = tuple(name for name in plan.faults if name not in skipped)
-    return replace(plan, faults=rest, skipped=tuple(skipped.values())) if rest else plan
+    return replace(plan, faults=rest, gaps=tuple(skipped.values())) if rest else plan
 
 
 def _read_members(run: Run[Any], target: Target) -> None:
     """Give *run* the invariants of *target*, and the warnings about members that are ignored."""
     run.invariants, warnings = invariants_of(target)
+    if warnings:
+        reason = "the target's member of that name was ignored"
+        remedy = "make it a method that returns a list of functions, or rename it"
+        run.gaps.append(Gap(GapCode.PARTLY_CHECKED, "invariants", reason, remedy))
     run.warnings += misspelled_members(target, Target) + ignored_members(target) + warnings
 
 
@@ -354,15 +369,15 @@ def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
     """Check the run in *folder* and write its report. If it passed, delete the nodes' data."""
     try:
         with _attributing_errors():
-            results = check_run(folder, invariants=run.invariants)
+            results = check_run(folder, invariants=run.invariants, fail_on_gaps=run.fail_on_gaps)
     except MalformedHistory as error:
         if not isinstance(run, TargetRun):
             raise
         raise TargetError(f"the workload's history does not fit its model: {error}") from None
-    summary = f"{results.headline}\nNo report: out of memory.\nverdict: {results.valid.value}"
-    untested = results.untested
+    last_lines = closing(results.valid, results.gaps)
+    summary = f"{results.headline}\nNo report: out of memory.\n{last_lines}"
     with suppress(MemoryError):
-        summary, untested = summarize_run(folder, run.warnings)
+        summary = summarize_run(folder, run.warnings)
     if results.valid is Verdict.TRUE and not keep:
         folders.remove_data(folder)
     return RunResult(
@@ -374,6 +389,7 @@ def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
         folder=folder,
         repeat=read_settings(folder)["repeat"],
         summary=summary,
-        untested=untested,
+        untested=results.untested,
+        gaps=results.gaps,
         warnings=tuple(run.warnings),
     )

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
-from jepsen_lite.support.values import join_names
+from jepsen_lite.support.values import join_names, printable
 from jepsen_lite.verdict import Verdict
 
 LABELS: Final = {
@@ -55,6 +55,25 @@ def verdict_line(verdict: Verdict, gaps: Sequence[Gap]) -> str:
     return f"verdict: {verdict.value}, {words}"
 
 
+def closing(verdict: Verdict, gaps: Sequence[Gap]) -> str:
+    """Return the end of a summary: a row for each gap that is worth reading, and the verdict."""
+    lines = (*gap_rows(worth_reading(verdict, gaps)), verdict_line(verdict, gaps))
+    return "\n".join(map(printable, lines))
+
+
+def worth_reading(verdict: Verdict, gaps: Sequence[Gap]) -> list[Gap]:
+    """Return *gaps* without those that would mislead.
+
+    A violation stands although the test was incomplete. And if a test was stopped for a reason that
+    has a gap of its own, letting it finish is not the remedy.
+    """
+    voiding = with_effect(gaps, GapEffect.VOIDS)
+    if verdict is Verdict.FALSE:
+        return [gap for gap in gaps if gap not in voiding]
+    has_cause = voiding and voiding[0].code is not GapCode.STOPPED
+    return [gap for gap in gaps if not (has_cause and gap.code is GapCode.STOPPED)]
+
+
 def gap_rows(gaps: Iterable[Gap]) -> Iterator[str]:
     """Yield the rows for *gaps*. Those that affect the verdict end with their code, to look up."""
     for gap in merged(gaps):
@@ -79,7 +98,8 @@ def merged(gaps: Iterable[Gap]) -> Iterator[Gap]:
 def describe_gap(gap: Gap) -> str:
     """Return the subject, the reason and the remedy of *gap*, in one line."""
     remedy = gap.remedy and f" {sentence(gap.remedy[0].upper() + gap.remedy[1:])}"
-    return sentence(f"{gap.subject}: {gap.reason}") + remedy
+    reason = gap.reason.partition("\n")[0]  # Lines of a log may follow.
+    return sentence(f"{gap.subject}: {reason}") + remedy
 
 
 def sentence(text: str) -> str:

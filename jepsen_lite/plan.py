@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.gaps import Gap
 
 FILE: Final = "run.toml"
 
@@ -54,12 +55,15 @@ class RunPlan:
     thorough: bool = False
     """Whether the run is part of a thorough test, in which a failed node is a finding."""
     keep_going: bool = False
+    fail_on_gaps: bool = False
     replay: str | None = None
     """The path of the schedule that takes the place of the faults."""
     given: frozenset[str] = frozenset()
     """Which of `workload`, `faults` and `rate` the user gave. The others have their defaults."""
-    skipped: tuple[str, ...] = ()
-    """A sentence on each default fault that was left out, because the machine cannot inject it."""
+    workload_class: type[Any] | None = None
+    """The workload, if the user passed a class, which `workload` may be unable to name."""
+    gaps: tuple[Gap, ...] = ()
+    """The gaps that are known in advance, such as default faults that the machine cannot inject."""
 
     def command(self) -> str:
         """Return the command line that makes the same random choices as this run."""
@@ -77,6 +81,7 @@ class RunPlan:
         words += ["--nodes", str(self.nodes), "--rate", f"{self.rate:.15g}"]
         words += ["--time-limit", f"{self.time_limit:.15g}", "--seed", str(self.seed)]
         words += ["--thorough"] * self.thorough + ["--keep-going"] * self.keep_going
+        words += ["--fail-on-gaps"] * self.fail_on_gaps
         return shlex.join(words)
 
 

@@ -34,6 +34,12 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         help="The time limit of every run. It overrides the limits that tests set.",
     )
     group.addoption(
+        "--jepsen-fail-on-gaps",
+        action="store_true",
+        help="Fail a test whose run or crash test passed only in part, unless the test itself "
+        "sets fail_on_gaps=False.",
+    )
+    group.addoption(
         "--jepsen-runs",
         metavar="DIR",
         help="Where the run folders are kept. Default: runs, in the rootdir.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
+from jepsen_lite.gaps import Gap
 from jepsen_lite.verdict import Check, Finding, Verdict
 
 
@@ -23,7 +24,9 @@ class RunResult:
     """The command that makes the same random choices again."""
     summary: str
     untested: tuple[str, ...] = ()
-    """Sentences on what the run did not test."""
+    """Sentences that describe those of `gaps` that allow a pass."""
+    gaps: tuple[Gap, ...] = ()
+    """What the run did not reach or could not see, the most serious first."""
     warnings: tuple[str, ...] = ()
     """Sentences on probable mistakes in the target, such as a misspelled setting."""
     parts: tuple[RunResult, ...] = ()
@@ -31,7 +34,7 @@ class RunResult:
 
     @property
     def passed(self) -> bool:
-        """Whether the verdict is true. An inconclusive run has not passed."""
+        """Whether the verdict is true, which includes a run that passed in part."""
         return self.verdict is Verdict.TRUE
 
     def check(self, name: str) -> Check:

@@ -9,7 +9,7 @@ import secrets
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
@@ -21,9 +21,12 @@ from jepsen_lite.crashes.launch import crash_test
 from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.result import CrashResult
 from jepsen_lite.errors import FaultUnavailable, TargetError
+from jepsen_lite.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.launch import run_target
+from jepsen_lite.outcome_text import (
+    gap_rows,
+)
 from jepsen_lite.plan import InvalidPlan
-from jepsen_lite.report.untested import as_lines
 from jepsen_lite.result import RunResult
 from jepsen_lite.support import folders
 from jepsen_lite.support.platforms import refuse_on_windows
@@ -61,7 +64,7 @@ class Tester:
         result = self._run(target, arguments)
         if result.verdict is not Verdict.TRUE:
             self._reject(result)
-        _note(self._test, "not tested", as_lines(result.untested))
+        _note_gaps(self._test, result.headline, result.gaps)
         return result
 
     def assert_caught(
@@ -87,6 +90,7 @@ class Tester:
         """Return the result of a run. Fail the test if the run ends without a verdict."""
         __tracebackhide__ = True
         arguments = {"time_limit": TIME_LIMIT, "runs": self._runs, **arguments}
+        arguments.setdefault("fail_on_gaps", _fails_on_gaps(self._test))
         if arguments.get("seed") is None:
             arguments["seed"] = next(self._seeds)
         if (time_limit := self._test.config.getoption("jepsen_time_limit")) is not None:
@@ -114,8 +118,8 @@ class Tester:
     def _reject(self, result: RunResult, preface: str = "") -> NoReturn:
         """Fail with the run's summary. Its `jepsen-lite` command cannot name a local class."""
         __tracebackhide__ = True
-        lines = [line for line in str(result).splitlines() if not line.startswith("repeat: ")]
-        message = self._describe(preface + "\n".join(lines), result.seed, result.folder)
+        summary = str(result).replace(printable(f"repeat: {result.repeat}") + "\n", "")
+        message = self._describe(preface + summary, result.seed, result.folder)
         pytest.fail(message, pytrace=False)
 
     def _describe(self, message: str, seed: int, folder: Path | None) -> str:
@@ -164,6 +168,16 @@ def _note(test: pytest.Item, label: str, sentences: Iterable[str]) -> None:
     test.user_properties += [(_NOTE, printable(f"{label}: {one}")) for one in sentences]
 
 
+def _note_gaps(test: pytest.Item, headline: str, gaps: Sequence[Gap]) -> None:
+    """Record the *gaps* of a pass for the summary, and its *headline* if it was only in part."""
+    lines = [headline] if with_effect(gaps, GapEffect.NARROWS) else []
+    test.user_properties += [(_NOTE, printable(line)) for line in (*lines, *gap_rows(gaps))]
+
+
+def _fails_on_gaps(test: pytest.Item) -> bool:
+    return bool(test.config.getoption("jepsen_fail_on_gaps"))
+
+
 def _runs_of(test: pytest.Item) -> Path:
     """Return the folder for the runs of *test*.
 
@@ -187,6 +201,8 @@ def _command(test: pytest.Item, seed: int) -> str:
     words = ["pytest", "::".join([file, *names, test.name]), f"--jepsen-seed={seed}"]
     if (time_limit := config.getoption("jepsen_time_limit")) is not None:
         words.append(f"--jepsen-time-limit={time_limit:.15g}")
+    if _fails_on_gaps(test):
+        words.append("--jepsen-fail-on-gaps")
     if _PLUGIN in given or f"-p{_PLUGIN}" in given:
         words += ["-p", _PLUGIN]
     if any(word.startswith("-m") for word in given):  # the configuration may deselect the test

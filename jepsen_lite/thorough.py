@@ -13,15 +13,15 @@ from functools import partial
 from typing import Any, Final
 
 from jepsen_lite.errors import FaultUnavailable, TargetError
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.outcome_text import closing, headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan, fault_names
-from jepsen_lite.report.folder import read_run
 from jepsen_lite.report.page import FILE
-from jepsen_lite.report.summary import MEANINGS
-from jepsen_lite.report.untested import as_lines, describe_missing_faults
 from jepsen_lite.result import RunResult
 from jepsen_lite.run import Run
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.chaos_run import ChaosRun
 from jepsen_lite.support import folders
 from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
@@ -36,6 +36,14 @@ SHORT_SHARE: Final = 1 / 3
 LOOK: Final = "first look"
 LOOK_SECONDS_MIN: Final = 10.0
 
+_SKIPPED: Final = Gap(
+    GapCode.NOT_SELECTED,
+    "any later parts",
+    "they were skipped after the violation",
+    "use --keep-going to run them",
+)
+_STOPPED: Final = Gap(GapCode.STOPPED, "later parts", "it was stopped before its last part")
+
 
 @dataclass
 class Thorough:
@@ -49,10 +57,12 @@ class Thorough:
     perform: Callable[[Run[Any]], RunResult]
     _results: dict[tuple[str, str], RunResult] = field(default_factory=dict, init=False)
     _rows: list[tuple[str, str]] = field(default_factory=list, init=False)
-    _left_out: list[str] = field(default_factory=list, init=False)
+    _left_out: dict[str, Gap] = field(default_factory=dict, init=False)
+    _initial_gaps: tuple[Gap, ...] = field(default=(), init=False)
 
     def run(self, first: Run[Any]) -> RunResult:
         """Perform *first* and the other parts. Return the worst result, with a joint summary."""
+        self._initial_gaps = tuple(first.gaps)  # They hold even if *first* is only a first look.
         with ExitStack() as kept:  # A later part must not prune the folder of an earlier one.
             for name, fault, run in self._parts(first):
                 result = self._perform_part(fault, run)
@@ -67,7 +77,7 @@ class Thorough:
                     return self._combined(was_stopped=True)
                 has_failed = result is not None and result.verdict is Verdict.FALSE
                 if has_failed and not self.new_run.keywords["keep_going"]:
-                    self._left_out.append("Any later parts were skipped; --keep-going runs them.")
+                    self._left_out[""] = _SKIPPED
                     break
         return self._combined(was_stopped=False)
 
@@ -79,12 +89,12 @@ class Thorough:
         given = self.new_run.keywords
         usual = fault_names(self.target.faults if given["faults"] is None else given["faults"])
         extra = [one for one in added(self.target).thorough_faults if one not in usual]
-        if isinstance(first, TargetRun) and first.plan.skipped:
-            usual = first.plan.faults
+        if isinstance(first, ChaosRun):
+            usual = first.fault_names
         short = max(SHORT_SHARE * given["time_limit"], min(1, given["time_limit"]))
         rounds = ["", *extra]
         is_long = short >= LOOK_SECONDS_MIN and usual != ("none",)
-        if is_long and isinstance(first, TargetRun) and not given["keep_going"]:
+        if is_long and isinstance(first, ChaosRun) and not given["keep_going"]:
             rounds = [LOOK, *extra[:1], "", *extra[1:]]
         for fault in rounds:
             for index, workload in enumerate(self._workloads(first)):
@@ -93,7 +103,7 @@ class Thorough:
                     try:
                         run = create(faults=fault, time_limit=short)
                     except (FaultUnavailable, InvalidPlan) as error:
-                        self._leave_out(fault, str(error))
+                        self._leave_out(fault, self._why_refused(fault, error))
                         continue
                 else:
                     run = create() if index or fault != rounds[0] else first
@@ -108,7 +118,10 @@ class Thorough:
     def _workloads(self, first: Run[Any]) -> Iterator[Any]:
         """Yield the workloads. The later ones are known only once *first* has been performed."""
         chosen = self.new_run.keywords["workload"]
-        yield chosen or self.target.workload
+        usual = self.target.workload
+        if isinstance(first, ChaosRun) and isinstance(usual, str):
+            usual = first.workload  # The target may have chosen another one for these faults.
+        yield chosen or usual
         if not chosen:
             yield from first.other_workloads()
 
@@ -130,19 +143,29 @@ class Thorough:
         except TargetError as error:
             if run.has_started():  # Otherwise, only what the fault needs can be to blame.
                 raise
-            self._leave_out(fault, str(error))
+            self._leave_out(fault, self._why_refused(fault, error))
             return None
         is_inconclusive = not (result.passed or _shows_harm(result) or run.was_stopped())
-        if is_inconclusive and (reason := run.obstacle()):
-            self._leave_out(fault, reason)
+        if is_inconclusive and (obstacle := run.obstacle()):
+            self._leave_out(fault, obstacle)
             return None
         return result
 
-    def _leave_out(self, fault: str, reason: str) -> None:
-        start = f"The fault {fault} was left out"
-        if not any(one.startswith(start) for one in self._left_out):
-            first_line = reason.partition("\n")[0].rstrip(".")
-            self._left_out.append(f"{start}: {first_line}.")
+    def _why_refused(self, fault: str, error: Exception) -> Gap:
+        """Return the gap for an added *fault* with which a part could not even start."""
+        kinds = kinds_named([fault], self.target)
+        for gap in beyond_the_machine(kinds, kinds).values():
+            return gap
+        is_machine = isinstance(error, FaultUnavailable)
+        return Gap(
+            GapCode.MACHINE_CANNOT if is_machine else GapCode.OUT_OF_REACH, fault, str(error)
+        )
+
+    def _leave_out(self, fault: str, why: Gap) -> None:
+        """Leave out an added *fault*. What has voided its own part only narrows the whole test."""
+        code = GapCode.OUT_OF_REACH if why.effect is GapEffect.VOIDS else why.code
+        gap = replace(why, code=code, subject=fault)
+        self._left_out[fault] = in_order((self._left_out.get(fault, gap), gap))[0]
 
     def _evidence(self) -> Iterator[str]:
         for (name, _), result in self._results.items():
@@ -150,46 +173,49 @@ class Thorough:
             shown = (result.checks[0], *(one for one in result.checks if one.name == "sensitivity"))
             yield from (printable(f"  {one}") for one in shown)
 
-    def _untested(self) -> tuple[str, ...]:
-        """Describe what the parts left out, as if they were one run.
+    def _gaps(self) -> Iterator[Gap]:
+        """Yield the gaps of the parts, as if they were one run.
 
-        A part with an added fault has few other faults, so only its remarks on that one count.
+        A part with an added fault lacks the usual ones, and the other parts lack the added fault.
         """
-        faults: list[FaultRecord] = []
-        sentences: list[str] = []
+        rounds = {*self._left_out, *(fault for _, fault in self._results)}
         for (_, fault), result in self._results.items():
-            data = read_run(result.folder)
-            faults += data.faults
-            sentences += (one for one in data.results.untested if fault in one)
-        return (*dict.fromkeys(sentences), *describe_missing_faults(faults))
+            for gap in result.gaps:
+                is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
+                if not (is_about_choice and (fault not in {"", LOOK} or gap.subject in rounds)):
+                    yield gap
+        yield from self._left_out.values()
 
     def _combined(self, *, was_stopped: bool) -> RunResult:
         parts = tuple(self._results.values())
-        worst = max(parts, key=lambda one: one.verdict.gravity)
-        verdict, headline = worst.verdict, worst.headline
-        if worst.passed and was_stopped:
-            verdict, headline = Verdict.UNKNOWN, "The test was stopped before its last part."
-        elif worst.passed:
-            headline = "Every part passed."
-        untested = (*self._untested(), *self._left_out)
+        worst = max(parts, key=_gravity)
+        gaps = in_order((*self._initial_gaps, *self._gaps(), *[_STOPPED] * was_stopped))
+        if worst.verdict is Verdict.FALSE:
+            gaps = tuple(gap for gap in gaps if gap.code is not GapCode.PLANT_MISSED)
+        is_strict = self.new_run.keywords.get("fail_on_gaps", False)
+        verdict, headline = worst.verdict.with_gaps(gaps, fail_on_gaps=is_strict), worst.headline
+        details = [worst.summary.removesuffix(closing(worst.verdict, worst.gaps)).rstrip()]
+        if worst.passed:
+            headline = headline_of(verdict, gaps, passed="Every part passed.", test="The test")
+            details = [printable(headline), *self._evidence()]
         width = max(len(name) for name, _ in self._rows)
-        rows = [f"  {name:{width}}  {outcome}".rstrip() for name, outcome in self._rows]
-        ending = (
-            *("", "parts:", *rows),
-            *(f"not tested: {line}" for line in as_lines(untested)),
-            f"verdict: {verdict.value}, {MEANINGS[verdict]}",
-        )
-        details = [headline, *self._evidence()] if worst.passed else worst.summary.splitlines()
-        details = [line for line in details if not line.startswith(("not tested: ", "verdict: "))]
+        rows = [printable(f"  {name:{width}}  {outcome}") for name, outcome in self._rows]
         return replace(
             worst,
             verdict=verdict,
             headline=headline,
             findings=tuple(finding for one in parts for finding in one.findings),
-            untested=untested,
-            summary="\n".join((*details, *map(printable, ending))),
+            gaps=gaps,
+            untested=untested_sentences(gaps),
+            summary="\n".join((*details, "", "parts:", *rows, "", closing(verdict, gaps))),
             parts=parts,
         )
+
+
+def _gravity(result: RunResult) -> tuple[int, bool]:
+    """Rank a part that is void above one that is unknown only because of `--fail-on-gaps`."""
+    is_void = result.verdict is Verdict.UNKNOWN and with_effect(result.gaps, GapEffect.VOIDS)
+    return result.verdict.gravity, bool(is_void)
 
 
 def _shows_harm(result: RunResult) -> bool:

@@ -27,7 +27,7 @@ from unittest.mock import patch
 
 for name, value in {
     "tester.TIME_LIMIT": 2,
-    "run.target_run.OVERTIME_FACTOR_MAX": 40,
+    "run.chaos_run.OVERTIME_FACTOR_MAX": 40,
     "nemeses.policy.ATTEMPTS": 10,
     "Target.start_seconds": 120,
     "Target.recovery_seconds": 120,

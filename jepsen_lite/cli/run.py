@@ -67,6 +67,7 @@ def run(
         ),
     ] = False,
     keep_going: run_options.KeepGoing = False,
+    fail_on_gaps: run_options.FailOnGaps = False,
     plant: run_options.Plant = None,
     trace: run_options.Trace = False,
     tls: run_options.Tls = False,
@@ -125,6 +126,7 @@ def run(
         values=values,
         thorough=thorough,
         keep_going=keep_going,
+        fail_on_gaps=fail_on_gaps,
         **arguments,
     )
     console = Console(highlight=False, markup=False, emoji=False, soft_wrap=True)

@@ -9,7 +9,7 @@ from rich.console import Console
 
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.run import RaftRun
+from jepsen_lite.targets.huffleraft.run import MixedRun
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     first_difference,
     simulate_in_subprocess,
@@ -18,7 +18,7 @@ from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
 
 def plan_of(run: object) -> Plan:
     """Return the plan of *run*, which was chosen for a simulation."""
-    assert isinstance(run, RaftRun), "no other run can be simulated"
+    assert isinstance(run, MixedRun), "no other run can be simulated"
     return run.plan
 
 

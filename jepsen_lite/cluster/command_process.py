@@ -7,13 +7,11 @@ import os
 import signal
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
 from typing import Any, Final
 
 from jepsen_lite.cluster.process import BaseProcess, State
 from jepsen_lite.cluster.process_events import Phase, ProcessEvent, exit_code
 from jepsen_lite.cluster.process_state import birth_of
-from jepsen_lite.cluster.timed_log import LogTimer
 
 FOREGROUND: Final = (
     "keep the server in the foreground: remove options such as --fork, --daemonize and --detach, "
@@ -30,10 +28,6 @@ class CommandProcess(BaseProcess):
     processes: Sequence[asyncio.subprocess.Process] = ()
     """The process of each command, since the latest start."""
     _stopping = False
-
-    @cached_property
-    def _timer(self) -> LogTimer:
-        return LogTimer(self.log, self._now)
 
     async def start(
         self, commands: Sequence[Sequence[str]], environment: Mapping[str, str], **options: Any

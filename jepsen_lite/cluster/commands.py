@@ -268,7 +268,7 @@ class CommandCluster(BaseCluster):
         if process.state is State.DOWN:
             lines = process.last_lines() or "(none)"
             code = exit_code(process.returncode)
-            return f"{name} exited with {code}; its last log lines:\n{lines}"
+            return f"{name} exited with {code}\nIts last log lines:\n{lines}"
         return problem and f"{name} is not ready: {problem}; its log is {process.log}"
 
     async def _call(self, hook: Callable[..., Any], *arguments: object) -> Any:

@@ -15,7 +15,7 @@ from typing import Final
 from jepsen_lite.cluster.family import POLL_SECONDS, Family
 from jepsen_lite.cluster.process_events import ProcessEvent, UnexpectedEnd
 from jepsen_lite.cluster.process_state import ProcessStat
-from jepsen_lite.cluster.timed_log import TimedLog
+from jepsen_lite.cluster.timed_log import LogTimer, TimedLog
 from jepsen_lite.support.values import printable_lines
 
 TAIL_BYTES: Final = 4_096
@@ -71,6 +71,7 @@ class BaseProcess(ABC):
         self._exit_requested = False  # whether the harness has signaled the node to exit
         self._watch: asyncio.Task[None] | None = None  # finishes when the node is down
         folder.mkdir(parents=True, exist_ok=True)
+        self._timer = LogTimer(self.log, now)
 
     @abstractmethod
     async def stop(self, within: float) -> None:

@@ -36,11 +36,11 @@ async def await_return(
                 again = exit_code(cluster.nodes[hopeless[0]].returncode)
                 what += ", also" if what.endswith(again) else f", and with {again}"
                 return f"{what} after another restart\nBefore its first exit, it logged:\n{lines}"
-            return f"{what}; its last log lines:\n{lines}"
+            return f"{what}\nIts last log lines:\n{lines}"
         if not down:
             if problem and exits:
                 what, lines = next(iter(exits.values()))
-                return f"{problem}\nBefore that, {what}; its last log lines:\n{lines}"
+                return f"{problem}\nBefore that, {what}\nIts last log lines:\n{lines}"
             return problem
         await cluster.repair(down)
 

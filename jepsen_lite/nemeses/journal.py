@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Final
@@ -123,9 +124,12 @@ class Journal(AbstractContextManager["Journal"]):
     """Writes the fault journal. As a context manager, it closes the file on exit.
 
     `active` holds the records of the current faults, and `closed` those of the finished ones.
+    `members` maps the ID of each fault to the result of *get_members* when that fault began.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, get_members: Callable[[], tuple[str, ...]] = tuple) -> None:
+        self._get_members = get_members
+        self.members: dict[int, tuple[str, ...]] = {}
         self._lines = Lines(path)
         self._active: dict[int, FaultRecord] = {}
         self.closed: list[FaultRecord] = []
@@ -148,6 +152,7 @@ class Journal(AbstractContextManager["Journal"]):
         """
         self._lines.append(record)
         self._active[record.id] = record
+        self.members[record.id] = self._get_members()
 
     def end(self, record: FaultRecord) -> None:
         """Record that a fault has been undone."""

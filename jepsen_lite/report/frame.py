@@ -7,6 +7,12 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
+from jepsen_lite.gaps import Gap, GapEffect, with_effect
+from jepsen_lite.outcome_text import (
+    LABELS,
+    describe_gap,
+    merged,
+)
 from jepsen_lite.report.markup import Element, el, to_text
 from jepsen_lite.verdict import Verdict
 
@@ -32,12 +38,28 @@ def write_html(path: Path, title: str, *body: Element) -> Path:
     return path
 
 
-def heading(verdict: Verdict, phrases: Iterable[str], headline: str) -> Iterator[Element]:
+def heading(
+    verdict: Verdict, phrases: Iterable[str], headline: str, gaps: Iterable[Gap] = ()
+) -> Iterator[Element]:
     """Yield the badge of *verdict* with *phrases* on what was tested, and then *headline*."""
     subject = (el("span", phrase) for phrase in phrases)
-    yield el("p", el("b", _BADGES[verdict], class_="badge"), *subject, class_="subject")
+    badge = el("b", _BADGES[verdict], class_="badge")
+    if verdict is Verdict.TRUE and with_effect(gaps, GapEffect.NARROWS):
+        badge = el("b", "Passed in part", class_="badge verdict-unknown")
+    yield el("p", badge, *subject, class_="subject")
     is_long = len(headline) > _LONG_HEADLINE
     yield el("h1", headline, class_="long" if is_long else "short")
+
+
+def gap_list(gaps: Iterable[Gap]) -> Element:
+    """Build a list with an item for each row of *gaps*."""
+    return el("ul", *(el("li", *_gap_item(gap)) for gap in merged(gaps)))
+
+
+def _gap_item(gap: Gap) -> Iterator[Element | str]:
+    if gap.effect is not GapEffect.INFORMS:
+        yield el("b", f"{LABELS[gap.effect].capitalize()} ({gap.code}): ", class_="is-unknown")
+    yield describe_gap(gap)
 
 
 def totals(figures: Iterable[tuple[str, str]]) -> Element:

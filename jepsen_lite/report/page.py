@@ -9,13 +9,14 @@ from typing import Final
 from urllib.parse import quote
 
 from jepsen_lite.history import History
+from jepsen_lite.outcome_text import worth_reading
 from jepsen_lite.report import tables
 from jepsen_lite.report.axis import Axis
 from jepsen_lite.report.clients import client_chart, group_by_client
 from jepsen_lite.report.data import FINDINGS_MAX, ReportData, outcome
 from jepsen_lite.report.findings import finding_section
 from jepsen_lite.report.folder import read_run
-from jepsen_lite.report.frame import heading, totals, write_html
+from jepsen_lite.report.frame import gap_list, heading, totals, write_html
 from jepsen_lite.report.jepsen_faults import faults_from_events
 from jepsen_lite.report.lanes import timeline
 from jepsen_lite.report.log_section import LogSections
@@ -24,7 +25,6 @@ from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.performance import color_legend, latency_chart, throughput_chart
 from jepsen_lite.report.power_section import explain_outages, power_loss_section
 from jepsen_lite.report.results import RunResults
-from jepsen_lite.report.untested import describe_untested
 from jepsen_lite.report.wording import (
     OUTCOMES,
     count,
@@ -88,7 +88,7 @@ def write_page(data: ReportData, path: Path) -> Path:
 
 def _header(data: ReportData) -> Iterator[Element]:
     results = data.results
-    yield from heading(results.verdict, describe_subject(data), results.headline)
+    yield from heading(results.verdict, describe_subject(data), results.headline, results.gaps)
     if others := list(_other_problems(results)):
         yield el("ul", *others, class_="others")
     yield totals(_totals(data))
@@ -159,10 +159,10 @@ def _checks(data: ReportData) -> Iterator[Element]:
     if data.results.checks:
         yield el("h2", "Checks", id="checks")
         yield tables.check_table(data)
-    if data.is_run:
+    if data.is_run or data.results.gaps:
         yield el("h2", "What was not tested")
-        sentences = (*describe_untested(data), _NOT_PROOF)
-        yield el("ul", *(el("li", sentence) for sentence in sentences))
+        yield gap_list(worth_reading(data.results.verdict, data.results.gaps))
+        yield el("p", _NOT_PROOF)
     yield from tables.figure_tables(data)
 
 

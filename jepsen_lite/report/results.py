@@ -8,7 +8,9 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from jepsen_lite.gaps import Gap
 from jepsen_lite.verdict import Finding, Verdict
+from jepsen_lite.verdicts.old_endings import gap_of_sentence
 
 _MISSING: Final = "The run has not been checked."
 _PASSED: Final = "No violation was found."
@@ -35,6 +37,7 @@ class CheckResult(msgspec.Struct, frozen=True):
 
 class _Stored(msgspec.Struct, frozen=True):
     headline: str = ""
+    gaps: tuple[Gap, ...] | None = None
     untested: tuple[str, ...] = ()
     checks: dict[str, CheckResult] = {}
     valid: bool | Literal["unknown"] = "unknown"
@@ -49,7 +52,7 @@ class RunResults:
     checks: Mapping[str, CheckResult]
     findings: tuple[Finding, ...]
     """At least one finding for each check that failed, worst first."""
-    untested: tuple[str, ...]
+    gaps: tuple[Gap, ...]
 
     @classmethod
     def from_json(cls, contents: object) -> RunResults:
@@ -69,7 +72,8 @@ class RunResults:
         if findings and all(one.message != headline for one in findings):
             headline = findings[0].message
         findings.sort(key=lambda one: one.message != headline)
-        return cls(verdict, headline, stored.checks, tuple(findings), stored.untested)
+        gaps = tuple(map(gap_of_sentence, stored.untested)) if stored.gaps is None else stored.gaps
+        return cls(verdict, headline, stored.checks, tuple(findings), gaps)
 
 
 def _as_finding(name: str, check: CheckResult) -> Finding:

@@ -9,6 +9,7 @@ from typing import Final
 
 from jepsen_lite.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome_text import closing
 from jepsen_lite.report.calls import call_lines, fewer_calls
 from jepsen_lite.report.close_up import nearby_faults
 from jepsen_lite.report.coincidence import describe_coincidence
@@ -24,7 +25,6 @@ from jepsen_lite.report.disk_wording import (
 from jepsen_lite.report.folder import read_run
 from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.page import FILE, write_page
-from jepsen_lite.report.untested import as_lines, describe_untested
 from jepsen_lite.report.wording import (
     clip,
     count,
@@ -45,27 +45,21 @@ _FILES_MAX: Final = 4
 _CALLS_MAX: Final = 5
 _LATER_OUTAGES_MAX: Final = 2
 
-MEANINGS: Final = {
-    Verdict.TRUE: "no violation was found",
-    Verdict.FALSE: "A VIOLATION WAS FOUND",
-    Verdict.UNKNOWN: "this run is inconclusive",
-}
-
 
 def report_run(folder: Path) -> str:
     """Write the report of the checked run in *folder*, and return a summary that links to it.
 
     Raise ValueError if the run's files are invalid.
     """
-    return summarize_run(folder)[0]
+    return summarize_run(folder)
 
 
-def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> tuple[str, tuple[str, ...]]:
-    """Return the summary of `report_run`, with *warnings* added, and what was not tested."""
+def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> str:
+    """Return the summary of `report_run`, with *warnings* added."""
     data = read_run(folder)
     page = write_page(data, folder / FILE)
-    lines = (*_summary(data, folder, warnings), f"report: {page.absolute().as_uri()}")
-    return "\n".join(map(printable, lines)), describe_untested(data)
+    lines = (*_summary(data, folder, warnings), f"report: {page.absolute().as_uri()}", "")
+    return "\n".join((*map(printable, lines), closing(data.results.verdict, data.results.gaps)))
 
 
 def summarize_briefly(folder: Path) -> list[str]:
@@ -95,9 +89,7 @@ def _summary(data: ReportData, folder: Path, warnings: Sequence[str]) -> Iterato
     yield ""
     yield f"tested: {', '.join(describe_subject(data))}"
     yield from _disks(data)
-    yield from (f"not tested: {line}" for line in as_lines(describe_untested(data)))
     yield from (f"warning: {sentence}" for sentence in warnings)
-    yield f"verdict: {results.verdict.value}, {MEANINGS[results.verdict]}"
     if data.repeat:
         yield f"repeat: {data.repeat}"
     if results.verdict is not Verdict.TRUE and data.faults and (folder / SCHEDULE).exists():

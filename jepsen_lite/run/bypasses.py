@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.networks import NodeNetwork
 from jepsen_lite.proxy.commands import Bypass
 from jepsen_lite.target import Node
@@ -19,19 +20,19 @@ class Bypasses:
     """Tracks the traffic between nodes that partitions cannot cut."""
 
     def __init__(self) -> None:
-        self.reason = ""
-        """Why the partitions of this run prove nothing, or an empty string."""
-        self.doubt = ""
-        """A sentence about UDP sockets that may or may not carry traffic between nodes."""
+        self.leak: Gap | None = None
+        """Why the partitions of this run prove nothing."""
+        self.doubt: Gap | None = None
+        """A UDP socket that may or may not carry traffic between nodes."""
         self.found = asyncio.Event()
-        """Set when there is a `reason`."""
+        """Set when there is a `leak`."""
 
     async def watch(self, network: NodeNetwork, members: Mapping[str, Node]) -> None:
-        """Ask *network* again and again, until there is a `reason`."""
-        while not self.reason:
+        """Ask *network* again and again, until there is a `leak`."""
+        while not self.leak:
             for bypass in await network.bypasses():
                 self._judge(bypass, members[bypass.target])
-            if not self.reason:
+            if not self.leak:
                 await asyncio.sleep(POLL_SECONDS)
         self.found.set()
 
@@ -39,9 +40,11 @@ class Bypasses:
         name = next((name for name, port in node.listen.items() if port == bypass.port), None)
         port = f"{'UDP ' * bypass.is_udp}port {bypass.port}"
         if bypass.source is None and name is None:
-            self.doubt = (
-                f"Partitions did not affect UDP, and {node.name} had {port} open. "
-                f"If the nodes send UDP to each other, {_NAMESPACES}."
+            self.doubt = Gap(
+                GapCode.OUT_OF_REACH,
+                "UDP traffic",
+                f"partitions did not affect it, and {node.name} had {port} open",
+                f"{_NAMESPACES}, in case the nodes send UDP to each other",
             )
             return
         port += " (not one of the target's ports)" if name is None else f" (listen[{name!r}])"
@@ -55,4 +58,5 @@ class Bypasses:
             remedy = f"declare it in the target and advertise its public port, or {_NAMESPACES}"
         else:
             remedy = f"make the nodes advertise and dial public[{name!r}], or {_NAMESPACES}"
-        self.reason = self.reason or f"partitions would leak, because {what}; {remedy}"
+        reason = f"partitions would leak, because {what}"
+        self.leak = self.leak or Gap(GapCode.BYPASSED, "partitions", reason, remedy)

@@ -26,8 +26,6 @@ from jepsen_lite.user_code.added_names import (
 )
 from jepsen_lite.verdict import listed
 
-ADVICE: Final = "keep all data under me.dir, and send logs there or to stdout"
-
 _FLAGS: Final = re.compile(r"^flags:\s*([0-7]+)", re.MULTILINE)
 _NOT_ON_DISK: Final = (Path("/dev"), Path("/proc"), Path("/sys"))
 
@@ -91,7 +89,7 @@ class DiskUse:
         if self._cluster.disks is None:
             return ""
         if files := list(self._files_elsewhere()):
-            return f"the disk faults may have missed the data, because {listed(files)}; {ADVICE}"
+            return f"the disk faults may have missed the data, because {listed(files)}"
         writes, syncs = await _count_calls(self._cluster)
         has_synced = syncs > self._before[1]
         if not acknowledged or has_synced or (writes > self._before[0] and not needs_syncs):
@@ -99,7 +97,7 @@ class DiskUse:
         did = "synced anything in" if writes > self._before[0] else "wrote to"
         return (
             f"the disk faults may have missed the data, because no node {did} its directory "
-            f"during the first {acknowledged} acknowledged writes; {ADVICE}"
+            f"during the first {acknowledged} acknowledged writes"
         )
 
     async def is_idle(self) -> bool:

@@ -6,11 +6,10 @@ import asyncio
 import os
 import subprocess
 import sys
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from math import inf
-from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from jepsen_lite.cluster import BaseCluster
@@ -29,7 +28,7 @@ FIRST_CHECK_SECONDS: Final = 4.0
 AFTER_CRASH_SECONDS: Final = 20.0
 """How long the faults continue after a crash that is not a finding, in case it leads to one."""
 
-FIRST_LOOK: Final = "this run was only a first look, as part of a thorough test"
+_FIRST_LOOK: Final = "this run was only a first look, as part of a thorough test"
 _STOPPED: Final = "the faults were stopped after {} (--keep-going continues them)"
 
 
@@ -44,6 +43,9 @@ class EarlyStop:
     """After this time, the faults stop in any case, when the next one begins."""
     reason: str = ""
     """Why the faults were stopped, or "" if they were not."""
+    has_only_timed_out: bool = False
+    """Whether they were stopped by the deadline, and not because the system failed."""
+    is_simulated: bool = False
 
     async def guard(self, injecting: Coroutine[Any, Any, Result]) -> Result | None:
         """Return the result of *injecting*, or cancel it, set `reason` and return None."""
@@ -57,34 +59,54 @@ class EarlyStop:
 
     async def _watch(self, stop: asyncio.Event) -> None:
         await asyncio.sleep(FIRST_CHECK_SECONDS)
-        with _checker(self.cluster.run_folder) as checker:
-            while not (cause := self._cause(checker.poll())):  # noqa: ASYNC110
+        checker = _simulated_checker if self.is_simulated else _checker
+        with checker(self.cluster) as has_violation:
+            while not (cause := self._cause(has_violation)):  # noqa: ASYNC110
                 await asyncio.sleep(POLL_SECONDS)
         self.reason = cause
         stop.set()
 
-    def _cause(self, checker_exit: int | None) -> str:
-        if checker_exit == early.VIOLATION:
+    def _cause(self, has_violation: Callable[[], bool]) -> str:
+        if has_violation():
             return _STOPPED.format("the first violation")
         # Wait for a later fault to begin, because the current one may still explain the crash.
         latest = (*self.journal.closed[-1:], *self.journal.active)
         for crash in self.cluster.unexpected_ends[:1]:
             if any(seconds(one.begin_ns - crash.time_ns) > self.after_crash for one in latest):
                 return _STOPPED.format(f"the crash of {crash.node}")
-        return FIRST_LOOK * any(one.begin_ns > self.deadline_ns for one in latest)
+        self.has_only_timed_out = any(fault.begin_ns > self.deadline_ns for fault in latest)
+        return _FIRST_LOOK if self.has_only_timed_out else ""
 
 
 @contextmanager
-def _checker(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
+def _simulated_checker(cluster: BaseCluster) -> Iterator[Callable[[], bool]]:
+    """Check in this process, at fixed simulated times, so that the seed decides when a run stops.
+
+    The times double, so all checks together cost at most twice as much as the final one.
+    """
+    due_ns = 0
+
+    def has_violation() -> bool:
+        nonlocal due_ns
+        if cluster.now() < due_ns:
+            return False
+        due_ns = 2 * cluster.now()
+        return early.has_certain_violation(cluster.run_folder)
+
+    yield has_violation
+
+
+@contextmanager
+def _checker(cluster: BaseCluster) -> Iterator[Callable[[], bool]]:
     """Run `early` during the block. It gets our module path, which may lead to a user's model."""
     with subprocess.Popen(
-        [sys.executable, "-P", "-m", early.__name__, str(folder)],
+        [sys.executable, "-P", "-m", early.__name__, str(cluster.run_folder)],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     ) as process:
         try:
-            yield process
+            yield lambda: process.poll() == early.VIOLATION
         finally:
             process.kill()

@@ -1,7 +1,7 @@
 """The sequence of every run: start a cluster, inject faults under load, heal, and read.
 
-`Run.perform` goes through the stages, and a subclass fills them in. `target_run.TargetRun` does so
-for any `Target`.
+`Run.perform` goes through the stages, and a subclass fills them in. `chaos_run.ChaosRun` injects
+the faults of every workload, and `target_run.TargetRun` adds the nodes and clients of a `Target`.
 
 This module only records; `jepsen_lite.verdicts` does the checking. Once the cluster has become
 ready, the run continues even if the cluster misbehaves. For example, if the cluster does not
@@ -23,8 +23,10 @@ import msgspec
 
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.gaps import Gap, GapCode, in_order
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.nemeses import Journal, heal_all
+from jepsen_lite.outcome_text import gap_rows, untested_sentences
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, RunEnd
 from jepsen_lite.workload import Recorder
@@ -48,6 +50,7 @@ class Run(ABC, Generic[ClusterT]):
     """Whether the user did not ask for these faults, so that they may be left out."""
     is_simulated = False
     """Whether the run is meant for a simulation instead of real processes."""
+    fail_on_gaps = False
 
     def __init__(self, seed: int, heading: str) -> None:
         self.seed = seed
@@ -55,6 +58,8 @@ class Run(ABC, Generic[ClusterT]):
         """The line that introduces the run to the user."""
         self.warnings: list[str] = []
         """Sentences on probable mistakes in the target, which do not stop the run."""
+        self.gaps: list[Gap] = []
+        """What the run has not reached or could not see, as far as the run itself knows."""
         self.cut_short = ""
         """Why the faults stopped early, or an empty string if they did not."""
         self.healed_ns: int | None = None
@@ -66,14 +71,17 @@ class Run(ABC, Generic[ClusterT]):
         if the target has a mistake.
         """
         self.folder, self.progress = folder, progress
+        for row in gap_rows(gap for gap in self.gaps if gap.code is not GapCode.PLANT_MISSED):
+            progress.say(row)
         async with self.start() as self.cluster:
             if self.cluster.names_leader:
                 progress.leader = self.cluster.leader
             with ExitStack() as files:
                 history = files.enter_context(HistoryWriter(folder / HISTORY))
                 self.recorder = progress.recorder = self.new_recorder(history, files)
-                self.journal = progress.journal = files.enter_context(Journal(folder / FAULTS))
-                write_ending(folder, self.ending())  # provisional, in case the harness dies
+                journal = Journal(folder / FAULTS, self.cluster.targets)
+                self.journal = progress.journal = files.enter_context(journal)
+                self.save_ending()  # provisional, in case the harness dies
                 try:
                     await self.inject_under_load()
                 except ClusterNotReady as failure:
@@ -84,7 +92,7 @@ class Run(ABC, Generic[ClusterT]):
                 progress.phase = "final reads"
                 await self.read_finally()
         await self.after_stop()
-        write_ending(folder, self.ending())
+        self.save_ending()
 
     @abstractmethod
     def start(self) -> AbstractAsyncContextManager[ClusterT]:
@@ -113,6 +121,13 @@ class Run(ABC, Generic[ClusterT]):
     def ending(self) -> RunEnd:
         """Return the facts about the run so far that only the harness knows."""
 
+    def save_ending(self) -> None:
+        """Write `ending` to the run's folder, together with `gaps`."""
+        ending = self.ending()
+        gaps = in_order((*self.gaps, *ending.gaps))
+        untested = untested_sentences(gaps)
+        write_ending(self.folder, msgspec.structs.replace(ending, gaps=gaps, untested=untested))
+
     def has_started(self) -> bool:
         """Return whether the cluster became ready."""
         return hasattr(self, "recorder")
@@ -125,9 +140,9 @@ class Run(ABC, Generic[ClusterT]):
         """After the run, return the names of the other workloads that its client supports."""
         return ()
 
-    def obstacle(self) -> str:
-        """After the run, return why the system did not allow its faults to be tested, or ""."""
-        return ""
+    def obstacle(self) -> Gap | None:
+        """After the run, return why the system did not allow its faults to be tested, if so."""
+        return None
 
     def exits(self) -> tuple[str, ...]:
         """Describe each node that exited unexpectedly."""

@@ -19,17 +19,19 @@ from jepsen_lite.checkers.registry import checker_named, model_named
 from jepsen_lite.clocks.library import adapted_library
 from jepsen_lite.clocks.node_clocks import Clocks
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted
+from jepsen_lite.cluster.clock_changes import unchangeable_clocks
 from jepsen_lite.cluster.commands import CommandCluster
 from jepsen_lite.cluster.logs import describe_start
 from jepsen_lite.disks.client import DisksUnavailable
 from jepsen_lite.errors import StartFailed
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
+from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import (
     CLOCK_JUMP,
-    why_unnoticed,
+    unnoticed_jumps,
     with_unread_jumps,
-    without_evidence,
 )
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
@@ -38,16 +40,16 @@ from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
 from jepsen_lite.run.aftermath import Aftermath
 from jepsen_lite.run.bypasses import Bypasses
+from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
 from jepsen_lite.run.clock_trial import announce_problem, tried_clocks
 from jepsen_lite.run.disk_use import DiskUse, age_disks, crash_model_of, require_disks, unmodelled
-from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS, FIRST_LOOK, EarlyStop
+from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
-from jepsen_lite.run.stages import Run, unless_stopped
+from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.schedules.names import Names
 from jepsen_lite.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.schedules.reading import read_schedule
-from jepsen_lite.schedules.writing import schedule_of
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import (
     added,
@@ -56,7 +58,7 @@ from jepsen_lite.user_code.hooks import call_hook, separate_loop
 from jepsen_lite.user_code.roles import node_roles
 from jepsen_lite.verdicts.convergence import EVENTUAL_MODELS
 from jepsen_lite.verdicts.evidence import under_faults_ns
-from jepsen_lite.verdicts.record import SCHEDULE, STOPPED, NoRecovery, TargetEnd
+from jepsen_lite.verdicts.record import STOPPED, NoRecovery, TargetEnd
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
@@ -64,11 +66,6 @@ from jepsen_lite.workload.choice import checked, model_options_of, workload_name
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.opening_balances import adopt_opening_balances
 from jepsen_lite.workload.recovery import REQUESTS, await_first_write, count_writers
-
-WARM_UP_SECONDS: Final = 1.0
-
-OVERTIME_FACTOR_MAX: Final = 5.0
-"""The longest that faults may be injected, as a multiple of the time limit."""
 
 RESPONSES_MIN: Final = 50
 RESPONSES_SHARE: Final = 0.05
@@ -80,11 +77,16 @@ It must also handle at least `RESPONSES_MIN` requests.
 OVERRUN_SECONDS: Final = 10.0
 """A message is printed if the first round of faults will exceed a chosen time limit by this."""
 
-NO_LEADER: Final = "No fault was aimed at a leader, because the target does not define leader()."
-NO_FAILOVER: Final = "No fault made another node take over, so failover was not tested."
+NO_LEADER: Final = Gap(
+    GapCode.NO_FAILOVER,
+    "faults aimed at a leader",
+    "the target does not define leader()",
+    "define it if the system has a leader",
+)
+NO_FAILOVER: Final = Gap(GapCode.NO_FAILOVER, "failover")
 
 
-class TargetRun(Run[CommandCluster]):
+class TargetRun(ChaosRun[CommandCluster]):
     """A run of *target*. The constructor raises `InvalidPlan` if *plan* does not suit the target.
 
     *kind* is the workload, if it should not be looked up by its name in *plan*. A target whose
@@ -95,20 +97,24 @@ class TargetRun(Run[CommandCluster]):
     """The number in the name of the first node."""
 
     def __init__(self, target: Target, plan: RunPlan, kind: type[Workload] | None = None) -> None:
-        is_once = plan.replay is not None and plan.time_limit <= REPLAY_ONCE
-        length = "once" if is_once else f"{plan.time_limit:g} s"
-        super().__init__(
-            plan.seed,
-            f"{plan.target}, workload {plan.workload}, faults {','.join(plan.faults)}, "
-            f"seed {plan.seed}, {plan.nodes} node{'s' * (plan.nodes > 1)}, {length}",
-        )
         self.target, self.plan = target, plan
-        self.kind = checked(kind or workload_named(plan.workload, target))
+        self.kind = checked(kind or plan.workload_class or workload_named(plan.workload, target))
         self.model_options = model_options_of(self.kind, plan, target)
-        self.replay: Replay | None = None
+        replay = None
         if plan.replay is not None:
-            steps = read_schedule(plan.replay, self._names(), target)
-            self.replay = Replay(steps, self._names(), target)
+            replay = Replay(read_schedule(plan.replay, self.names(), target), self.names(), target)
+        super().__init__(
+            target=plan.target,
+            workload=plan.workload,
+            faults=plan.faults,
+            seed=plan.seed,
+            nodes=plan.nodes,
+            time_limit=plan.time_limit,
+            replay=replay,
+            keep_going=plan.keep_going,
+            fail_on_gaps=plan.fail_on_gaps,
+        )
+        self.gaps += plan.gaps
         try:
             self.faults = (self.replay.kind,) if self.replay else kinds_named(plan.faults, target)
         except ValueError as error:
@@ -117,44 +123,37 @@ class TargetRun(Run[CommandCluster]):
         """The model of the nodes' disks, or None if no fault needs them."""
         self.figures: dict[str, float] = {}
         """Measurements that a subclass wants to show in the report."""
-        self._wants_faults = plan.faults != ("none",)
         self.clocks: Clocks | None = None
         verbs = self.replay.verbs if self.replay else ()
         self._jumps_clocks = CLOCK_JUMP in self.faults or CLOCK_JUMP.name in verbs
         if self._jumps_clocks:
             adapted_library()  # It raises now if libfaketime is missing.
         self._responses_min = max(RESPONSES_MIN, int(RESPONSES_SHARE * plan.rate * plan.time_limit))
-        self._faults_begin_ns = 0
         self._unwritten = ""
         self._writers = 0
-        self._without_effect: tuple[str, ...] = ()
-        self._untested = list(plan.skipped)
-        self._bypasses = Bypasses()
         self._no_recovery: NoRecovery | None = None
-        self._data_elsewhere = ""
+        self._obstacle: Gap | None = None
         self._unmodelled: tuple[str, ...] = ()
 
     async def perform(self, folder: Path, progress: Progress) -> None:
         """Execute the run. If it changes clocks, first try the target with unchanged ones."""
         if self.crash_model is not None:
             await require_disks(self.plan, self.target)
-        for sentence in self.plan.skipped:
-            progress.say(sentence)
         async with AsyncExitStack() as stack:
             if self._jumps_clocks:
                 trying = tried_clocks(self.plan, self._new_trial, folder, progress)
                 self.clocks = await stack.enter_async_context(trying)
             await super().perform(folder, progress)
 
-    def _names(self) -> Names:
+    def names(self) -> Names:
+        """Return the names that a schedule has for the nodes."""
         roles = [role.name for role in node_roles(self.target)] or [""] * self.plan.nodes
         nodes = {f"n{number}": role for number, role in enumerate(roles, self.first_node)}
         return Names(nodes, has_leader=defines(self.target, "leader"))
 
-    def _write_schedule(self) -> None:
-        command = replace(self.plan, replay="FILE", time_limit=REPLAY_ONCE).command()
-        text = schedule_of(self.journal.closed, self._names(), command)
-        (self.folder / SCHEDULE).write_text(text, encoding="utf-8", errors="replace")
+    def replay_command(self, file: str) -> str:
+        """Return the command line that plays the schedule in *file* once."""
+        return replace(self.plan, replay=file, time_limit=REPLAY_ONCE).command()
 
     def with_plan(self, plan: RunPlan) -> TargetRun:
         """Return a new run of the same target and workload that follows *plan*."""
@@ -237,6 +236,7 @@ class TargetRun(Run[CommandCluster]):
             "crash_model": self.crash_model,
             "seed": plan.seed,
             "repeat": plan.command(),
+            "fail_on_gaps": plan.fail_on_gaps or None,
             "nodes": plan.nodes,
             "roles": [role.name for role in node_roles(self.target)] or None,
             "clients": clients,
@@ -256,150 +256,160 @@ class TargetRun(Run[CommandCluster]):
         """Return what decides when the next operation may start."""
         return RateLimit(self.plan.rate)
 
-    async def inject_under_load(self) -> None:
-        """Inject faults until the time limit, or longer if the run has not tested enough."""
-        plan, recorder = self.plan, self.recorder
-        target, cluster = self.target, self.cluster
-        activity = recorder.activity = Activity(cluster.now, added(self._load.workload).is_progress)
-        clients = ClientProcesses(recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS)
-        disk_use = await DiskUse.begin(cluster)
-        async with clients.at_work():
-            self.progress.phase = "load"
-            self._writers = await count_writers(cluster, activity, WARM_UP_SECONDS)
-            # On a slow host, the first faults could otherwise come before there is data to lose.
-            await self.cluster.until(lambda: recorder.responses > 0, self.target.operation_seconds)
-            if self._wants_faults:
-                waiting = await_first_write(cluster, activity, target.recovery_seconds)
-                self.cut_short = await unless_stopped(waiting, self.progress.stop) or ""
-                if self.cut_short:
-                    return
-            await self._load.count_serving()
-            self._readiness.writers = lambda: activity.writers_since(self._undisturbed_ns())
-            self._readiness.note_ports()
-            self._data_elsewhere = await disk_use.doubt(
-                activity.writes, needs_syncs=cuts_all_power(self.faults, plan.nodes)
-            )
-            if self.is_optional and await disk_use.is_idle():
-                self.cut_short = self._data_elsewhere = "no node wrote to its directory"
-            if self.is_optional and self.clocks is not None:
-                self.cut_short = self.clocks.problem or ""
+    async def new_clients(self) -> ClientProcesses:
+        """Return the client processes, and start to watch what their requests do to the disks."""
+        is_progress = added(self._load.workload).is_progress
+        self._activity = self.recorder.activity = Activity(self.cluster.now, is_progress)
+        self._disk_use = await DiskUse.begin(self.cluster)
+        return ClientProcesses(
+            self.recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS
+        )
+
+    async def warm_up(self) -> None:
+        """Wait for the first write, and note which nodes serve requests and where they write."""
+        target, cluster, activity = self.target, self.cluster, self._activity
+        self._writers = await count_writers(cluster, activity, WARM_UP_SECONDS)
+        # On a slow host, the first faults could otherwise come before there is data to lose.
+        await cluster.until(lambda: self.recorder.responses > 0, target.operation_seconds)
+        if self.wants_faults:
+            waiting = await_first_write(cluster, activity, target.recovery_seconds)
+            self.cut_short = await unless_stopped(waiting, self.progress.stop) or ""
             if self.cut_short:
+                self.gaps.append(Gap(GapCode.NO_WRITES, "load", self.cut_short))
                 return
-            self.progress.phase = "faults" if self._wants_faults else "load"
-            self._faults_begin_ns = self.cluster.now()
-            goal = recorder.responses + self._responses_min
+        await self._load.count_serving()
+        self._readiness.writers = lambda: activity.writers_since(self._undisturbed_ns())
+        self._readiness.note_ports()
+        needs_syncs = cuts_all_power(self.faults, self.plan.nodes)
+        if reason := await self._disk_use.doubt(activity.writes, needs_syncs=needs_syncs):
+            self._obstacle = Gap(GapCode.DATA_ELSEWHERE, "disks", reason)
+            self.gaps.append(self._obstacle)
+        if self.is_optional and (obstacle := await self._why_pointless()):
+            self._obstacle, self.cut_short = obstacle, obstacle.reason
 
-            def is_enough() -> bool:
-                is_hopeless = recorder.responses == 0 and recorder.total >= RESPONSES_MIN
-                since_ns = under_faults_ns(nemesis.outcome().faults, self._faults_begin_ns)
-                is_stalled = recorder.has_stalled_since(since_ns)
-                return is_hopeless or (recorder.responses >= goal and not is_stalled)
-
-            overtime = self.replay.seconds + TIME_LIMIT if self.replay else 0
-            nemesis: Nemesis = Nemesis(
-                self.cluster,
-                self.journal,
-                self.faults,
-                seed=plan.seed,
-                time_limit=plan.time_limit,
-                pace=Pace.lasting(self.target.fault_seconds),
-                most=max(OVERTIME_FACTOR_MAX, overtime / plan.time_limit),
-                policy=ReplayPolicy(cluster) if self.replay else None,
-                is_enough=is_enough,
-                activity=activity,
-                expected=Expectations(
-                    added(target).failover_seconds if added(target).failover else None,
-                    target.recovery_seconds,
-                    self._readiness.serving,
-                    operation_seconds=target.operation_seconds,
-                ),
+    async def _why_pointless(self) -> Gap | None:
+        """Return why faults of the disks or the clocks cannot affect the nodes, if so."""
+        if await self._disk_use.is_idle():
+            # The data may be in memory, or in files that were closed whenever we looked.
+            remedy = (
+                "keep all data under me.dir, or remove the fault from the target's "
+                "thorough_faults if the system stores nothing"
             )
-            needed = nemesis.first_round_seconds()
-            is_chosen = not (plan.time_limit == TIME_LIMIT or plan.thorough or self.replay)
-            if is_chosen and needed > plan.time_limit + OVERRUN_SECONDS:
-                self.progress.say(
-                    f"trying each kind of fault once can take about {round(needed, -1):.0f} s, "
-                    "which exceeds the time limit; choose fewer with --faults for a shorter run"
-                )
-            try:
-                await self._inject_until_stopped(nemesis)
-            except ClusterNotReady as failure:
-                self.cut_short = self._unwritten = str(failure)
-                if isinstance(failure, NoRecoveryFromPowerLoss):
-                    self._no_recovery = NoRecovery(failure.fault, str(failure))
-                    self.cut_short = "the system did not come back after a power loss"
-            finally:
-                self._write_schedule()
-            self._note(nemesis.outcome())
-            if self.cut_short in {"", FIRST_LOOK}:
-                await self._heal_under_load(activity)
+            return Gap(GapCode.OUT_OF_REACH, "disks", "no node wrote to its directory", remedy)
+        return unchangeable_clocks(self.cluster) if self.clocks and self.clocks.problem else None
 
     def _undisturbed_ns(self) -> int:
         """Return when the latest fault ended."""
-        return max((one.end_ns or 0 for one in self.journal.closed), default=0)
+        return max((fault.end_ns or 0 for fault in self.journal.closed), default=0)
 
-    async def _inject_until_stopped(self, nemesis: Nemesis) -> None:
-        after_crash = 0 if self.plan.thorough else AFTER_CRASH_SECONDS
-        is_expected = "crash" in added(self.target).expected_failures
-        early = EarlyStop(self.cluster, self.journal, inf if is_expected else after_crash)
-        early.deadline_ns = self.cluster.now() + self.look_seconds * 1e9
-        injecting = self._inject(nemesis)
-        if not self.plan.keep_going:
-            injecting = early.guard(injecting)
-        if await unless_stopped(injecting, self.progress.stop) is None:
-            self.cut_short = self._bypasses.reason or early.reason or STOPPED
+    def new_nemesis(self) -> Nemesis:
+        """Return a nemesis that continues until the system has handled enough requests."""
+        plan, target, recorder = self.plan, self.target, self.recorder
+        goal = recorder.responses + self._responses_min
 
-    async def _heal_under_load(self, activity: Activity) -> None:
+        def is_enough() -> bool:
+            is_hopeless = recorder.responses == 0 and recorder.total >= RESPONSES_MIN
+            since_ns = under_faults_ns(nemesis.outcome().faults, self.faults_begin_ns)
+            is_stalled = recorder.has_stalled_since(since_ns)
+            return is_hopeless or (recorder.responses >= goal and not is_stalled)
+
+        nemesis: Nemesis = Nemesis(
+            self.cluster,
+            self.journal,
+            self.faults,
+            seed=plan.seed,
+            time_limit=plan.time_limit,
+            pace=Pace.lasting(target.fault_seconds),
+            most=self.overtime_factor,
+            policy=ReplayPolicy(self.cluster) if self.replay else None,
+            is_enough=is_enough,
+            activity=self._activity,
+            expected=Expectations(
+                added(target).failover_seconds if added(target).failover else None,
+                target.recovery_seconds,
+                self._readiness.serving,
+                operation_seconds=target.operation_seconds,
+            ),
+        )
+        needed = nemesis.first_round_seconds()
+        is_chosen = not (plan.time_limit == TIME_LIMIT or plan.thorough or self.replay)
+        if is_chosen and needed > plan.time_limit + OVERRUN_SECONDS:
+            self.progress.say(
+                f"trying each kind of fault once can take about {round(needed, -1):.0f} s, "
+                "which exceeds the time limit; choose fewer with --faults for a shorter run"
+            )
+        return nemesis
+
+    def seconds_after_crash(self) -> float:
+        """Continue after a crash that is not a finding, because it may lead to one."""
+        if "crash" in added(self.target).expected_failures:
+            return inf
+        return 0 if self.plan.thorough else AFTER_CRASH_SECONDS
+
+    async def inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
+        """Run *nemesis*. Stop it and return None if the nodes can get around its partitions."""
+        cluster, bypasses = self.cluster, Bypasses()
+        partitions = [kind for kind in nemesis.kinds if kind.track is Track.NETWORK]
+        if not (partitions and isinstance(cluster.proxy, NodeNetwork)):
+            return await nemesis.run()
+        watching = asyncio.create_task(bypasses.watch(cluster.proxy, cluster.members))
+        try:
+            return await unless_stopped(nemesis.run(), bypasses.found)
+        finally:
+            watching.cancel()
+            self.gaps += filter(None, (bypasses.leak, bypasses.doubt))
+            self.cut_short = bypasses.leak.reason if bypasses.leak else ""
+            await asyncio.wait([watching])  # This raises only if the run itself is cancelled.
+            if not watching.cancelled():
+                watching.result()
+
+    def note_no_recovery(self, failure: ClusterNotReady) -> None:
+        """Leave *failure* to the check `recovery`. It is a finding after a power loss."""
+        self._unwritten = str(failure)
+        if isinstance(failure, NoRecoveryFromPowerLoss):
+            self._no_recovery = NoRecovery(failure.fault, str(failure))
+            self.cut_short = "the system did not come back after a power loss"
+
+    def note_outcome(self, outcome: NemesisOutcome) -> None:
+        """Also require an effect of each fault that was asked for by name."""
+        super().note_outcome(outcome)
+        if not self.replay:
+            known = {gap.subject for gap in self.gaps}
+            others = unselected(kinds_named(self.plan.faults, self.target), self.target)
+            self.gaps += (gap for gap in others if gap.subject not in known)
+        if not (self.cut_short or self.replay):
+            self.without_effect = self.without_effect or self._named_without_effect(outcome)
+        if self._jumps_clocks and not self.cut_short:
+            self.without_effect = with_unread_jumps(self.without_effect, outcome.faults)
+        has_failed_over = added(self.target).failover and outcome.leader_changes
+        if self.wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
+            self.gaps.append(NO_LEADER)
+        elif self.wants_faults and self.plan.nodes > 1 and not has_failed_over:
+            self.gaps.append(NO_FAILOVER)
+
+    def _named_without_effect(self, outcome: NemesisOutcome) -> tuple[str, ...]:
+        effective = {record.track for record in outcome.faults if record.did_bite}
+        effective |= {record.kind for record in outcome.faults if record.did_bite}
+        return tuple(
+            name
+            for name in self.plan.faults
+            if name not in {"all", "none"}
+            and not any(
+                {kind.track.value, kind.name} & effective
+                for kind in kinds_named([name], self.target)
+            )
+        )
+
+    async def heal_under_load(self) -> None:
         """Heal what is left of the faults, and wait until as many nodes accept writes as before."""
         self.progress.phase = "healing"
         await heal_all(self.cluster)
         self.healed_ns = self.cluster.now()
         requests = min(REQUESTS, int(self.plan.rate))
-        waiting = self._after.await_writers(activity, self._writers, requests)
-        missing = await unless_stopped(waiting, self.progress.stop)
-        self._unwritten = STOPPED if missing is None else missing
-
-    async def _inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
-        """Run *nemesis*. Stop it and return None if the nodes can get around its partitions."""
-        cluster = self.cluster
-        partitions = [kind for kind in nemesis.kinds if kind.track is Track.NETWORK]
-        if not (partitions and isinstance(cluster.proxy, NodeNetwork)):
-            return await nemesis.run()
-        watching = asyncio.create_task(self._bypasses.watch(cluster.proxy, cluster.members))
-        try:
-            return await unless_stopped(nemesis.run(), self._bypasses.found)
-        finally:
-            watching.cancel()
-            await asyncio.wait([watching])  # This raises only if the run itself is cancelled.
-            if not watching.cancelled():
-                watching.result()
-
-    def _note(self, outcome: NemesisOutcome) -> None:
-        """Note which faults were not tested. One that was asked for by name had no effect then."""
-        effective = {record.track for record in outcome.faults if record.did_bite}
-        effective |= {record.kind for record in outcome.faults if record.did_bite}
-        missed = [
-            name
-            for name in self.plan.faults
-            if not (self.replay or name in {"all", "none"})
-            and not any(
-                {kind.track.value, kind.name} & effective
-                for kind in kinds_named([name], self.target)
-            )
-        ]
-        if not self.cut_short:  # otherwise, some faults were interrupted or never started
-            self._without_effect = outcome.unbitten or tuple(missed)
-            if self.replay:
-                self._without_effect = self.replay.without_effect(outcome.faults)
-        self._untested += filter(None, (*outcome.untested, self._bypasses.doubt))
-        if self._jumps_clocks and not self.cut_short:
-            self._untested += filter(None, [without_evidence(outcome.faults)])
-            self._without_effect = with_unread_jumps(self._without_effect, outcome.faults)
-        has_failed_over = added(self.target).failover and outcome.leader_changes
-        if self._wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
-            self._untested.append(NO_LEADER)
-        elif self._wants_faults and self.plan.nodes > 1 and not has_failed_over:
-            self._untested.append(NO_FAILOVER)
+        waiting = self._after.await_writers(self._activity, self._writers, requests)
+        if (missing := await unless_stopped(waiting, self.progress.stop)) is None:
+            self.gaps.append(Gap(GapCode.STOPPED, "run", STOPPED))
+        self._unwritten = missing or ""
 
     async def await_recovery(self) -> None:
         """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
@@ -420,39 +430,35 @@ class TargetRun(Run[CommandCluster]):
         """Return the names of the other workloads that the client supports."""
         return workloads_for(self._load.workload.offered, self.target, besides=self.kind)
 
-    def obstacle(self) -> str:
-        """Return why the system did not allow its disks or clocks to be tested, or ""."""
+    def obstacle(self) -> Gap | None:
+        """Return why the system did not allow its disks or clocks to be tested, if so."""
         if self._unmodelled:
-            return f"the disks cannot model what a node did: {self._unmodelled[0]}"
-        if self.clocks is not None:
-            return self.clocks.problem or why_unnoticed(self.journal.closed)
-        return self._data_elsewhere
+            reason = f"the disks cannot model what a node did: {self._unmodelled[0]}"
+            return Gap(GapCode.UNMODELLED, "disks", reason)
+        if self.clocks is not None and self.clocks.problem:
+            return self._obstacle or unchangeable_clocks(self.cluster)
+        return unnoticed_jumps(self.journal.closed) or self._obstacle
 
     def ending(self) -> TargetEnd:
         """Return what the checks need to know about the run so far."""
-        unwritten = self._unwritten
-        if unwritten not in {"", STOPPED} and not self._after.missing:
-            unwritten += "; the system may be stuck, so see the nodes' logs"
         return TargetEnd(
             seed=self.seed,
             nodes=tuple(self.cluster.nodes),
             faults_seconds=self.plan.time_limit,
-            faults_begin_ns=self._faults_begin_ns,
+            faults_begin_ns=self.faults_begin_ns,
             healed_ns=self.healed_ns,
             settled_ns=self._after.settled_ns,
-            unbitten=self._without_effect,
+            unbitten=self.without_effect,
             cut_short=self.cut_short,
             unexpected_ends=self.exits(),
             no_recovery=self._no_recovery,
             unmodelled=self._unmodelled,
             refusals=tuple(dict.fromkeys(refusals(self.cluster))),
-            data_elsewhere=self._data_elsewhere,
             responses_min=self._responses_min,
-            wants_faults=self._wants_faults,
-            bypass=self._bypasses.reason,
+            wants_faults=self.wants_faults,
             unready=self._after.unready,
             unread=self._after.unread,
-            unwritten=unwritten,
+            unwritten=self._unwritten,
             crash=first_crash(self.cluster),
             missing=self._after.missing,
             thorough=self.plan.thorough,
@@ -462,6 +468,6 @@ class TargetRun(Run[CommandCluster]):
             with_clients=tuple(self.cluster.with_clients()),
             responders=self._after.responders,
             stuck=self._after.stuck,
-            untested=(*self._untested, *self._after.untested),
+            gaps=tuple(self._after.gaps),
             figures=self.figures,
         )

@@ -29,6 +29,17 @@ class Names:
         self._has_leader = has_leader and _LEADERSHIP.isdisjoint(roles.values())
         self._by_last_lead = list(roles)
         self._has_seen_leader = False
+        self.size_max = 0
+        """If the members change, the most nodes that a schedule may name.
+
+        A replayed change may be early or late, so a missing follower stands for the last one.
+        """
+
+    def set_members(self, nodes: Iterable[str]) -> None:
+        """Note that the cluster now consists of *nodes*, after a membership change."""
+        self.roles = {node: self.roles.get(node, "") for node in nodes}
+        known = dict.fromkeys((*self._by_last_lead, *self.roles))
+        self._by_last_lead = [node for node in known if node in self.roles]
 
     def follow(self, leader: str | None) -> None:
         """Note the current *leader*. If it is unknown, the last one keeps that name."""
@@ -100,6 +111,8 @@ class Names:
             table["leader"] = (leader,)
             table |= {f"follower.{number}": (node,) for number, node in enumerate(others, 1)}
             table |= {"follower": (others[0],)} if others else {}
+            for number in range(len(self.roles), self.size_max):
+                table[f"follower.{number}"] = (self._by_last_lead[-1],)
         for role in filter(None, dict.fromkeys(self.roles.values())):
             table[role] = tuple(node for node, own in self.roles.items() if own == role)
             table |= {f"{role}.{number}": (node,) for number, node in enumerate(table[role], 1)}

@@ -8,13 +8,14 @@ from contextlib import AsyncExitStack, nullcontext
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.gaps import Gap
 from jepsen_lite.nemeses.catalogue import kinds_named
 from jepsen_lite.nemeses.custom import CustomFault
 from jepsen_lite.nemeses.disk_faults import bring_back
 from jepsen_lite.nemeses.faults import Custom, MemberChange, Replace, stopped_nodes
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
-from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.kinds import AimedFault, Kind
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.power_losses import outage
 from jepsen_lite.nemeses.series import Series
@@ -23,7 +24,7 @@ from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE
 from jepsen_lite.proxy.links import CLIENTS
 from jepsen_lite.schedules.names import Names
-from jepsen_lite.schedules.steps import ON_DISKS, WAITS, Step
+from jepsen_lite.schedules.steps import MEMBER_CHANGES, ON_DISKS, WAITS, Step
 from jepsen_lite.target import Target
 
 _MAY_BE_IMPOSSIBLE: Final = {
@@ -69,7 +70,7 @@ class Replay:
         wanted = {_kind_of(step) for step in self._steps if step.verb not in WAITS}
         return tuple(sorted(wanted - {one.kind for one in records if one.did_bite}))
 
-    def _obstacle(self, cluster: BaseCluster) -> str | None:
+    def _obstacle(self, cluster: BaseCluster) -> Gap | str | None:
         kinds = kinds_named(self.verbs & _MAY_BE_IMPOSSIBLE, Target())
         return next(filter(None, (one.obstacle(cluster) for one in kinds if one.obstacle)), None)
 
@@ -84,7 +85,7 @@ class Replay:
                 await series.acknowledgement()
                 try:
                     for group in _split(part, lambda step: step.at is None):
-                        await self._play_group(group, series)
+                        await self.play_group(group, series)
                 finally:
                     await cluster.restart(sorted(self._down))
                     self._down.clear()
@@ -94,7 +95,7 @@ class Replay:
             await series.recovery()
         await asyncio.sleep(REPLAY_ONCE)  # Clients read what the last fault has left.
 
-    async def _play_group(self, group: Sequence[Step], series: Series) -> None:
+    async def play_group(self, group: Sequence[Step], series: Series) -> None:
         """Play a step, and those that start `at` some time after it."""
         now = asyncio.get_running_loop().time
         origin = now()
@@ -112,28 +113,40 @@ class Replay:
                     origin = now() - time
                 await stacks[index].aclose()
 
+    async def aim(self, step: Step, series: Series) -> tuple[AimedFault, tuple[str, ...]]:
+        """Return the fault that *step* stands for now, and the nodes that it keeps down."""
+        cluster, names = series.cluster, self._names
+        names.follow(cluster.leader())
+        is_unknown = names.lacks_leader_for(step.subject)
+        if is_unknown and not await cluster.has_leader(self._target.recovery_seconds):
+            raise ClusterNotReady(f"leader() named no node, so {step.subject} is unknown")
+        names.set_members(cluster.targets())
+        names.follow(cluster.leader())
+        try:
+            return step.aim(names, series.rng), step.kept_down(names)
+        except ValueError as error:
+            raise ClusterNotReady(
+                f"{step.verb} does not suit the present leader: {error}"
+            ) from None
+
+    async def change_members(self, step: Step, series: Series) -> None:
+        """Perform the membership change *step*."""
+        change = (await self.aim(step, series))[0].fault
+        assert isinstance(change, Replace), "a target has no other change"
+        await replace_member(change, step.verb, series)
+
     async def _begin(
         self, step: Step, series: Series, stack: AsyncExitStack
     ) -> asyncio.Task[object] | None:
         """Keep a fault active until *stack* is closed. Return the wait for its `until`, if any."""
         if step.verb == "wait":
             return None
-        cluster, names = series.cluster, self._names
-        names.follow(cluster.leader())
-        if names.lacks_leader_for(step.subject):
-            if not await cluster.has_leader(self._target.recovery_seconds):
-                raise ClusterNotReady(f"leader() named no node, so {step.subject} is unknown")
-            names.follow(cluster.leader())
-        try:
-            aimed, kept, custom = step.aim(names, series.rng), step.kept_down(names), None
-        except ValueError as error:
-            raise ClusterNotReady(
-                f"{step.verb} does not suit the present leader: {error}"
-            ) from None
-        if isinstance(fault := aimed.fault, MemberChange):
-            assert isinstance(fault, Replace), "a schedule has no other change"
-            await replace_member(fault, step.verb, series)
+        if step.verb in MEMBER_CHANGES:
+            await self.change_members(step, series)
             return None
+        aimed, kept = await self.aim(step, series)
+        cluster, fault, custom = series.cluster, aimed.fault, None
+        assert not isinstance(fault, MemberChange), "those steps were handled above"
         if isinstance(fault, Custom):
             action, nodes = self._target.extra_faults()[fault.name], cluster.members
             custom = CustomFault(action, nodes[fault.node], tuple(nodes.values()))

@@ -11,7 +11,7 @@ from typing import Final
 from jepsen_lite.nemeses.faults import Custom, Cut
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.schedules.names import Names, unknown
-from jepsen_lite.schedules.steps import WAITS, Step
+from jepsen_lite.schedules.steps import MEMBER_CHANGES, ONLY_MIXED, WAITS, Step
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (
     added,
@@ -20,17 +20,27 @@ from jepsen_lite.verdicts.record import SCHEDULE
 
 BYTES_MAX: Final = 4 << 20
 
-_MOMENTARY: Final = ("kill", "power-loss", "bit-flip", "replace-member", "custom")
+JOINING_MAX: Final = 2
+"""By how many nodes a cluster can exceed its initial size while its members change."""
+
+_MOMENTARY: Final = ("kill", "power-loss", "bit-flip", "custom", "transfer-leader", *MEMBER_CHANGES)
 """The faults that test something even if they end at once."""
 
 
-def read_schedule(path: str, names: Names, target: Target) -> tuple[Step, ...]:
+def read_schedule(
+    path: str, names: Names, target: Target, *, is_mixed: bool = False
+) -> tuple[Step, ...]:
     """Return the steps in the file *path*. Raise `InvalidPlan` unless they suit *target*."""
     steps: list[Step] = []
     for number, line in enumerate(_text_of(path).splitlines(), 1):
         try:
             if words := shlex.split(" ".join(line.split()), comments=True):
                 step = Step.parse(words)
+                if step.verb in ONLY_MIXED and not is_mixed:
+                    raise ValueError(f"{step.verb} needs huffleraft's workload mixed")  # noqa: TRY301
+                if is_mixed and step.verb in MEMBER_CHANGES and not names.size_max:
+                    names.size_max = len(names.roles) + JOINING_MAX
+                    names.set_members(f"n{number + 1}" for number in range(names.size_max))
                 if step.verb not in WAITS:
                     _check(step, steps, names, target)
                 steps.append(step)

@@ -31,6 +31,16 @@ ON_DISKS: Final[Mapping[str, tuple[str, ...]]] = {
     "bit-flip": ("seed",),
     **{trouble.value: () for trouble in Trouble},
 }
+ONLY_MIXED: Final[Mapping[str, tuple[str, ...]]] = {
+    "transfer-leader": ("to",),
+    "join": (),
+    "remove-leader": (),
+    "break-disk": (),
+}
+"""The faults that only huffleraft's workload `mixed` can inject."""
+MEMBER_CHANGES: Final = ("replace-member", "join", "remove-leader")
+_SENT_TO_LEADER: Final = ("transfer-leader", "join", "remove-leader")
+"""The faults whose lines name no target."""
 OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "kill": ("keep",),
     "pause": (),
@@ -39,6 +49,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "clock-jump": ("by",),
     "replace-member": (),
     "custom": ("name",),
+    **ONLY_MIXED,
 }
 """The options of each fault, besides `for` and `until`."""
 
@@ -66,6 +77,8 @@ class Step:
             return cls(verb, "", {}, _number(verb, " ".join(rest) or "0", 0, SECONDS_MAX))
         if verb not in OPTIONS:
             raise unknown("fault", verb, (*OPTIONS, *WAITS))
+        if verb in _SENT_TO_LEADER:
+            rest.insert(0, "leader")
         if not rest or "=" in rest[0]:
             raise ValueError(
                 f"{verb} needs a target, as in: {verb} n1{'<>all' * (verb in ON_LINKS)}"
@@ -77,6 +90,9 @@ class Step:
 
     def aim(self, names: Names, rng: Random) -> AimedFault:
         """Return the fault, for the nodes that have the step's *names* now."""
+        if self.verb in _SENT_TO_LEADER:
+            [leader] = names.nodes(self.subject)
+            return AimedFault(self._at_leader(leader, names), (leader,))
         if self.verb not in ON_LINKS:
             nodes = names.nodes(self.subject)
             return AimedFault(self._on_nodes(nodes, rng), nodes)
@@ -89,6 +105,20 @@ class Step:
     def kept_down(self, names: Names) -> tuple[str, ...]:
         """Return the nodes that are not restarted when the fault ends."""
         return names.nodes(self.options["keep"]) if "keep" in self.options else ()
+
+    def _at_leader(self, leader: str, names: Names) -> faults.Transfer | faults.MemberChange:
+        match self.verb:
+            case "join":
+                return faults.Join()
+            case "remove-leader":
+                return faults.RemoveLeader(leader)
+            case _ if "to" not in self.options:
+                return faults.Transfer(leader, None)
+            case _:
+                successor, *others = names.nodes(self.options["to"])
+                if others or successor == leader:
+                    raise ValueError("to must name one node other than the leader")
+                return faults.Transfer(leader, successor)
 
     def _on_links(self, links: tuple[Link, ...], names: Names) -> faults.LinkFault:
         match self.verb:
@@ -135,6 +165,8 @@ class Step:
                 return faults.BitFlip(node, seed)
             case "replace-member":
                 return faults.Replace(node)
+            case "break-disk":
+                return faults.BreakDisk(node)
             case "custom":
                 return faults.Custom(self.options.get("name", ""), node)
             case _:
@@ -154,13 +186,13 @@ def _options(verb: str, words: Sequence[str]) -> dict[str, str]:
     options: dict[str, str] = {}
     for word in words:
         name, _, value = word.partition("=")
+        if verb in MEMBER_CHANGES:
+            raise ValueError(f"{verb} has no options")
         if not value:
             raise ValueError(
                 f"expected an option such as for=2, not {word[:40]!a}; "
                 "options and lists contain no spaces"
             )
-        if verb == "replace-member":
-            raise ValueError(f"{verb} has no options")
         if name not in (known := ("for", "until", *OPTIONS[verb])):
             raise unknown("option", name, known)
         if name in options:

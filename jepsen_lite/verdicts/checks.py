@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from pkgutil import resolve_name
-from typing import Any, Final, cast
+from typing import Any, Final
 
 import msgspec
 
@@ -17,8 +17,8 @@ from jepsen_lite.checkers.invariants import Invariant, by_name
 from jepsen_lite.checkers.memory import out_of_memory
 from jepsen_lite.checkers.registry import bind, check_history, checker_named, model_named
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory, read_history
-from jepsen_lite.models import KV
 from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.plan import read_settings
 from jepsen_lite.shipped import OWN_CHECKS
@@ -28,19 +28,31 @@ from jepsen_lite.verdicts.clocks import doubt_after_jumps
 from jepsen_lite.verdicts.convergence import doubt_if_unfinished
 from jepsen_lite.verdicts.invariants import announce, check_invariants
 from jepsen_lite.verdicts.power import check_return, doubt_if_unmodelled
-from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, STOPPED, TargetEnd
+from jepsen_lite.verdicts.record import (
+    FAULTS,
+    HISTORY,
+    End,
+    RunEnd,
+    TargetEnd,
+    read_ending,
+)
 from jepsen_lite.verdicts.results import FILE, Results
 
-_UNMEASURED: Final = (
-    "The run did not measure whether its model would notice a lost or repeated write; "
-    "try the workload on a system with a known bug."
+_UNMEASURED: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    "sensitivity",
+    "the run did not measure whether its model would notice a lost or repeated write",
+    "try the workload on a system with a known bug",
 )
 
 
-def check_run(folder: Path, *, invariants: Iterable[Invariant] = ()) -> Results:
+def check_run(
+    folder: Path, *, invariants: Iterable[Invariant] = (), fail_on_gaps: bool = False
+) -> Results:
     """Check the run in *folder*, write its `results.json`, and return the results.
 
-    The results of *invariants* are stored in the folder, and count in every later check.
+    The results of *invariants* are stored in the folder, and count in every later check. If
+    *fail_on_gaps* is true, or was true for the run, a run that passed only in part is unknown.
 
     Raise OSError, ValueError or MalformedHistory if *folder* does not contain a valid run.
     """
@@ -49,20 +61,33 @@ def check_run(folder: Path, *, invariants: Iterable[Invariant] = ()) -> Results:
     announce(folder, named)
     results = Results((out_of_memory("history"),), None)
     with suppress(MemoryError):
-        if "model" in settings:
-            results = _check_target_run(folder, settings, named)
-        else:
-            own = resolve_name(OWN_CHECKS)(folder)
-            added = check_invariants(folder, lambda: read_history(folder / HISTORY, KV), named)
-            results = replace(own, checks=(*own.checks, *added))
+        check = _check_target_run if "model" in settings else resolve_name(OWN_CHECKS)
+        results = check(folder, settings, named)
+    results = replace(results, fail_on_gaps=fail_on_gaps or bool(settings.get("fail_on_gaps")))
     (folder / FILE).write_text(json.dumps(results.to_json(), indent=1) + "\n")
     return results
+
+
+def results_of(
+    checks: Sequence[Check], ending: RunEnd, mutation: Mapping[str, object] | None = None
+) -> Results:
+    """Combine the *checks* of any workload with the gaps that the run has recorded."""
+    checks = doubt_if_unmodelled(checks, ending)
+    if any(check.valid is Verdict.FALSE for check in checks):
+        ending = _without(GapCode.PLANT_MISSED, ending)
+    return Results(checks, mutation, gaps=ending.gaps)
+
+
+def _without(code: GapCode, ending: End) -> End:
+    """Return *ending* without the gaps of *code*, which a violation has refuted."""
+    gaps = tuple(gap for gap in ending.gaps if gap.code is not code)
+    return msgspec.structs.replace(ending, gaps=gaps)
 
 
 def _check_target_run(
     folder: Path, settings: Mapping[str, Any], invariants: Mapping[str, Invariant]
 ) -> Results:
-    ending = msgspec.json.decode((folder / ENDING).read_bytes(), type=TargetEnd)
+    ending = read_ending(folder, TargetEnd)
     model, options = settings["model"], settings.get("model_options", {})
     bind(checker_named(model), options)  # A model that is missing must not replace the verdict.
     history = read_history(folder / HISTORY, model_named(model))
@@ -73,15 +98,16 @@ def _check_target_run(
     if ending.healed_ns is None:
         first = doubt_if_unfinished(first, model, options)
     if first.valid is Verdict.FALSE or ending.no_recovery:  # So the faults did reach the data.
-        ending = msgspec.structs.replace(ending, data_elsewhere="")
+        ending = _without(GapCode.DATA_ELSEWHERE, ending)
     faults = read_faults(folder / FAULTS)
     recovery = check_return(ending) or evidence.check_recovery(ending, faults)
-    if ending.unready or ending.no_recovery or ending.unwritten not in {"", STOPPED}:
+    if ending.unready or ending.no_recovery or ending.unwritten:
         recovery = doubt_after_jumps(recovery, faults)
-    score, blind_spots = None, cast("Sequence[str]", first.details.get("incomplete", ()))
+    score = None
     if first.valid is Verdict.TRUE:
         score = measure_sensitivity(history, model, options, since_ns=ending.faults_begin_ns)
-        blind_spots = (*blind_spots, *(score.blind_spots() if score else [_UNMEASURED]))
+        if score is None:
+            first = replace(first, gaps=(*first.gaps, _UNMEASURED))
     share = ending.availability
     checks = (
         first,
@@ -94,4 +120,4 @@ def _check_target_run(
         evidence.check_final(history.operations, ending),
         *([score.as_check()] if score else ()),
     )
-    return Results(doubt_if_unmodelled(checks, ending), None, (*ending.untested, *blind_spots))
+    return results_of(checks, ending)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.faults import ClockJump
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.verdict import Check, Verdict
+from jepsen_lite.verdict import Check, check_with_gaps
 
 
 def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
@@ -22,7 +23,8 @@ def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
         f"{recovery.message.removesuffix('.')}; a clock jump may be the cause, because a node may "
         f"be waiting for a time that it saw during one, which was still up to {ahead:.0f} s away"
     )
-    return Check(recovery.name, Verdict.UNKNOWN, message)
+    gap = Gap(GapCode.CLOCK_AHEAD, recovery.name, message)
+    return check_with_gaps(recovery.name, [gap])
 
 
 def _seconds_ahead(faults: Sequence[FaultRecord]) -> float:

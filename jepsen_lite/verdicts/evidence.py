@@ -12,14 +12,15 @@ from math import inf
 from typing import Final
 
 from jepsen_lite.clients.request import REFUSED
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import EventType, Operation
-from jepsen_lite.nemeses.journal import NO_PEER_TRAFFIC, FaultRecord
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Verdict, listed
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.verdicts.fault_evidence import missed_servers, missing_failovers, outages
 from jepsen_lite.verdicts.node_failures import check_crashes, check_missing
-from jepsen_lite.verdicts.record import BROKEN_OFF, TargetEnd
+from jepsen_lite.verdicts.record import BROKEN_OFF, TargetEnd, interruption
 from jepsen_lite.workload.recorder import FINAL
 
 HANDLED_SHARE_MIN: Final = 0.1
@@ -30,6 +31,9 @@ ATTEMPTS_MIN: Final = 5
 
 STUCK_MIN: Final = 50
 """How many requests it takes to show that the system handles one kind of them but not another."""
+
+_FAULTS_MISSED: Final = (GapCode.BYPASSED, GapCode.DATA_ELSEWHERE, GapCode.NO_PEER_TRAFFIC)
+"""The gaps that a run records if its faults could not reach the system."""
 
 
 def check_load(
@@ -50,13 +54,12 @@ def check_load(
     served = len(ending.with_clients or ending.nodes)
     addressed = len(during) * ending.writers / served if ending.writers else len(during)
     least = max(ending.responses_min, int(HANDLED_SHARE_MIN * addressed))
-    shortfalls = []
-    if ending.healed_ns is None or ending.cut_short:
-        shortfalls.append(ending.cut_short or BROKEN_OFF)
-    elif handled < least:
+    if stop := interruption(ending):
+        return check_with_gaps("load", [stop], details=details)
+    if handled < least:
         cause = missing_failovers(faults, ending)
-        reason = f", because {cause}" if cause else _commonest_error(during)
-        shortfalls.append(f"{counted} (minimum {least}){reason}")
+        reason = f", because {cause.reason}" if cause else _commonest_error(during)
+        shortfalls = [f"{counted} (minimum {least}){reason}"]
     else:
         since_ns = under_faults_ns(faults, ending.faults_begin_ns)
         later = [one for one in load if _completed_after(one, since_ns)]
@@ -66,9 +69,8 @@ def check_load(
             or list(_failing_kinds(later, f"succeeded {since}"))
             or list(_stuck_kinds(load, faults))
         )
-    if shortfalls:
-        return Check("load", Verdict.UNKNOWN, listed(shortfalls), details)
-    return Check("load", Verdict.TRUE, counted, details)
+    gaps = (Gap(GapCode.LOW_LOAD, "load", shortfall) for shortfall in shortfalls)
+    return check_with_gaps("load", gaps, counted, details)
 
 
 def under_faults_ns(faults: Sequence[FaultRecord], default: int) -> int:
@@ -105,32 +107,30 @@ def _stuck_kinds(load: Sequence[Operation], faults: Sequence[FaultRecord]) -> It
 
 def check_faults(faults: Sequence[FaultRecord], ending: TargetEnd) -> Check:
     """Check that every kind of fault that the run was asked for had its intended effect."""
-    effective = Counter(one.kind for one in faults if one.did_bite)
     if not ending.wants_faults:
         return Check("faults", Verdict.TRUE, "the run was asked to inject no faults")
-    if message := ending.bypass or missed_servers(faults) or ending.data_elsewhere:
-        return Check("faults", Verdict.UNKNOWN, message)
-    if ending.immune:
-        return Check("faults", Verdict.TRUE, f"no fault could have an effect: {ending.immune}")
-    if any(NO_PEER_TRAFFIC in sentence for sentence in ending.untested):
-        message = (
-            f"no partition had an effect, because {NO_PEER_TRAFFIC}; make the nodes dial those "
-            "ports, or leave out the partitions if the nodes do not talk to each other"
-        )
-        return Check("faults", Verdict.UNKNOWN, message)
+    gaps = [gap for gap in ending.gaps if gap.code in _FAULTS_MISSED]
+    gaps += filter(None, [missed_servers(faults)])
+    if gaps or ending.immune:
+        return check_with_gaps("faults", gaps, f"no fault could have an effect: {ending.immune}")
+    effective = Counter(fault.kind for fault in faults if fault.did_bite)
     kinds = ", ".join(f"{count} {kind}" for kind, count in sorted(effective.items()))
     counted = f"{effective.total()} of {len(faults)} faults had an effect: {kinds}"
-    if ending.cut_short or ending.healed_ns is None:
+    if stop := interruption(ending):
         message = "the faults were stopped early" + (f"; {counted}" if effective else "")
-        return Check("faults", Verdict.UNKNOWN, message)
+        return Check("faults", Verdict.UNKNOWN, message, gaps=(stop,))
     if ending.unbitten:
-        message = f"these faults never had an effect: {', '.join(ending.unbitten)}"
-        return Check("faults", Verdict.UNKNOWN, message)
-    if not effective:
-        return Check("faults", Verdict.UNKNOWN, "no fault had an effect")
-    if message := missing_failovers(faults, ending):
-        return Check("faults", Verdict.UNKNOWN, message)
-    return Check("faults", Verdict.TRUE, counted)
+        gaps += without_effect(ending.unbitten)
+    elif not effective:
+        gaps.append(Gap(GapCode.NO_EFFECT, "faults", "no fault had an effect"))
+    gaps += filter(None, [missing_failovers(faults, ending)])
+    return check_with_gaps("faults", gaps, counted)
+
+
+def without_effect(kinds: Sequence[str]) -> list[Gap]:
+    """Return a gap for each of the required *kinds* of fault, which never had an effect."""
+    reason = f"these faults never had an effect: {', '.join(kinds)}"
+    return [Gap(GapCode.NO_EFFECT, kind, reason) for kind in kinds]
 
 
 def check_alive(ending: TargetEnd) -> Check:
@@ -148,29 +148,33 @@ def check_recovery(ending: TargetEnd, faults: Sequence[FaultRecord] = ()) -> Che
     while the leader can send but not receive, so they do not change the verdict.
     """
     if ending.healed_ns is None:
-        return Check("recovery", Verdict.UNKNOWN, ending.cut_short or BROKEN_OFF)
+        return check_with_gaps("recovery", [interruption(ending) or BROKEN_OFF])
     if ending.missing:
         return check_missing(ending)
-    if ending.settled_ns is None:
-        message = f"the cluster did not recover after the faults were healed: {ending.unready}"
-        return Check("recovery", Verdict.UNKNOWN, message)
-    if ending.unwritten:
-        return Check("recovery", Verdict.UNKNOWN, ending.unwritten)
-    message = f"the cluster was ready {seconds(ending.settled_ns):.1f} s after the healing"
+    if ending.settled_ns is None or ending.unwritten:
+        unready = f"the cluster did not recover after the faults were healed: {ending.unready}"
+        reason = unready if ending.settled_ns is None else ending.unwritten
+        return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", reason)])
+    message = "the cluster was ready at the end"
+    if faults:
+        message = f"the cluster was ready {seconds(ending.settled_ns):.1f} s after the last fault"
     if ending.interventions:
         message += f"; calls of the operator: {ending.interventions}"
-    return Check("recovery", Verdict.TRUE, "; ".join(filter(None, (message, outages(faults)))))
+    stops = (gap for gap in ending.gaps if gap.code is GapCode.STOPPED)
+    return check_with_gaps("recovery", stops, "; ".join(filter(None, (message, outages(faults)))))
 
 
 def check_final(operations: Sequence[Operation], ending: TargetEnd) -> Check:
     """Check that the final reads succeeded at every node, and that the system was not stuck."""
     if ending.healed_ns is None:
-        return Check("final", Verdict.UNKNOWN, BROKEN_OFF)
+        return check_with_gaps("final", [BROKEN_OFF])
     if ending.unread:
         nodes = [f"{node} ({why})" for node, why in ending.unread.items()]
-        return Check("final", Verdict.UNKNOWN, f"the final reads failed at {listed(nodes)}")
+        reason = f"the final reads failed at {listed(nodes)}"
+        gaps = (Gap(GapCode.FINAL_STATE_UNREAD, node, reason) for node in ending.unread)
+        return check_with_gaps("final", gaps)
     if ending.stuck:
-        return Check("final", Verdict.UNKNOWN, ending.stuck)
+        return check_with_gaps("final", [Gap(GapCode.NO_RECOVERY, "progress", ending.stuck)])
     reads = [one for one in operations if one.invoke.extra.get(FINAL) and _succeeded(one)]
     if not reads:
         return Check("final", Verdict.TRUE, "the workload has no final reads")

@@ -8,24 +8,21 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.verdicts.record import TargetEnd
 
 
-def missed_servers(faults: Sequence[FaultRecord]) -> str:
-    """Name the nodes that kept answering while they were killed or paused, or return ""."""
-    nodes = sorted({node for one in faults for node in one.bit.kept_answering or ()})
-    if not nodes:
-        return ""
-    return (
-        f"a kill or pause had no effect, because {', '.join(nodes)} kept answering; a node's "
-        "command must run the server itself, not attach to a container or a service"
-    )
+def missed_servers(faults: Sequence[FaultRecord]) -> Gap | None:
+    """Return a gap if some nodes kept answering while they were killed or paused."""
+    nodes = ", ".join(sorted({node for fault in faults for node in fault.bit.kept_answering or ()}))
+    reason = f"a kill or pause had no effect, because {nodes} kept answering"
+    return Gap(GapCode.SERVER_MISSED, nodes, reason) if nodes else None
 
 
-def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> str:
-    """Name the faults that waited for a failover and never saw one, or return "".
+def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> Gap | None:
+    """Return a gap if some faults waited for a failover and never saw one.
 
     Each kind needs its own, because a system may notice a dead leader but not an isolated one. If
     the leader is unknown, the faults hit each node in turn, and each node needs its own.
@@ -34,23 +31,24 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> str:
     proven = {_name(one) for one in waited if one.bit.failover}
     unproven = [one for one in waited if _name(one) not in proven]
     if not unproven:
-        return ""
+        return None
     longest = max(seconds((one.end_ns or 0) - one.begin_ns) for one in unproven)
     names = ", ".join(dict.fromkeys(map(_name, unproven)))
     problem = f"no other node took over during {names}, within {longest:.0f} s"
     if ending.unexpected_ends or ending.missing:
-        return f"{problem}, perhaps because a node had crashed or had not rejoined"
-    last_ns = max(one.begin_ns for one in unproven)
-    for one in waited:
-        if one.bit.failover and one.target == (one.leader,) and one.begin_ns < last_ns:
-            return (
-                f"{problem}, although one did during an earlier {one.kind}; check in the logs "
-                "whether every node rejoined, and whether the system notices this kind of fault"
+        problem += ", perhaps because a node had crashed or had not rejoined"
+        return Gap(GapCode.NO_TAKEOVER, "failover", problem, "read the nodes' logs")
+    last_ns = max(fault.begin_ns for fault in unproven)
+    for fault in waited:
+        if fault.bit.failover and fault.target == (fault.leader,) and fault.begin_ns < last_ns:
+            return Gap(
+                GapCode.NO_TAKEOVER,
+                "failover",
+                f"{problem}, although one did during an earlier {fault.kind}",
+                "check in the logs whether every node rejoined, and whether the system notices "
+                "this kind of fault",
             )
-    return (
-        f"{problem}; raise the target's failover_seconds, or set failover = False if the system "
-        "has no failover, or in the Role of a node that it cannot do without"
-    )
+    return Gap(GapCode.NO_TAKEOVER, "failover", problem)
 
 
 def outages(faults: Sequence[FaultRecord]) -> str:

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support.values import join_names
-from jepsen_lite.verdict import Check, Finding, Verdict, listed
+from jepsen_lite.verdict import Check, Finding, Verdict, check_with_gaps, listed
 from jepsen_lite.verdicts.record import TargetEnd
 
 
@@ -21,20 +22,19 @@ def check_crashes(ending: TargetEnd) -> Check:
     if ending.thorough and ending.crash:
         summary, *log = ending.crash.splitlines()
         return _failed("alive", "crash", f"A node crashed: {summary}.", log)
-    message = f"{exits}; the logs are in the run's folder, in nodes"
-    return Check("alive", Verdict.UNKNOWN, message)
+    remedy = "read the logs in the run's folder, in nodes"
+    return check_with_gaps("alive", [Gap(GapCode.NODE_EXITED, "nodes", exits, remedy)])
 
 
 def check_missing(ending: TargetEnd) -> Check:
     """Return the check `recovery` of a run in which some nodes never rejoined."""
     summary, *log = (ending.unready or ending.unwritten).splitlines()
-    summary = summary.removesuffix("; its last log lines:")
     message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
     has_other_cause = ending.unexpected_ends and not ending.crash
     if ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause:
         return _failed("recovery", "no-rejoin", f"{message}.", log)
-    advice = f"see nodes/{ending.missing[0]}/log in the run's folder"
-    return Check("recovery", Verdict.UNKNOWN, f"{message}; {advice}")
+    remedy = f"see nodes/{ending.missing[0]}/log in the run's folder"
+    return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
 
 
 def _failed(name: str, kind: str, message: str, log: Sequence[str]) -> Check:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from jepsen_lite.verdict import Check, Finding, Verdict, listed
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
 from jepsen_lite.verdicts.record import RunEnd
 
 
@@ -13,7 +14,6 @@ def check_return(ending: RunEnd) -> Check | None:
     if (failure := ending.no_recovery) is None:
         return None
     summary, *log = failure.problem.splitlines()
-    summary = summary.removesuffix("; its last log lines:")
     message = f"The system did not come back after a power loss: {summary}."
     finding = Finding("no-recovery", message, (), tuple(log))
     return Check("recovery", Verdict.FALSE, message, {"fault": failure.fault}, (finding,))
@@ -27,10 +27,6 @@ def doubt_if_unmodelled(checks: Sequence[Check], ending: RunEnd) -> tuple[Check,
     if not ending.unmodelled:
         return tuple(checks)
     reason = f"the disks cannot model what a node did: {listed(ending.unmodelled)}"
-    doubted = (
-        Check(one.name, Verdict.UNKNOWN, f"this proves nothing, see the check disks: {one.message}")
-        if one.valid is Verdict.FALSE
-        else one
-        for one in checks
-    )
-    return (*doubted, Check("disks", Verdict.UNKNOWN, reason))
+    gap = Gap(GapCode.UNMODELLED, "disks", reason)
+    revised = (doubted(check, gap) if check.valid is Verdict.FALSE else check for check in checks)
+    return (*revised, check_with_gaps("disks", [gap]))

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Final
+from pathlib import Path
+from typing import Final, TypeVar
 
 import msgspec
+
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.verdicts.old_endings import with_gaps
 
 ENDING: Final = "ending.json"
 FAULTS: Final = "faults.jsonl"
@@ -12,7 +16,7 @@ HISTORY: Final = "history.jsonl"
 SCHEDULE: Final = "schedule.txt"
 
 STOPPED: Final = "the run was stopped"
-BROKEN_OFF: Final = "the test harness stopped before the run finished"
+BROKEN_OFF: Final = Gap(GapCode.STOPPED, "run", "the test harness stopped before the run finished")
 
 
 class NoRecovery(msgspec.Struct, frozen=True):
@@ -50,6 +54,10 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     no_recovery: NoRecovery | None = None
     unmodelled: tuple[str, ...] = ()
     """The nodes' actions that their disks cannot model."""
+    gaps: tuple[Gap, ...] = ()
+    """What the run itself noticed that it did not reach or see. The checks may find more."""
+    untested: tuple[str, ...] = ()
+    """A description of `gaps`, for programs that were written before there were any."""
 
 
 class TargetEnd(RunEnd, frozen=True, kw_only=True):
@@ -61,10 +69,6 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """Whether the run was asked to inject any faults."""
     immune: str = ""
     """Why the chosen faults cannot affect this system, if they cannot. The run may still pass."""
-    bypass: str = ""
-    """Which traffic between nodes the partitions could not cut, if any was seen."""
-    data_elsewhere: str = ""
-    """Why the nodes' data seems to be out of reach of the disk faults, if it does."""
     refusals: tuple[str, ...] = ()
     """The nodes that stopped after their disks had misbehaved, which is correct."""
     unready: str = ""
@@ -89,8 +93,24 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """The nodes that had clients. In older runs this is empty, and all nodes had them."""
     responders: tuple[str, ...] = ()
     """The nodes that the network saw responding to clients during the final reads."""
-    untested: tuple[str, ...] = ()
     availability: float | None = None
     """The share of the requests that must succeed, if the run requires one."""
     figures: dict[str, int | float] = {}
     """Measurements to show in the report, by their labels."""
+
+
+End = TypeVar("End", bound=RunEnd)
+
+
+def read_ending(folder: Path, kind: type[End]) -> End:
+    """Return the ending of the run in *folder*. Raise OSError or ValueError if that fails."""
+    stored = msgspec.json.decode((folder / ENDING).read_bytes(), type=dict)
+    ending = msgspec.convert(stored, kind)
+    return ending if "gaps" in stored else msgspec.convert(with_gaps(stored), kind)
+
+
+def interruption(ending: RunEnd) -> Gap | None:
+    """Return the gap of a run whose faults did not last as planned, or None if they did."""
+    if ending.cut_short:
+        return Gap(GapCode.STOPPED, "run", ending.cut_short)
+    return BROKEN_OFF if ending.healed_ns is None else None

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome_text import (
+    headline_of,
+    sentence,
+    untested_sentences,
+)
 from jepsen_lite.verdict import Check, Finding, Verdict
 
 FILE: Final = "results.json"
-
-_CAUSES: Final = ("disks", "alive", "recovery", "load", "faults", "final")
-"""If several checks are unknown, the first of these usually explains the others."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +27,22 @@ class Results:
     checks: tuple[Check, ...]
     mutation: Mapping[str, object] | None
     untested: tuple[str, ...] = ()
-    """Sentences that say what the run did not test."""
+    """Sentences that describe those of `gaps` that allow a pass."""
+    gaps: tuple[Gap, ...] = ()
+    """What the run did not reach or could not see. The gaps of `checks` are always included."""
+    fail_on_gaps: bool = False
+    """Whether a run that passed only in part is unknown."""
+
+    def __post_init__(self) -> None:
+        gaps = in_order((*self.gaps, *(gap for check in self.checks for gap in _gaps_of(check))))
+        object.__setattr__(self, "gaps", gaps)
+        object.__setattr__(self, "untested", self.untested or untested_sentences(gaps))
 
     @property
     def valid(self) -> Verdict:
-        """The run's overall verdict, which is the worst verdict of any check."""
-        return Verdict.worst(check.valid for check in self.checks)
+        """The run's overall verdict: the worst verdict of any check, unless a gap lowers it."""
+        worst = Verdict.worst(check.valid for check in self.checks)
+        return worst.with_gaps(self.gaps, fail_on_gaps=self.fail_on_gaps)
 
     @property
     def findings(self) -> tuple[Finding, ...]:
@@ -41,13 +54,10 @@ class Results:
         """One sentence: the worst finding, why the run is inconclusive, or what passed."""
         if self.findings:
             return self.findings[0].message
-        worst = [check for check in self.checks if check.valid is self.valid]
-        if self.valid is Verdict.TRUE:
-            return f"All {len(worst)} checks passed."
-        if self.valid is Verdict.FALSE:
-            return _sentence(f"The check {worst[0].name} failed: {worst[0].message}")
-        cause = min(worst, key=lambda check: (*_CAUSES, check.name).index(check.name))
-        return _sentence(f"The run is inconclusive: {cause.message}")
+        for check in self.checks:
+            if check.valid is Verdict.FALSE:
+                return sentence(f"The check {check.name} failed: {check.message}")
+        return headline_of(self.valid, self.gaps, passed=f"All {len(self.checks)} checks passed.")
 
     def check(self, name: str) -> Check:
         """Return the result of the check called *name*. Raise KeyError if there is none."""
@@ -59,10 +69,14 @@ class Results:
             "valid": self.valid.to_json(),
             "headline": self.headline,
             "untested": list(self.untested),
+            "gaps": [gap.to_json() for gap in self.gaps],
             "checks": {check.name: check.to_json() for check in self.checks},
             "mutation": self.mutation,
         }
 
 
-def _sentence(text: str) -> str:
-    return " ".join(text.split()).removesuffix(".") + "."
+def _gaps_of(check: Check) -> Iterator[Gap]:
+    """Yield the gaps of *check*. If it is unknown, at least one of them voids the result."""
+    yield from check.gaps
+    if check.valid is Verdict.UNKNOWN and not with_effect(check.gaps, GapEffect.VOIDS):
+        yield Gap(GapCode.UNDECIDED, check.name, check.message)

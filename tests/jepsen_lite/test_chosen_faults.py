@@ -14,7 +14,7 @@ from jepsen_lite.replay import recorded_plan
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import can_cut_during_removal
 from jepsen_lite.targets.huffleraft.plan import Plan, command
-from jepsen_lite.targets.huffleraft.run import RaftRun
+from jepsen_lite.targets.huffleraft.run import MixedRun
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 
 
@@ -59,7 +59,7 @@ def test_faults_without_a_workload_select_register_and_report_what_that_gives_up
 def test_mixed_is_kept_if_it_is_named_or_needed(arguments):
     run = new_run("huffleraft", **arguments)
 
-    assert isinstance(run, RaftRun)
+    assert isinstance(run, MixedRun)
     assert ",".join(run.plan.faults) == arguments["faults"]
 
 

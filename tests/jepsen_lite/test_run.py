@@ -28,7 +28,7 @@ from jepsen_lite.run.progress import Progress
 from jepsen_lite.support.folders import START_ERROR, TRACEBACK
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.randomness import derive_rng
-from jepsen_lite.targets.huffleraft.nemeses import injected, run_nemesis
+from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
@@ -93,12 +93,12 @@ def test_a_bug_is_found_where_all_speak_tls_and_no_secret_is_left(tmp_path, monk
         clients = tomllib.loads((folder / "run.toml").read_text())["clients"]
         return any((one["process"] % clients, one["type"]) == (with_token, "ok") for one in events)
 
-    async def after_the_token(cluster, *arguments, **keywords):
+    async def after_the_token(run, nemesis):
         """Wait, because this short run kills all nodes at once and may end when they are back."""
-        await cluster.until(has_served_the_token, 30)
-        return await run_nemesis(cluster, *arguments, **keywords)
+        await run.cluster.until(has_served_the_token, 30)
+        return await nemesis.run()
 
-    monkeypatch.setattr("jepsen_lite.targets.huffleraft.schedule.run_nemesis", after_the_token)
+    monkeypatch.setattr("jepsen_lite.targets.huffleraft.run.MixedRun.inject", after_the_token)
 
     with pytest.raises(SystemExit):
         main(["run", *options, "--tls", "--plant", "forgotten-vote"])

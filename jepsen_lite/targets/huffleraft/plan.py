@@ -12,7 +12,7 @@ import msgspec
 from huffleraft import __version__
 from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
-from jepsen_lite.plan import write_settings
+from jepsen_lite.plan import REPLAY, write_settings
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY
@@ -85,6 +85,11 @@ class Plan:
     """How long the healed cluster may take to complete unfinished membership changes."""
     final_read_seconds: float = 90.0
     """How long to keep retrying the final reads after all faults are healed."""
+    replay: str | None = None
+    """The path of a schedule to play. `faults` then names the kinds whose needs it shares."""
+    keep_going: bool = False
+    """Whether the faults continue after a violation or a crash."""
+    fail_on_gaps: bool = False
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "faults", tuple(self.faults))  # JSON and TOML have only lists
@@ -131,10 +136,12 @@ class Plan:
 def command(plan: Plan) -> str:
     """Return the command line that repeats the run of *plan*.
 
-    The command is valid only if the run used the default schedule of random faults.
+    The command is valid only if the run was not scripted by a `Schedule`.
     """
     more = f" --workload {WORKLOAD} --faults {','.join(plan.faults)}" * plan.has_chosen_faults
-    if not (plan.has_chosen_faults or plan.power_loss or plan.simulated):
+    if plan.replay is not None:
+        more = f" --workload {WORKLOAD} --replay {shlex.quote(plan.replay)}"
+    elif not (plan.has_chosen_faults or plan.power_loss or plan.simulated):
         more += " --faults all"
     if plan.crash_model != CrashModel.STRICT:
         more += f" --crash-model {plan.crash_model}"
@@ -143,6 +150,8 @@ def command(plan: Plan) -> str:
     more += " --values" if plan.values else ""
     more += " --tls" if plan.tls else ""
     more += " --trace" if plan.trace else ""
+    more += " --keep-going" if plan.keep_going else ""
+    more += " --fail-on-gaps" if plan.fail_on_gaps else ""
     size = f"--seed {plan.seed} --nodes {plan.nodes} --time-limit {plan.faults_seconds:.15g}"
     if plan.simulated:
         return f"jepsen-lite run --simulated {size} --rate {plan.rate:.15g}{more}"
@@ -174,6 +183,8 @@ def write_plan(
         "nodes": plan.nodes,
         "faults_seconds": plan.faults_seconds,
         **({"faults": plan.faults} if plan.has_chosen_faults else {}),
+        **({"faults": (REPLAY,)} if plan.replay else {}),
+        **({"fail_on_gaps": True} if plan.fail_on_gaps else {}),
         **({"crash_model": config.crash_model.value} if config.crash_model else {}),
         "plant": plan.plant or "none",
         **({"tls": True} if plan.tls else {}),

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from importlib.util import find_spec
-from typing import Any, Final
-
-import msgspec
+from typing import Any
 
 from huffleraft import __version__
 from huffleraft.client import Client, OperationFailed, Patience
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run import Run
 from jepsen_lite.run.target_run import TargetRun
@@ -24,15 +24,10 @@ from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, needing_mixed
+from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay
 from jepsen_lite.targets.huffleraft.plan import SIMULATED_RATE, WORKLOAD, Plan
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
-from jepsen_lite.targets.huffleraft.run import RaftRun
-from jepsen_lite.verdicts.record import TargetEnd
-
-NO_RAFT_CHECKS: Final = (
-    "The Raft checks are not run, because --faults or --network without a workload selects the "
-    f"workload register; --workload {WORKLOAD} keeps them."
-)
+from jepsen_lite.targets.huffleraft.run import MixedRun, gaps_of_plant
 
 
 class Huffleraft(Target):
@@ -83,10 +78,10 @@ class Huffleraft(Target):
         return max(claims)[1] if claims else None
 
     def own_run(self, plan: RunPlan) -> Run[Any] | None:
-        """Return the run of the workload `mixed`, or None for another workload.
+        """Return the run for *plan*, or None if it is the same as for any other target.
 
-        If *plan* chooses faults or a network but no workload, the workload is `register`, unless
-        another argument needs `mixed`.
+        If *plan* names no workload, and has faults or a network that only a workload of the
+        catalogue can use, the workload is `register`.
         """
         if plan.nodes > NODES_MAX:
             raise InvalidPlan(f"huffleraft can be tested with at most {NODES_MAX} nodes")
@@ -98,6 +93,7 @@ class Huffleraft(Target):
         }
         needs = [flag for flag, value in flags.items() if value]
         faults = needing_mixed(plan.faults)
+        plan = replace(plan, gaps=(*plan.gaps, *gaps_of_plant(self._plant)))
         if plan.workload != WORKLOAD:
             # Like any target without `add_member`, this one reports `members` as not tested.
             needs += [f"--faults {one}" for one in faults if "member" not in one]
@@ -106,21 +102,27 @@ class Huffleraft(Target):
                     f"{needs[0]} cannot be combined with --workload {plan.workload}; "
                     f"it needs the workload {WORKLOAD}"
                 )
-            return None
+            return TargetRun(self, plan) if self._plant else None
         is_default = set(plan.faults) - {"power-loss"} == {*DEFAULT} and plan.network == "proxy"
-        if is_default or needs or faults or "workload" in plan.given:
-            return RaftRun(self._mixed_plan(plan))
-        return _RegisterRun(self, plan)
+        try:
+            return MixedRun(self._mixed_plan(plan))
+        except InvalidPlan as error:
+            if not (is_default or needs or faults or "workload" in plan.given):
+                with suppress(InvalidPlan):  # If both refuse, the error of `mixed` counts.
+                    return self._register_run(plan, str(error))
+            raise
+
+    def _register_run(self, plan: RunPlan, refusal: str) -> TargetRun:
+        """Return a run of `register`, which reports the checks that it lacks as a gap."""
+        reason = f"the workload is register, because {WORKLOAD} refused the command ({refusal})"
+        remedy = "pass --workload register if you do not need them"
+        gap = Gap(GapCode.PARTLY_CHECKED, "the Raft checks", reason, remedy)
+        return TargetRun(self, replace(plan, workload="register", gaps=(*plan.gaps, gap)))
 
     def _mixed_plan(self, plan: RunPlan) -> Plan:
         """Return the plan of the workload `mixed`. Raise `InvalidPlan` for what it cannot use."""
         if plan.network != "proxy":
             raise InvalidPlan(f"the workload {WORKLOAD} cannot use --network {plan.network}")
-        if plan.replay is not None:
-            raise InvalidPlan(
-                f"the workload {WORKLOAD} cannot use --replay; choose another one, "
-                "or use jepsen-lite shrink"
-            )
         if plan.consistency is not None:
             raise InvalidPlan(f"the workload {WORKLOAD} has no isolation level to choose")
         if plan.simulated and (self._tls or self._trace):
@@ -133,7 +135,7 @@ class Huffleraft(Target):
             seed=plan.seed,
             nodes=plan.nodes,
             faults_seconds=plan.time_limit,
-            faults=plan.faults,
+            faults=RaftReplay(plan.replay, plan.nodes).needs if plan.replay else plan.faults,
             power_loss=plan.faults == DEFAULT and not ("faults" in plan.given or plan.simulated),
             crash_model=plan.crash_model or self.crash_model,
             plant=self._plant,
@@ -143,6 +145,9 @@ class Huffleraft(Target):
             simulated=plan.simulated,
             rate=plan.rate if "rate" in plan.given else SIMULATED_RATE,
             values=plan.values,
+            replay=plan.replay,
+            keep_going=plan.keep_going,
+            fail_on_gaps=plan.fail_on_gaps,
         )
         if mixed.simulated and mixed.config.rate < mixed.rate:
             raise InvalidPlan(f"the rate of {WORKLOAD} must be at most {mixed.config.rate:g}")
@@ -150,24 +155,12 @@ class Huffleraft(Target):
             choice = mixed.fault_choice()
         except ValueError as error:
             raise InvalidPlan(str(error)) from None
-        if plan.crash_model is not None and mixed.config.crash_model is None:
+        if plan.crash_model is not None and mixed.config.crash_model is None and not plan.thorough:
             reason = choice.why_left_out("power-loss-all")
             raise InvalidPlan(
                 f"--crash-model has no effect: power loss is left out, because {reason}"
             )
         return mixed
-
-
-class _RegisterRun(TargetRun):
-    """A run of `register` that the user did not ask for by name. It reports what that gives up."""
-
-    def __init__(self, target: Target, plan: RunPlan) -> None:
-        super().__init__(target, replace(plan, workload="register"))
-        self.heading = f"{NO_RAFT_CHECKS}\n{self.heading}"
-
-    def ending(self) -> TargetEnd:
-        ending = super().ending()
-        return msgspec.structs.replace(ending, untested=(NO_RAFT_CHECKS, *ending.untested))
 
 
 def _address(node: Node) -> str:

@@ -15,9 +15,9 @@ import msgspec
 from jepsen_lite.checkers.availability import parse_availability
 from jepsen_lite.checkers.registry import load_history
 from jepsen_lite.checkers.transactions.levels import forbids_stale_reads
-from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.nemeses import NemesisOutcome, kinds_named
 from jepsen_lite.nemeses.catalogue import BRIDGE, HALVES, ISOLATE_IN_TURN, bridges
-from jepsen_lite.nemeses.journal import NO_PEER_TRAFFIC
 from jepsen_lite.nemeses.kinds import Stage, View
 from jepsen_lite.nemeses.tracks import Track, spare
 from jepsen_lite.plan import InvalidPlan, RunPlan
@@ -37,9 +37,11 @@ from jepsen_lite.verdicts.record import HISTORY, TargetEnd
 from jepsen_lite.workload import RateLimit
 
 _NO_PEER_TRAFFIC: Final = "no node sent a message to another node"
-_LEADER_SPARED: Final = (
-    "Random partitions can miss the leader, and its stale reads then go unnoticed. "
-    "Add isolate to the faults, which cuts off every node in turn."
+_LEADER_SPARED: Final = Gap(
+    GapCode.NOT_SELECTED,
+    "isolating the leader",
+    "random partitions can miss the leader, and its stale reads then go unnoticed",
+    "add isolate to the faults, which cuts off every node in turn",
 )
 
 
@@ -151,6 +153,7 @@ class MaelstromRun(TargetRun):
     def __init__(self, options: Options, plan: RunPlan) -> None:
         kind = WORKLOADS[plan.workload]
         self._options = options
+        self._unused: list[Gap] = []
         self._clients = (_ClientsOfLeader if kind.may_have_leader else _Clients)(options, plan)
         sized = type(kind.__name__, (kind,), {"sizes": options.sizes})
         super().__init__(self._clients, plan, sized)
@@ -214,22 +217,28 @@ class MaelstromRun(TargetRun):
         """Return whether no fault kills or pauses a node. Every timed series does."""
         return all(kind.track is Track.NETWORK and not kind.series for kind in self.faults)
 
+    def note_outcome(self, outcome: NemesisOutcome) -> None:
+        """Adapt the gaps to the workload, and leave those of an unused network to `ending`."""
+        super().note_outcome(outcome)
+        if not WORKLOADS[self.plan.workload].may_have_leader:
+            self.gaps = [gap for gap in self.gaps if gap is not NO_LEADER]
+        elif PARTITION in self.faults and ISOLATE_IN_TURN not in self.faults:
+            self.gaps.append(_LEADER_SPARED)
+        self._unused = [gap for gap in self.gaps if gap.code is GapCode.NO_PEER_TRAFFIC]
+        self.gaps = [gap for gap in self.gaps if gap not in self._unused]
+
     def ending(self) -> TargetEnd:
         """Return the facts about the run. Nodes that never use the network can pass without it."""
         ending = msgspec.structs.replace(super().ending(), availability=self.availability())
-        if not WORKLOADS[self.plan.workload].may_have_leader:
-            untested = tuple(one for one in ending.untested if one != NO_LEADER)
-            ending = msgspec.structs.replace(ending, untested=untested)
-        elif PARTITION in self.faults and ISOLATE_IN_TURN not in self.faults:
-            ending = msgspec.structs.replace(ending, untested=(*ending.untested, _LEADER_SPARED))
         if self._clients.cluster.proxy.has_peer_traffic:
-            return ending
+            return msgspec.structs.replace(ending, gaps=(*ending.gaps, *self._unused))
         others = [kind.name for kind in self.faults if kind.track is not Track.NETWORK]
+        excused = (
+            Gap(GapCode.NOT_APPLICABLE, gap.subject, _NO_PEER_TRAFFIC) for gap in self._unused
+        )
         return msgspec.structs.replace(
             ending,
             immune=_NO_PEER_TRAFFIC if self._spares_nodes() else "",
             unbitten=tuple(name for name in ending.unbitten if name in others),
-            untested=tuple(
-                one.replace(NO_PEER_TRAFFIC, _NO_PEER_TRAFFIC) for one in ending.untested
-            ),
+            gaps=(*ending.gaps, *excused),
         )

@@ -31,7 +31,7 @@ class Journal(Toy):
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     require_disks()
-    monkeypatch.setattr("jepsen_lite.run.target_run.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
 
     def run(target, **arguments):
         return run_target(

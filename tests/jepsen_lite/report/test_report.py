@@ -11,8 +11,7 @@ import pytest
 
 from jepsen_lite.canaries.run import build_schedule, canary_plan
 from jepsen_lite.report import write_report
-from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
-from jepsen_lite.targets.huffleraft.schedule import random_faults
+from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
 from tests.browser import browse
 from tests.jepsen_lite.report.reading import one, parse, rows, text
 from tests.jepsen_lite.report.runs import make_run, stale_read
@@ -56,7 +55,7 @@ def test_a_simulated_run_names_its_seed_and_the_command_that_repeats_it(tmp_path
         return write_report(folder).read_text()
 
     plan = Plan(seed=41, nodes=3, simulated=True, replicated_class="bank:Bank")
-    page = report(plan, random_faults(plan).repeat)
+    page = report(plan, command(plan))
     assert "<span>seed 41</span>" in page
     assert "Nodes, network and time were simulated. To reproduce this run exactly:" in page
     assert (

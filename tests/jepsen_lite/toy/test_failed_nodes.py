@@ -15,7 +15,7 @@ pytestmark = pytest.mark.deep
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
-    monkeypatch.setattr("jepsen_lite.run.target_run.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
     monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
 
     def run(target, **arguments):

@@ -46,7 +46,7 @@ def no_warm_up(monkeypatch):
 @pytest.fixture
 def patient(monkeypatch):
     """Give a slow machine two minutes to reach the minimum load."""
-    monkeypatch.setattr("jepsen_lite.run.target_run.OVERTIME_FACTOR_MAX", 120 / SECONDS)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 120 / SECONDS)
 
 
 @contextmanager

@@ -183,12 +183,16 @@ class NodeProcess(BaseProcess):
     ) -> None:
         """Copy the process's stdout to the log, watch for its `ready` line, and record its exit."""
         assert process.stdout is not None
-        with self.log.open("ab") as log:
-            while line := await _next_line(process.stdout):
-                log.write(line)
-                found = _READY.match(line.decode("utf-8", "replace"))
-                if found and found["id"] == self.node and not ready.done():
-                    self._on_ready(found["address"], int(found["boot"]), ready)
+        marking = asyncio.create_task(self._timer.keep_marking())
+        try:
+            with self.log.open("ab", buffering=0) as log:
+                while line := await _next_line(process.stdout):
+                    log.write(line)
+                    found = _READY.match(line.decode("utf-8", "replace"))
+                    if found and found["id"] == self.node and not ready.done():
+                        self._on_ready(found["address"], int(found["boot"]), ready)
+        finally:
+            marking.cancel()
         returncode = await process.wait()
         await self._family.kill()
         self._on_exit(returncode, ready)
@@ -204,6 +208,7 @@ class NodeProcess(BaseProcess):
         ready.set_result(None)
 
     def _on_exit(self, returncode: int, ready: asyncio.Future[None]) -> None:
+        self._timer.mark()
         self.returncode = returncode
         self.state = State.DOWN
         expected = (

@@ -16,6 +16,7 @@ from jepsen_lite.nemeses.kinds import Kind, View, may_overlap
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.plan import REPLAY
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.membership import SnapshotInstalls
 from jepsen_lite.targets.huffleraft.nemeses.inject import RaftInjector
@@ -111,8 +112,10 @@ class RaftPolicy(Policy):
             await self.cluster.has_leader(LEADER_SECONDS)
         await asyncio.sleep(0 if planned.kind.alone else planned.calm)
 
-    def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:  # noqa: ARG002
+    def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:
         """Try as often as time allows, and remove a member if a join has left one too many."""
+        if kind.name == REPLAY:
+            return not attempts
         shrinks = kind.name == REMOVE_LEADER.name and self._members.is_larger
         return kind.name in self._owed and (shrinks or not had_effect) and not is_overdue
 

@@ -70,40 +70,82 @@ async def run_nemesis(
     Raise `ProxyFailed` if the proxy fails. Raise `ClusterNotReady` if a node does not come back
     after a power loss, or if the cluster does not recover from a fault that was alone.
     """
-    members = roster or WantedMembers(cluster)
-    policy = RaftPolicy(
-        members,
+    nemesis = RaftNemesis(
+        roster or WantedMembers(cluster),
         journal,
-        owed={kind.name for kind in (kinds if every_kind else required)},
-        wants_snapshots=any(kind.outdates for kind in kinds),
-        recovers=recovers,
-    )
-    during_cut = can_cut_during_removal(kinds, policy.size)
-
-    def with_series(kind: Kind) -> Kind:
-        if kind.track is Track.MEMBERS:
-            return replace(kind, series=partial(_change, kind, policy, members, during_cut))
-        return replace(kind, series=partial(_outdate, kind, policy)) if kind.outdates else kind
-
-    nemesis = Nemesis(
-        cluster,
-        journal,
-        [with_series(kind) for kind in kinds],
+        kinds,
         seed=seed,
         time_limit=time_limit,
-        pace=pace or Pace.of(cluster.config.election_timeout),
+        pace=pace,
         most=most,
+        owed=kinds if every_kind else required,
+        recovers=recovers,
         is_enough=is_enough,
         activity=activity,
-        expected=Expectations(FAILOVER_SECONDS, await_ready=cluster.why_unready),
-        policy=policy,
     )
-    usable = {kind.name for kind in nemesis.kinds}
-    outcome = await nemesis.run()
-    if cluster.no_recovery is not None:
-        raise ClusterNotReady(NO_RETURN)
-    unusable = (kind.name for kind in kinds if kind.name not in usable)
-    return replace(outcome, unbitten=(*outcome.unbitten, *unusable))
+    return await nemesis.run()
+
+
+class RaftNemesis(Nemesis):
+    """The nemesis of `run_nemesis`. It continues until the *owed* kinds have had an effect."""
+
+    def __init__(
+        self,
+        members: WantedMembers,
+        journal: Journal,
+        kinds: Sequence[Kind],
+        *,
+        seed: int,
+        time_limit: float,
+        most: float,
+        owed: Collection[Kind],
+        recovers: bool,
+        is_enough: Callable[[], bool],
+        activity: Activity | None,
+        pace: Pace | None = None,
+    ) -> None:
+        cluster = self._raft = members.cluster
+        policy = RaftPolicy(
+            members,
+            journal,
+            owed={kind.name for kind in owed},
+            wants_snapshots=any(kind.outdates for kind in kinds),
+            recovers=recovers,
+        )
+        during_cut = can_cut_during_removal(kinds, policy.size)
+
+        def with_series(kind: Kind) -> Kind:
+            if kind.track is Track.MEMBERS:
+                return replace(kind, series=partial(_change, kind, policy, members, during_cut))
+            return replace(kind, series=partial(_outdate, kind, policy)) if kind.outdates else kind
+
+        super().__init__(
+            cluster,
+            journal,
+            [with_series(kind) for kind in kinds],
+            seed=seed,
+            time_limit=time_limit,
+            pace=pace or Pace.of(cluster.config.election_timeout),
+            most=most,
+            is_enough=is_enough,
+            activity=activity,
+            expected=Expectations(FAILOVER_SECONDS, await_ready=cluster.why_unready),
+            policy=policy,
+        )
+        usable = {kind.name for kind in self.kinds}
+        self._unusable = tuple(kind.name for kind in kinds if kind.name not in usable)
+
+    async def run(self) -> NemesisOutcome:
+        """Inject the faults. Raise `ClusterNotReady` if a power loss has left a node down."""
+        outcome = await super().run()
+        if self._raft.no_recovery is not None:
+            raise ClusterNotReady(NO_RETURN)
+        return outcome
+
+    def outcome(self) -> NemesisOutcome:
+        """Also count the kinds that do not suit the cluster as kinds without an effect."""
+        outcome = super().outcome()
+        return replace(outcome, unbitten=(*outcome.unbitten, *self._unusable))
 
 
 async def _change(

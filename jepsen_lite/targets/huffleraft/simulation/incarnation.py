@@ -41,6 +41,8 @@ class Incarnation:
         self.boot = boot
         self.clock = clock
         self.log = log
+        self.on_output: Callable[[], None] = lambda: None
+        """Called whenever the node has added to its log."""
         self.api: Service | None = None
         """The node's operations, available once it is listening."""
         self.is_running = True

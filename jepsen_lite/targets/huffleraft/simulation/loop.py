@@ -48,7 +48,9 @@ class StandardError(io.TextIOBase):
             assert sys.__stderr__ is not None, "this process was started with a stderr"
             return sys.__stderr__.write(text)
         with incarnation.log.open("a", encoding="utf-8") as log:
-            return log.write(text)
+            log.write(text)
+        incarnation.on_output()
+        return len(text)
 
 
 class Call(asyncio.TimerHandle):

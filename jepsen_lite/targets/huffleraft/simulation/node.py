@@ -8,9 +8,9 @@ import logging
 import signal
 import sys
 from collections.abc import Coroutine
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from http import HTTPStatus
 from typing import Any, ClassVar, Final, Self
 
@@ -58,6 +58,8 @@ class SimulatedNode(NodeProcess):
         self._disk.locked = False
         self._disk.is_starting = True
         self._incarnation = Incarnation(self.node, self._disk.boot + 1, self.clock, self.log)
+        # In an empty context, the timer reads the run's clock instead of the node's.
+        self._incarnation.on_output = partial(Context().run, self._timer.mark)
         self._incarnation.context().run(self._disk.reset_faults)  # the disk uses the node's clock
         self._stop_requested = asyncio.Event()
         end = self._end = loop.create_future()

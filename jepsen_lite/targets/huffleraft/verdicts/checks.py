@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers import Violation, check_linearizable, mutation_score
+from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.checkers.linearizability.registers import findings
 from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
 from jepsen_lite.targets.huffleraft.verdicts.agreement import check_agreement
@@ -20,13 +21,17 @@ from jepsen_lite.targets.huffleraft.verdicts.proxied import check_proxied
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
 from jepsen_lite.targets.huffleraft.verdicts.shared import check_shared
 from jepsen_lite.verdict import Check, Verdict
-from jepsen_lite.verdicts.power import check_return, doubt_if_unmodelled
+from jepsen_lite.verdicts.checks import results_of
+from jepsen_lite.verdicts.invariants import check_invariants
+from jepsen_lite.verdicts.power import check_return
 from jepsen_lite.verdicts.results import Results
 
 MUTANTS: Final = 200
 
 
-def check_raft_run(folder: Path) -> Results:
+def check_raft_run(
+    folder: Path, _settings: Mapping[str, object], invariants: Mapping[str, Invariant]
+) -> Results:
     """Check the run in *folder*, and return the results.
 
     If the history is linearizable, also check mutated copies of it, each with one stale read. The
@@ -51,8 +56,9 @@ def check_raft_run(folder: Path) -> Results:
         check_load(run),
         check_proxied(run),
         *last,
+        *check_invariants(folder, lambda: run.history, invariants),
     )
-    return Results(doubt_if_unmodelled(checks, run.ending), mutation, run.ending.untested)
+    return results_of(checks, run.ending, mutation)
 
 
 def _check_linearizable(run: RunData) -> tuple[Check, Mapping[str, object] | None]:

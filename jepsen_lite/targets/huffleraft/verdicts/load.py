@@ -11,14 +11,16 @@ from typing import Final
 
 import msgspec
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.nemeses.quorum import Span, faulty_spans, quorum_spans
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships, snapshots_installed
 from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict, listed
-from jepsen_lite.verdicts.record import BROKEN_OFF
+from jepsen_lite.verdict import Check, check_with_gaps
+from jepsen_lite.verdicts.evidence import without_effect
+from jepsen_lite.verdicts.record import interruption
 
 NAME = "load"
 
@@ -33,19 +35,13 @@ DEPOSING: Final = {
 def check_load(run: RunData) -> Check:
     """Compare the run's operations and faults with the minimums in its `Demands`."""
     ending, figures = run.ending, figures_of(run)
-    shortfalls = []
-    if ending.healed_ns is None:
-        shortfalls.append(BROKEN_OFF)
-    elif ending.cut_short:
-        shortfalls.append(f"the schedule was cut short: {ending.cut_short}")
-    else:
-        demands = ending.demands
-        if demands is not None:
-            shortfalls += _below_minimum(_adjust_for_slowdown(demands, figures), figures)
-        if ending.chosen is not None or (demands is not None and demands.every_kind):
-            shortfalls += _missing_coverage(run)
-    if shortfalls:
-        return Check(NAME, Verdict.UNKNOWN, listed(shortfalls, 4), figures)
+    if stop := interruption(ending):
+        return check_with_gaps(NAME, [stop], details=figures)
+    demands, gaps = ending.demands, []
+    if demands is not None:
+        gaps += _below_minimum(_adjust_for_slowdown(demands, figures), figures)
+    if ending.chosen is not None or (demands is not None and demands.every_kind):
+        gaps += _missing_coverage(run)
     message = (
         f"faults were active for {figures['fault_seconds']:g} s and changed the leader "
         f"{figures['leader_changes']:g} times"
@@ -64,7 +60,7 @@ def check_load(run: RunData) -> Check:
         message += "; this schedule has no minimum load"
     elif not ending.demands.every_kind:
         message += "; the minimums were scaled down for this short run"
-    return Check(NAME, Verdict.TRUE, message, figures)
+    return check_with_gaps(NAME, gaps, message, figures)
 
 
 def figures_of(run: RunData) -> dict[str, float]:
@@ -118,15 +114,19 @@ def _adjust_for_slowdown(demands: Demands, figures: dict[str, float]) -> Demands
     return msgspec.structs.replace(demands, ok_a_second=ok_a_second)
 
 
-def _below_minimum(demands: Demands, figures: dict[str, float]) -> list[str]:
+def _below_minimum(demands: Demands, figures: dict[str, float]) -> list[Gap]:
     return [
-        f"only {figures[name]:g} {what} (minimum {getattr(demands, name):g})"
+        Gap(
+            GapCode.LOW_LOAD,
+            NAME,
+            f"only {figures[name]:g} {what} (minimum {getattr(demands, name):g})",
+        )
         for name, what in _DESCRIPTIONS.items()
         if figures[name] < getattr(demands, name)
     ]
 
 
-def _missing_coverage(run: RunData) -> list[str]:
+def _missing_coverage(run: RunData) -> list[Gap]:
     """Describe the scenarios that the run should have exercised but did not.
 
     Each of these is a shortfall:
@@ -139,8 +139,7 @@ def _missing_coverage(run: RunData) -> list[str]:
     """
     chosen, shortfalls = run.ending.chosen, []
     effective = {one.kind for one in run.faults if one.did_bite}
-    if missed := sorted({*run.ending.unbitten, *(set(chosen or ()) - effective)}):
-        shortfalls.append(f"faults that never had an effect: {', '.join(missed)}")
+    missed = sorted({*run.ending.unbitten, *(set(chosen or ()) - effective)})
     caused = {one.kind for one in run.faults if one.did_bite and one.bit.new_leader is not None}
     installed = snapshots_installed(run.samples)
     without = [node for node in _all_members(run) if not installed.get(node)]
@@ -148,7 +147,8 @@ def _missing_coverage(run: RunData) -> list[str]:
         shortfalls.append(f"never installed a snapshot: {', '.join(without)}")
     shortfalls += [f"{what} never changed the leader" for kind, what in DEPOSING.items()
               if kind not in caused and (chosen is None or kind in chosen)]  # fmt: skip
-    return shortfalls
+    others = (Gap(GapCode.NO_EFFECT, "faults", text, "raise --time-limit") for text in shortfalls)
+    return [*without_effect(missed), *others]
 
 
 def _served_by_followers(run: RunData, reads: Iterable[Operation]) -> int:

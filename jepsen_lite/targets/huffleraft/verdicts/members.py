@@ -7,7 +7,7 @@ from typing import Final
 
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict, listed
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.verdicts.record import BROKEN_OFF
 
 NAME: Final = "members"
@@ -42,7 +42,7 @@ def check_members(run: RunData) -> Check:
     if wrong:
         return Check(NAME, Verdict.FALSE, listed(wrong), details)
     if ending.healed_ns is None:
-        return Check(NAME, Verdict.UNKNOWN, BROKEN_OFF, details)
+        return check_with_gaps(NAME, [BROKEN_OFF], details=details)
     first, last = voter_sets[0].voters, voter_sets[-1].voters
     message = f"{len(first)} voters at the start and {len(last)} at the end"
     if joined or left:

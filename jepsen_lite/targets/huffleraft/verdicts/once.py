@@ -7,9 +7,10 @@ The key exists if and only if its write took effect.
 
 from __future__ import annotations
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import EventType, Operation
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict, listed
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.workload import is_once
 
 NAME = "once"
@@ -44,9 +45,12 @@ def check_once(run: RunData) -> Check:
     if wrong:
         return Check(NAME, Verdict.FALSE, f"{len(wrong)} keys: {listed(wrong)}", details)
     if unread:
-        return Check(NAME, Verdict.UNKNOWN, f"the final read of {unread} keys failed", details)
+        reason = f"the final read of {unread} keys failed"
+        gap = Gap(GapCode.FINAL_STATE_UNREAD, NAME, reason, "read the nodes' logs")
+        return check_with_gaps(NAME, [gap], details=details)
     if not outcomes[EventType.OK]:
-        return Check(NAME, Verdict.UNKNOWN, "no write-once key was acknowledged", details)
+        gap = Gap(GapCode.LOW_LOAD, NAME, "no write-once key was acknowledged")
+        return check_with_gaps(NAME, [gap], details=details)
     message = (
         f"all {outcomes[EventType.OK]} acknowledged write-once keys are present, and all "
         f"{outcomes[EventType.FAIL]} failed ones are absent; "

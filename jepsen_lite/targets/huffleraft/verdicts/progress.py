@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.cluster.membership import snapshots_installed
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps
 from jepsen_lite.verdicts.record import BROKEN_OFF
 
 NAME = "progress"
@@ -21,7 +22,7 @@ def check_progress(run: RunData) -> Check:
     counts = snapshots_installed(run.samples)
     details = {"installs": dict.fromkeys(run.ending.nodes, 0) | counts}
     if run.ending.healed_ns is None:
-        return Check(NAME, Verdict.UNKNOWN, BROKEN_OFF, details)
+        return check_with_gaps(NAME, [BROKEN_OFF], details=details)
     if run.ending.unfinished and run.ending.no_recovery is None:
         message = f"a membership change failed even after healing: {run.ending.unfinished}"
         return Check(NAME, Verdict.FALSE, message, details)
@@ -35,7 +36,8 @@ def check_progress(run: RunData) -> Check:
         if lasted > allowed * slower:  # The machine's slowdown cannot explain the delay.
             return Check(NAME, Verdict.FALSE, message, details)
         message += f", but the machine had become {slower:g} times slower"
-        return Check(NAME, Verdict.UNKNOWN, message, details)
+        gap = Gap(GapCode.NO_RECOVERY, "recovery", message, "run again on an idle machine")
+        return check_with_gaps(NAME, [gap], details=details)
     installs = ", ".join(f"{count} on {node}" for node, count in sorted(counts.items()) if count)
     message = f"every member was ready and up to date {seconds(settled):.1f} s after healing"
     message += f"; snapshots installed: {installs or 'none'}"

@@ -11,9 +11,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.proxy.links import PeerConnection
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict, listed
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps, listed
 
 NAME = "proxied"
 
@@ -27,7 +28,7 @@ _CONNECTION: Final = re.compile(
 def check_proxied(run: RunData) -> Check:
     """Compare the peer connections that nodes saw with those that the proxy made."""
     if run.proxy is None:
-        return Check(NAME, Verdict.UNKNOWN, "inconclusive: the proxy wrote no report")
+        return Check(NAME, Verdict.UNKNOWN, "the proxy wrote no report")
     made = set(run.proxy.peer_connections)
     seen = list(_seen(run))
     bypassing = [
@@ -38,9 +39,10 @@ def check_proxied(run: RunData) -> Check:
     ]
     details = {"peer_connections": len(seen), "strange": bypassing[:100]}
     if bypassing:
-        return Check(NAME, Verdict.UNKNOWN, f"inconclusive: {listed(bypassing)}", details)
+        gap = Gap(GapCode.BYPASSED, "partitions", listed(bypassing), "report this as a bug")
+        return check_with_gaps(NAME, [gap], details=details)
     if not seen and len(run.ending.nodes) > 1:
-        message = "inconclusive: no node logged a peer connection"
+        message = "no node logged a peer connection"
         return Check(NAME, Verdict.UNKNOWN, message, details)
     message = f"all {len(seen)} peer connections that nodes logged went through the proxy"
     return Check(NAME, Verdict.TRUE, message, details)

@@ -19,7 +19,7 @@ from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.cluster.status import StatusSample, read_statuses
 from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.verdicts.record import ENDING, HISTORY, RunEnd
+from jepsen_lite.verdicts.record import HISTORY, RunEnd, read_ending
 
 SHARED_HISTORY: Final = "shared.jsonl"
 PROXY: Final = "proxy.json"
@@ -57,8 +57,6 @@ class Ending(RunEnd, frozen=True, kw_only=True):
     """The minimum load and faults for this run, or None if its schedule has no minimums."""
     chosen: tuple[str, ...] | None = None
     """The kinds that `--faults` selected, each of which must have an effect, or None by default."""
-    untested: tuple[str, ...] = ()
-    """Sentences that say which kinds of fault the run did not test."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +79,7 @@ class RunData:
         """Load *folder*. Raise OSError, ValueError or MalformedHistory if that fails."""
         return cls(
             folder=folder,
-            ending=msgspec.json.decode((folder / ENDING).read_bytes(), type=Ending),
+            ending=read_ending(folder, Ending),
             history=read_history(folder / HISTORY, KV),
             shared=shared_operations(folder),
             faults=read_faults(folder / "faults.jsonl"),

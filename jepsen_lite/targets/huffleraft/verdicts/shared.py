@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.shared_keys import Changes, Leases, Order
 from jepsen_lite.targets.huffleraft.verdicts.run_data import RunData
-from jepsen_lite.verdict import Check, Verdict, listed
+from jepsen_lite.verdict import Check, Verdict, check_with_gaps, listed
 
 
 def check_shared(run: RunData) -> tuple[Check, ...]:
@@ -59,6 +60,5 @@ def _too_few(run: RunData, name: str, found: int, what: str) -> list[str]:
 def _check(name: str, faults: Sequence[str], shortfalls: Sequence[str], message: str) -> Check:
     if faults:
         return Check(name, Verdict.FALSE, listed(faults), {"wrong": list(faults[:100])})
-    if shortfalls:
-        return Check(name, Verdict.UNKNOWN, listed(shortfalls))
-    return Check(name, Verdict.TRUE, message)
+    gaps = (Gap(GapCode.LOW_LOAD, name, shortfall) for shortfall in shortfalls)
+    return check_with_gaps(name, gaps, message)

@@ -1,0 +1,47 @@
+"""Choose the `Demands` of a run of `mixed`, and notice when the run has met them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from jepsen_lite.history import EventType
+from jepsen_lite.nemeses import Journal, faulty_spans
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
+from jepsen_lite.workload import Recorder
+
+
+def demands_of(plan: Plan) -> Demands | None:
+    """Return the minimum load and faults for *plan*, or None if it has too light a load for any."""
+    if plan.trace or plan.replicated_class is not None:
+        return None
+    demands = Demands.of(plan.faults_seconds, plan.config.rate)
+    if not plan.has_chosen_faults:
+        return demands
+    # The faults of a series or a schedule may be short, so they promise no time under faults.
+    kinds = () if plan.replay else plan.fault_choice().kinds
+    return demands.of_kinds([kind for kind in kinds if kind.series is None], plan.faults_seconds)
+
+
+def watch_demands(
+    demands: Demands | None, recorder: Recorder, journal: Journal, now: Callable[[], int]
+) -> Callable[[], bool]:
+    """Return a predicate that is true once the run has met *demands*, counting from this call."""
+    if demands is None:
+        return lambda: True
+    begin_ns = now()
+    ok_goal = recorder.ended(EventType.OK) + demands.ok_operations
+    changes_goal = recorder.changes + demands.acknowledged_changes
+    shared = {"transaction": demands.transactions, "renew": demands.renewals}
+
+    def fault_seconds() -> float:
+        spans = faulty_spans((*journal.closed, *journal.active), begin_ns, now())
+        return seconds(sum(span.end_ns - span.begin_ns for span in spans))
+
+    return lambda: (
+        recorder.ended(EventType.OK) >= ok_goal
+        and recorder.changes >= changes_goal
+        and all(recorder.shared_counts[f, EventType.OK] >= least for f, least in shared.items())
+        and round(fault_seconds(), 1) >= demands.fault_seconds
+    )
