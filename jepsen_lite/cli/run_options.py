@@ -5,7 +5,9 @@ from typing import Annotated, Any, Final
 import typer
 
 from jepsen_lite.cli.exits import UsageError
-from jepsen_lite.shipped import SHIPPED
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, SHIPPED, WORKLOAD_CLASSES
+from jepsen_lite.support.values import join_names
 
 NODES_MAX: Final = 100
 
@@ -24,30 +26,30 @@ TARGET_HELP: Final = (
     "path.py:Class. It sets the defaults of the other options."
 )
 
+_NOT_IN_ALL: Final = BUILT_IN.shortened(
+    [row.name for row in BUILT_IN if not (row.in_all or row.variant_of)]
+)
+
 WorkloadName = Annotated[
     str | None,
     typer.Option(
         "--workload",
         "-w",
         metavar="NAME",
-        help="What the clients do. For huffleraft the default is mixed, the only workload with "
-        "the checks of Raft; name it if you give --faults or --network, which may otherwise select "
-        "register. For any target: register, set, set-full, bank, counter, unique-ids, queue, "
-        "lock, list-append, or your own as module:Class. With --target maelstrom: echo, "
-        "unique-ids, broadcast, g-set, g-counter, pn-counter, kafka, lin-kv, txn-list-append "
-        "or txn-rw-register.",
+        help=f"What the clients do: {', '.join(WORKLOAD_CLASSES)}, or your own as module:Class. "
+        "huffleraft's default is mixed, which also checks the rules of Raft. "
+        f"With --target maelstrom: {', '.join(MAELSTROM_WORKLOAD_CLASSES)}.",
     ),
 ]
 Faults = Annotated[
     list[str] | None,
     typer.Option(
         metavar="KIND,...",
-        help="The faults to inject: kill, pause, kill-all, crash, freeze, churn, lost-response, "
-        "late-request, cut-mid-request, kill-mid-request, partition "
-        "(or one of isolate, halves, bridge, one-way and slow), loss, members, all or none. "
-        "These are not part of all: power-loss, disk (or one of disk-full, fsync-error, slow-disk "
-        "and bit-flip) and clock-jump. With the workload mixed, everything selects each fault "
-        "that the run can inject.",
+        help="The faults to inject. 'all' selects the usual faults, without "
+        f"{join_names(_NOT_IN_ALL, 'and')}. 'everything' selects each fault that the system and "
+        "this machine allow, and 'none' selects no fault. "
+        f"Groups: {', '.join(BUILT_IN.groups())}. "
+        f"Single faults: {', '.join(row.name for row in BUILT_IN if not row.variant_of)}.",
     ),
 ]
 Replay = Annotated[

@@ -1,0 +1,153 @@
+"""Regenerate the manual's reference tables from the tables in the source.
+
+A page asks for one with the two lines `<!-- table: NAME -->` and `<!-- end of table -->`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Final, TypeAlias
+
+from docs.site.paths import ROOT, SiteError
+from jepsen_lite.checkers.registry import resolve_model
+from jepsen_lite.gaps import GapCode
+from jepsen_lite.model_table import CHECKERS, Checker
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.table import ALL, Need, Nodes, Row
+from jepsen_lite.outcome_text import sentence
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
+from jepsen_lite.workload.catalogue import WORKLOADS
+
+COMMAND: Final = "python -m docs.site.tables"
+
+Cells: TypeAlias = Iterator[tuple[str, ...]]
+"""The heading of a table, and then its rows."""
+
+_START: Final = re.compile(r"^<!-- table: (.*) -->$", re.MULTILINE)
+_REGION: Final = re.compile(rf"{_START.pattern}\n(?:\|.*\n|\n)*<!-- end of table -->", re.MULTILINE)
+
+_USUAL_NEEDS: Final = {Need.CUTS, Need.CONNECTIONS}
+"""The default network meets these needs, so the manual does not repeat them in each row."""
+
+
+def _faults() -> Cells:
+    yield "Fault", "Groups", "Needs", "What happens"
+    for row in BUILT_IN:
+        yield _fault(row, [need.value for need in row.needs if need not in _USUAL_NEEDS])
+
+
+def _mixed_faults() -> Cells:
+    """List the kinds that `mixed` adds, or that differ in their meaning or their groups."""
+    general = {(row.name, row.description, row.groups) for row in BUILT_IN}
+    needs = {Nodes.ANY: [], Nodes.REAL: ["real nodes"], Nodes.SIMULATED: ["`--simulated`"]}
+    yield "Fault", "Groups", "Needs", "What happens"
+    for row in MIXED:
+        if (row.name, row.description, row.groups) not in general:
+            yield _fault(row, needs[row.works_on])
+
+
+def _fault(row: Row, needs: list[str]) -> tuple[str, ...]:
+    groups = (*row.groups, ALL) if row.in_all else row.groups
+    nodes = [f"{row.least_nodes} nodes"] if row.least_nodes > 1 else []
+    return f"`{row.name}`", _as_code(groups), ", ".join(nodes + needs), row.description
+
+
+def _models() -> Cells:
+    yield "Model", "Other names", "Replicas may lag"
+    for checker in CHECKERS:
+        yield f"`{checker.name}`", _as_code(checker.aliases), _lag(checker)
+
+
+def _lag(checker: Checker) -> str:
+    if checker.has_levels:
+        return "if the isolation level allows it"
+    if checker.may_lag:
+        return f"without the option `{checker.no_lag_with}`" if checker.no_lag_with else "yes"
+    options = [
+        name for name in checker.variants if resolve_model(checker.name, {name: True}).may_lag
+    ]
+    return f"with the option {_as_code(options)}" if options else "no"
+
+
+def _workloads() -> Cells:
+    yield "Workload", "Client's methods", "Model", "Replicas may lag", "What it does"
+    for name, workload in WORKLOADS.items():
+        checker = resolve_model(workload.model, workload.options)
+        lag = _lag(checker) if checker.has_levels else "yes" if checker.may_lag else "no"
+        summary = (workload.__doc__ or "").partition("\n")[0]
+        yield f"`{name}`", _as_code(workload.methods), f"`{checker.name}`", lag, summary
+
+
+def _gaps() -> Cells:
+    yield "Code", "Effect", "Meaning", "What to do"
+    for code in GapCode:
+        yield f"`{code}`", code.effect, _as_sentence(code.meaning), _as_sentence(code.remedy)
+
+
+def _as_code(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def _as_sentence(clause: str) -> str:
+    """Return *clause* as a sentence, with its flags and Python names marked as code."""
+    marked = re.sub(r"--[a-z-]+|\w+[._]\w+", r"`\g<0>`", clause)
+    return marked and sentence(marked[0].upper() + marked[1:])
+
+
+TABLES: Final[Mapping[str, Callable[[], Cells]]] = {
+    "faults": _faults,
+    "mixed-faults": _mixed_faults,
+    "models": _models,
+    "workloads": _workloads,
+    "gaps": _gaps,
+}
+
+
+def _region(name: str) -> str:
+    heading, *rows = TABLES[name]()
+    lines = [f"| {' | '.join(cells)} |" for cells in (heading, *rows)]
+    lines.insert(1, "|--" * len(heading) + "|")
+    return "\n".join([f"<!-- table: {name} -->", "", *lines, "", "<!-- end of table -->"])
+
+
+def stale_pages(root: Path) -> dict[Path, str]:
+    """Return the new text of each page of the repository *root* that has a stale table.
+
+    Raise `SiteError` if a marker is wrong, or if no page shows one of the tables.
+    """
+    stale, unused = {}, set(TABLES)
+    for page in sorted((root / "docs").rglob("*.md")):
+        text = page.read_text("utf-8")
+        names = _START.findall(text)
+        if unknown := [name for name in names if name not in TABLES]:
+            raise SiteError(f"{page}: unknown table {unknown[0]}; choose from {', '.join(TABLES)}")
+        if _REGION.findall(text) != names:
+            raise SiteError(f"{page}: <!-- end of table --> must directly follow each table")
+        unused.difference_update(names)
+        if (filled := _REGION.sub(lambda match: _region(match[1]), text)) != text:
+            stale[page] = filled
+    if unused:
+        raise SiteError(f"no page shows these tables: {', '.join(sorted(unused))}")
+    return stale
+
+
+def main() -> int:
+    """Regenerate the tables, and return the exit code."""
+    argparse.ArgumentParser(prog=COMMAND, description=__doc__).parse_args()
+    try:
+        stale = stale_pages(ROOT)
+    except SiteError as error:
+        sys.stderr.write(f"{error}\n")
+        return 1
+    for page, text in stale.items():
+        page.write_text(text, "utf-8")
+    sys.stdout.write(f"Files changed: {len(stale)}\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
