@@ -17,9 +17,6 @@ from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"
 
-NO_PEER_TRAFFIC: Final = "no node sent anything to another node's public ports"
-"""The reason that a run records if its network faults had nothing to disturb."""
-
 
 class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     """The measured effect of a fault. Fields that do not apply to its kind are None.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import assert_never
+from typing import Final, assert_never
 
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.cluster.clock_changes import unchangeable_clocks
@@ -13,6 +13,15 @@ from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.inject import DisturbableNetwork, LossyNetwork
 from jepsen_lite.nemeses.kinds import Kind, fits
 from jepsen_lite.nemeses.table import Need
+
+OBSTACLES: Final = (
+    GapCode.NO_PEER_TRAFFIC,
+    GapCode.MACHINE_CANNOT,
+    GapCode.MAY_NOT_LOOK,
+    GapCode.OUT_OF_REACH,
+    GapCode.NOT_APPLICABLE,
+)
+"""The codes of the gaps that explain why a fault could not have its effect."""
 
 
 def why_unusable(kind: Kind, cluster: BaseCluster, size: int) -> Gap | None:

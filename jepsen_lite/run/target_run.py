@@ -27,14 +27,19 @@ from jepsen_lite.errors import StartFailed
 from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import (
     CLOCK_JUMP,
     unnoticed_jumps,
     with_unread_jumps,
 )
+from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
+from jepsen_lite.nemeses.table import ALL, EVERYTHING
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
@@ -116,7 +121,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
         self.gaps += plan.gaps
         try:
-            self.faults = (self.replay.kind,) if self.replay else kinds_named(plan.faults, target)
+            self.faults = (self.replay.kind,) if self.replay else self._possible_faults()
         except ValueError as error:
             raise InvalidPlan(str(error)) from None
         self.crash_model = crash_model_of(plan, target, self.faults)
@@ -373,19 +378,43 @@ class TargetRun(ChaosRun[CommandCluster]):
     def note_outcome(self, outcome: NemesisOutcome) -> None:
         """Also require an effect of each fault that was asked for by name."""
         super().note_outcome(outcome)
+        explained = {gap.subject for gap in self.gaps if gap.code in OBSTACLES}
         if not self.replay:
-            known = {gap.subject for gap in self.gaps}
             others = unselected(kinds_named(self.plan.faults, self.target), self.target)
-            self.gaps += (gap for gap in others if gap.subject not in known)
+            self.gaps += (gap for gap in others if gap.subject not in explained)
         if not (self.cut_short or self.replay):
             self.without_effect = self.without_effect or self._named_without_effect(outcome)
         if self._jumps_clocks and not self.cut_short:
             self.without_effect = with_unread_jumps(self.without_effect, outcome.faults)
+        if not self.replay:
+            excused = explained & {kind.name for kind in self._dispensable_faults()}
+            self.without_effect = tuple(name for name in self.without_effect if name not in excused)
         has_failed_over = added(self.target).failover and outcome.leader_changes
         if self.wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
             self.gaps.append(NO_LEADER)
         elif self.wants_faults and self.plan.nodes > 1 and not has_failed_over:
             self.gaps.append(NO_FAILOVER)
+
+    def _possible_faults(self) -> tuple[Kind, ...]:
+        """Return the kinds to inject. A dispensable one that the machine lacks becomes a gap."""
+        dispensable = self._dispensable_faults()
+        gaps = beyond_the_machine(dispensable, dispensable)
+        self.gaps += BUILT_IN.grouped(
+            gap for name, gap in gaps.items() if BUILT_IN[name].variant_of not in gaps
+        )
+        kinds = kinds_named(self.plan.faults, self.target)
+        return tuple(kind for kind in kinds if kind.name not in gaps)
+
+    def _dispensable_faults(self) -> list[Kind]:
+        """Return the kinds that `everything` adds to `all`, unless the plan also asks for them."""
+        plan = self.plan
+        names = [ALL if name == EVERYTHING else name for name in plan.faults]
+        required = {kind.name for kind in kinds_named(names, self.target)}
+        return [
+            kind
+            for kind in kinds_named(plan.faults, self.target)
+            if not (kind.name in required or (kind.needs_disks and plan.crash_model))
+        ]
 
     def _named_without_effect(self, outcome: NemesisOutcome) -> tuple[str, ...]:
         effective = {record.track for record in outcome.faults if record.did_bite}

@@ -17,6 +17,7 @@ from typing import Any
 from huffleraft import __version__
 from huffleraft.client import Client, OperationFailed, Patience
 from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run import Run
 from jepsen_lite.run.target_run import TargetRun
@@ -96,7 +97,7 @@ class Huffleraft(Target):
         plan = replace(plan, gaps=(*plan.gaps, *gaps_of_plant(self._plant)))
         if plan.workload != WORKLOAD:
             # Like any target without `add_member`, this one reports `members` as not tested.
-            needs += [f"--faults {one}" for one in faults if "member" not in one]
+            needs += [f"--faults {name}" for name in faults if name not in BUILT_IN.names()]
             if needs:
                 raise InvalidPlan(
                     f"{needs[0]} cannot be combined with --workload {plan.workload}; "

@@ -161,7 +161,8 @@ class MaelstromRun(TargetRun):
             self._clients.settle_seconds = options.settle_seconds  # Reads may lag at such a level.
         if "partition" in plan.faults:
             others = [name for name in plan.faults if name != "partition"]
-            self.faults = (PARTITION, *kinds_named(others, self._clients))
+            kept = kinds_named(others, self._clients)
+            self.faults = (PARTITION, *(kind for kind in self.faults if kind in kept))
 
     async def perform(self, folder: Path, progress: Progress) -> None:
         """Execute the run. Raise `TargetError` as soon as a node makes a mistake."""

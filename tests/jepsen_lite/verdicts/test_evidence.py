@@ -7,7 +7,6 @@ import pytest
 
 from jepsen_lite import Verdict
 from jepsen_lite.nemeses import FaultRecord
-from jepsen_lite.nemeses.journal import NO_PEER_TRAFFIC
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run.stages import write_ending
 from jepsen_lite.verdicts import check_run
@@ -128,7 +127,10 @@ def test_a_kind_of_operation_may_fail_for_a_while_after_a_fault(tmp_path):
         ),
         ({"stuck": "the lock was not granted"}, "the lock was not granted"),
         ({"unbitten": ("isolate",)}, "these faults never had an effect: isolate"),
-        ({"untested": (f"Not tested, because {NO_PEER_TRAFFIC}.",)}, "no partition had an effect"),
+        (
+            {"untested": ("Untested: no node sent anything to another node's public ports.",)},
+            "no partition had an effect",
+        ),
         ({"bit": False}, "no fault had an effect"),
         ({"settled_ns": None, "unready": "n2 is down"}, "faults were healed: n2 is down"),
         ({"unread": {"n2": "no response"}}, "the final reads failed at n2 (no response)"),

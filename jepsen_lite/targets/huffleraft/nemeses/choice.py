@@ -10,8 +10,8 @@ from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.machine import beyond_the_machine, why_refused
+from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.table import ALL, EVERYTHING, Need, Nodes, Row, not_selected
-from jepsen_lite.outcome_text import untested_sentences
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS, DEFAULT_POWER_LOSSES
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 
@@ -31,7 +31,7 @@ class FaultChoice:
 
         Leave out the kinds that the gaps of the nemesis have already *explained*.
         """
-        subjects = {gap.subject for gap in explained if gap.code is not GapCode.METHOD_LIMIT}
+        subjects = {gap.subject for gap in explained if gap.code in OBSTACLES}
         covered = {
             _meaning(row)
             for row in MIXED
@@ -55,13 +55,9 @@ class FaultChoice:
             return "that was not selected with --faults"
         return gap.reason
 
-    def untested(self, effective: Collection[str]) -> tuple[str, ...]:
-        """Return the `gaps` as sentences."""
-        return untested_sentences(self.gaps(effective))
-
 
 def needing_mixed(names: Sequence[str]) -> list[str]:
-    """Return those of *names* that huffleraft can inject only under the workload `mixed`."""
+    """Return those of *names* that huffleraft can fully inject only under the workload `mixed`."""
     common = BUILT_IN.names()
     own = {
         name
