@@ -239,7 +239,7 @@ class GapCode(StrEnum):
     SAMPLED = (
         "sampled",
         _INFORMS,
-        "a crash test checked only a sample of these",
+        "the test tried only a sample of these",
         "raise --states to check more",
     )
     METHOD_LIMIT = (

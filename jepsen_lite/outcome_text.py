@@ -74,11 +74,11 @@ def worth_reading(verdict: Verdict, gaps: Sequence[Gap]) -> list[Gap]:
     return [gap for gap in gaps if not (has_cause and gap.code is GapCode.STOPPED)]
 
 
-def gap_rows(gaps: Iterable[Gap]) -> Iterator[str]:
+def gap_rows(gaps: Iterable[Gap], after_label: str = "") -> Iterator[str]:
     """Yield the rows for *gaps*. Those that affect the verdict end with their code, to look up."""
     for gap in merged(gaps):
         code = "" if gap.effect is GapEffect.INFORMS else f" [{gap.code}]"
-        yield f"{LABELS[gap.effect]}: {describe_gap(gap)}{code}"
+        yield f"{LABELS[gap.effect]}{after_label}: {describe_gap(gap)}{code}"
 
 
 def untested_sentences(gaps: Iterable[Gap]) -> tuple[str, ...]:

@@ -11,17 +11,17 @@ and checks whole runs, provided that it has the same `version`. It sends a run's
 
 A `simulated_campaign` simulates huffleraft. A `target_campaign` runs real processes of any target,
 and has its own `target_plans`, `target_worker` and `target_summary`. Each of its runs is a process
-of `jepsen-lite run` under a `supervisor`.
+of `jepsen-lite run` under a `supervisor`. Both kinds of summary share their `conclusion`.
 """
 
+from jepsen_lite.campaign.conclusion import Summary as Summary
 from jepsen_lite.campaign.coordinator import FILE as FILE
 from jepsen_lite.campaign.coordinator import CampaignStopped
 from jepsen_lite.campaign.plans import plan_for_seed
 from jepsen_lite.campaign.results import FinishedRun as FinishedRun
-from jepsen_lite.campaign.results import Summary as Summary
 from jepsen_lite.campaign.results import check_finished_run as check_finished_run
-from jepsen_lite.campaign.results import summary
 from jepsen_lite.campaign.simulated_campaign import Campaign
+from jepsen_lite.campaign.simulated_summary import summary
 from jepsen_lite.targets.huffleraft.plan import command as command
 
 __all__ = ["Campaign", "CampaignStopped", "plan_for_seed", "summary"]

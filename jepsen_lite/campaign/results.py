@@ -1,11 +1,9 @@
-"""The result of each run of a campaign, and the summary of all of them."""
+"""The result of each run of a campaign."""
 
 from __future__ import annotations
 
 import hashlib
-from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
 from enum import Enum
 from itertools import islice
 from pathlib import Path
@@ -14,13 +12,14 @@ from typing import Final
 import msgspec
 
 from jepsen_lite.campaign.target_plans import TargetPlan
+from jepsen_lite.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FILE as FAULTS
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.targets.huffleraft.plan import Plan, command
 from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE as CALLS
 from jepsen_lite.targets.huffleraft.simulation.figures import Figures
-from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPECTED_HOURS, FORMER_WORDING
-from jepsen_lite.verdict import Verdict, listed
+from jepsen_lite.verdict import Verdict
 from jepsen_lite.verdicts import check_run
 from jepsen_lite.verdicts.record import HISTORY
 
@@ -73,6 +72,10 @@ class FinishedRun(msgspec.Struct, frozen=True, kw_only=True):
     failed: dict[str, str] = {}
     unknown: dict[str, str] = {}
     real: RealRun | None = None
+    gaps: tuple[Gap, ...] | None = None
+    """The run's gaps, or None if it has no verdict or is from a release before 0.6.0."""
+    effective: tuple[str, ...] = ()
+    """The kinds of fault that had an effect."""
 
     @property
     def outcome(self) -> Outcome:
@@ -99,7 +102,9 @@ class FinishedRun(msgspec.Struct, frozen=True, kw_only=True):
 
 def check_finished_run(plan: Plan, folder: Path) -> FinishedRun:
     """Check the finished run in *folder*, and return its results and statistics."""
-    checks = check_run(folder).checks
+    results = check_run(folder)
+    checks, faults = results.checks, read_faults(folder / FAULTS)
+    unknown = {check.name: check.message for check in checks if check.valid is Verdict.UNKNOWN}
     history = (folder / HISTORY).read_bytes()
     calls = (folder / CALLS).read_bytes() if plan.replicated_class else b""
     calls = calls.partition(b"\n")[2]  # the first line names the class
@@ -108,11 +113,23 @@ def check_finished_run(plan: Plan, folder: Path) -> FinishedRun:
         command=command(plan),
         operations=history.count(b'"type":"invoke"') + calls.count(b"\n"),
         history_sha256=hashlib.sha256(history + calls).hexdigest(),
-        faults=len(read_faults(folder / FAULTS)),
+        faults=len(faults),
         figures=Figures.read(folder),
         failed={one.name: one.message for one in checks if one.valid is Verdict.FALSE},
-        unknown={one.name: one.message for one in checks if one.valid is Verdict.UNKNOWN},
+        unknown=unknown or voiding_reasons(results.gaps),
+        gaps=results.gaps,
+        effective=effective_kinds(faults),
     )
+
+
+def voiding_reasons(gaps: Sequence[Gap]) -> dict[str, str]:
+    """Return the field `unknown` of a run that only its *gaps* can have made inconclusive."""
+    return {gap.code.value: gap.reason for gap in with_effect(gaps, GapEffect.VOIDS)}
+
+
+def effective_kinds(faults: Sequence[FaultRecord]) -> tuple[str, ...]:
+    """Return the kinds of those *faults* that had an effect."""
+    return tuple(sorted({fault.kind for fault in faults if fault.did_bite}))
 
 
 def run_without_verdict(plan: Plan | TargetPlan, check: str, message: str) -> FinishedRun:
@@ -128,47 +145,11 @@ def run_without_verdict(plan: Plan | TargetPlan, check: str, message: str) -> Fi
     return FinishedRun(seed=plan.seed, command=command(plan), failed=error)
 
 
-@dataclass(frozen=True, slots=True)
-class Summary:
-    """A campaign's overall verdict, and the lines of text that describe its results."""
-
-    valid: Verdict
-    lines: tuple[str, ...]
-
-
-def summary(runs: Sequence[FinishedRun]) -> Summary:
-    """Summarize simulated *runs*.
-
-    The summary gives the totals, the checks that failed or were inconclusive, and the rare events
-    that never occurred.
-    """
-    lines = [totals(runs)]
-    valid = Verdict.TRUE if runs else Verdict.UNKNOWN
-    for verdict, field in ((Verdict.FALSE, "failed"), (Verdict.UNKNOWN, "unknown")):
-        kinds = Counter(check for run in runs for check in getattr(run, field))
-        for check, count in kinds.most_common():
-            first = min((run for run in runs if check in getattr(run, field)), key=lambda r: r.seed)
-            message = " ".join(getattr(first, field)[check].split())
-            lines += [
-                f"{check} {verdict.value} in {count} of {len(runs)} runs: {message}",
-                f"    to reproduce: {first.command}",
-            ]
-            valid = Verdict.worst((valid, verdict))
-    happened = {FORMER_WORDING.get(one, one) for run in runs for one in run.figures.rare_events}
-    never = [event for event in EXPECTED_HOURS if event not in happened]
-    if never:
-        lines.append(f"rare events that never occurred: {listed(never, len(never))}")
-    if late := [event for event in never if _hours(runs) >= EXPECTED_HOURS[event]]:
-        lines.append(f"rare events that should have occurred by now: {listed(late, len(late))}")
-        valid = Verdict.worst((valid, Verdict.UNKNOWN))
-    return Summary(valid, tuple(lines))
-
-
 def totals(runs: Sequence[FinishedRun]) -> str:
     """Return one line that says how much *runs* tested."""
     cpu = sum(run.figures.cpu_seconds for run in runs) / 60
     return (
-        f"{len(runs)} runs, {_hours(runs):.2f} simulated hours in {cpu:.1f} minutes of CPU; "
+        f"{len(runs)} runs, {hours_of(runs):.2f} simulated hours in {cpu:.1f} minutes of CPU; "
         f"{work_of(runs)}"
     )
 
@@ -179,5 +160,6 @@ def work_of(runs: Sequence[FinishedRun]) -> str:
     return f"{operations:,} operations, {faults:,} faults"
 
 
-def _hours(runs: Sequence[FinishedRun]) -> float:
+def hours_of(runs: Sequence[FinishedRun]) -> float:
+    """Return how many hours *runs* have simulated."""
     return sum(run.figures.seconds for run in runs) / 3600

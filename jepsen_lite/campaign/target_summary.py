@@ -2,40 +2,37 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.campaign.results import FinishedRun, Outcome, Summary, work_of
-from jepsen_lite.support.values import printable
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.campaign.conclusion import Summary, conclude, share
+from jepsen_lite.campaign.results import FinishedRun, Outcome, work_of
 
 SEEDS_SHOWN_MAX: Final = 10
-SENTENCES_SHOWN_MAX: Final = 20
+WARNINGS_SHOWN_MAX: Final = 20
 
 
-def target_summary(runs: Sequence[FinishedRun], folder: Path) -> Summary:
+def target_summary(
+    runs: Sequence[FinishedRun], folder: Path, *, fail_on_gaps: bool = False
+) -> Summary:
     """Summarize the *runs* of the campaign in *folder*, which are in the order of their results.
 
     The verdict is true only if there are runs and all of them passed.
     """
-    outcomes = {run.outcome for run in runs}
-    valid = Verdict.TRUE if outcomes == {Outcome.PASSED} else Verdict.UNKNOWN
-    if Outcome.FAILED in outcomes:
-        valid = Verdict.FALSE
     lines = [target_totals(runs)]
     for outcome in Outcome:
         lines += _kinds([run for run in runs if run.outcome is outcome], len(runs), folder)
     reals = [run.real for run in runs if run.real is not None]
     versions = Counter(one.version for one in reals if one.version)
-    lines += [f"version in {_share(n, len(runs))}: {one}" for one, n in versions.most_common()]
-    lines += _sentences("not tested", [one.untested for one in reals])
-    lines += _sentences("warning", [one.warnings for one in reals])
-    if not outcomes & {Outcome.PASSED, Outcome.FAILED}:
-        lines.append("no run was conclusive, so this campaign shows nothing")
-    return Summary(valid, tuple(map(printable, lines)))
+    lines += [f"version in {share(n, len(runs))}: {one}" for one, n in versions.most_common()]
+    warnings = Counter(warning for real in reals for warning in real.warnings)
+    for warning, number in warnings.most_common(WARNINGS_SHOWN_MAX):
+        lines.append(f"warning in {share(number, len(runs))}: {warning}")
+    if (more := len(warnings) - WARNINGS_SHOWN_MAX) > 0:
+        lines.append(f"warning: {more} more, which are in campaign.jsonl")
+    return conclude(runs, lines, fail_on_gaps=fail_on_gaps)
 
 
 def target_totals(runs: Sequence[FinishedRun]) -> str:
@@ -60,27 +57,9 @@ def _kinds(runs: Sequence[FinishedRun], total: int, folder: Path) -> Iterator[st
         if first.outcome is Outcome.NO_VERDICT:
             message = message.partition("\n")[0]  # The rest quotes logs, which the folder has.
         more = f", and {len(seeds) - SEEDS_SHOWN_MAX} more" if len(seeds) > SEEDS_SHOWN_MAX else ""
-        yield f"{first.outcome.value} in {_share(len(group), total)}: {kind}"
+        yield f"{first.outcome.value} in {share(len(group), total)}: {kind}"
         yield f"    seed {first.seed}: {' '.join(message.split())}"
         yield f"    seeds: {', '.join(map(str, seeds[:SEEDS_SHOWN_MAX]))}{more}"
         if (kept := folder / str(first.seed)).is_dir():
             yield f"    folder: {kept}"
         yield f"    repeat: {first.command}"
-
-
-def _sentences(label: str, runs: Sequence[Iterable[str]]) -> Iterator[str]:
-    """Count the runs that have each sentence. Sentences that differ only in numbers are one."""
-    examples: dict[str, str] = {}
-    counts: Counter[str] = Counter()
-    for sentences in runs:
-        patterns = {re.sub(r"\d+(\.\d+)?", "0", one): one for one in sentences}
-        counts.update(patterns.keys())
-        examples = patterns | examples
-    for pattern, count in counts.most_common(SENTENCES_SHOWN_MAX):
-        yield f"{label} in {_share(count, len(runs))}: {examples[pattern]}"
-    if len(counts) > SENTENCES_SHOWN_MAX:
-        yield f"{label}: {len(counts) - SENTENCES_SHOWN_MAX} more, which are in campaign.jsonl"
-
-
-def _share(count: int, total: int) -> str:
-    return f"{count} of {total} run{'s' * (total != 1)}"

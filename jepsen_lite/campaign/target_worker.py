@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shutil
 import threading
 from collections.abc import Callable, Iterator
@@ -11,13 +10,23 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
+import msgspec
+
 from jepsen_lite.campaign.archive import pack
-from jepsen_lite.campaign.results import HARNESS, FinishedRun, RealRun
+from jepsen_lite.campaign.results import (
+    HARNESS,
+    FinishedRun,
+    RealRun,
+    effective_kinds,
+    voiding_reasons,
+)
 from jepsen_lite.campaign.supervision import SupervisedRun, own_program
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
 from jepsen_lite.campaign.target_plans import TargetPlan
 from jepsen_lite.cluster.leftovers import clean, is_harness_alive
+from jepsen_lite.gaps import Gap
 from jepsen_lite.nemeses import read_faults
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.plan import read_settings
 from jepsen_lite.support import folders
 from jepsen_lite.verdict import Verdict
@@ -80,22 +89,27 @@ def read_result(plan: TargetPlan, code: int, folder: Path, output: str) -> Finis
             for finding in check.get("findings", [{"kind": name, "message": check["message"]}]):
                 kind = name if finding["kind"] == name else f"{name}/{finding['kind']}"
                 failed.setdefault(kind, finding["message"])
-    unknown = [(name, one["message"]) for name, one in checks.items() if one["valid"] == "unknown"]
-    # The headline quotes the check that explains the others.
-    unknown.sort(key=lambda one: " ".join(one[1].split()).rstrip(".") not in results["headline"])
+    gaps = msgspec.convert(results.get("gaps", ()), tuple[Gap, ...])
+    names = [name for name, check in checks.items() if check["valid"] == "unknown"]
+    # The run's first gap explains the others.
+    names.sort(key=lambda name: results["gaps"][0] not in checks[name].get("gaps", ()))
+    unknown = {name: checks[name]["message"] for name in names} or voiding_reasons(gaps)
+    faults = _faults_in(folder)
     has_verdict = failed or (checks and code == (Verdict.UNKNOWN.exit_code if unknown else 0))
     return FinishedRun(
         seed=plan.seed,
         command=plan.command,
         operations=_count_lines(folder / HISTORY, b'"type":"invoke"'),
-        faults=_count_faults(folder),
+        faults=len(faults),
         failed=failed,
-        unknown=dict(unknown),
+        unknown=unknown,
+        gaps=gaps if has_verdict else None,
+        effective=effective_kinds(faults),
         real=RealRun(
             exit_code=code,
             error={} if has_verdict else _error(plan, code, folder, output),
-            untested=tuple(re.findall("^not tested: (.*)", output, re.MULTILINE)),
-            warnings=tuple(dict.fromkeys(re.findall("^warning: (.*)", output, re.MULTILINE))),
+            untested=tuple(results.get("untested", ())),
+            warnings=_warnings_in(output),
             version=version,
             files=plan.files,
         ),
@@ -125,10 +139,16 @@ def _count_lines(path: Path, text: bytes) -> int:
     return 0
 
 
-def _count_faults(folder: Path) -> int:
+def _faults_in(folder: Path) -> list[FaultRecord]:
     with suppress(OSError, ValueError):
-        return len(read_faults(folder / FAULTS))
-    return 0
+        return list(read_faults(folder / FAULTS))
+    return []
+
+
+def _warnings_in(output: str) -> tuple[str, ...]:
+    """Return the warnings to pass on to the user. A run prints them even if it has no results."""
+    rows = (line.partition(": ") for line in output.splitlines())
+    return tuple(dict.fromkeys(text for label, _, text in rows if label == "warning"))
 
 
 def _remove_abandoned_folders() -> None:

@@ -115,6 +115,10 @@ def campaign(
     ] = None,
     replay: run_options.Replay = None,
     keep_going: run_options.KeepGoing = False,
+    fail_on_gaps: Annotated[
+        bool,
+        typer.Option("--fail-on-gaps", help="Exit with 2 if the campaign passes only in part."),
+    ] = False,
 ) -> int:
     """Run one test for each of many seeds, and count the findings.
 
@@ -130,6 +134,7 @@ def campaign(
         seconds=within if seeds is None or is_given("within") else inf,
         jobs=jobs if is_given("jobs") else None,
         scheduler=scheduler,
+        fail_on_gaps=fail_on_gaps,
     )
     if simulated:
         given = [name for name, value in arguments.items() if value is not None]
@@ -150,13 +155,14 @@ def campaign(
 
 @dataclass(frozen=True, kw_only=True)
 class _Series:
-    """Which seeds to run, and where."""
+    """Which seeds to run, where, and how strictly to judge them."""
 
     first_seed: int | None
     seeds: int | None
     seconds: float
     jobs: int | None
     scheduler: str | None
+    fail_on_gaps: bool
 
     def perform(
         self,
@@ -227,7 +233,8 @@ def _simulate(
             )
 
     runs, stopped = series.perform(Campaign, folder, make_plan, notice_other_options)
-    return _conclude(runs, summary(runs), stopped, f"results are in {folder}; run again to resume")
+    result = summary(runs, fail_on_gaps=series.fail_on_gaps)
+    return _conclude(runs, result, stopped, folder)
 
 
 def _run_target(
@@ -259,20 +266,25 @@ def _run_target(
             )
 
     runs, stopped = series.perform(TargetCampaign, folder, make_plan, notice_earlier_runs)
-    where = f"results are in {folder}; run again with that --folder to resume"
-    return _conclude(runs, target_summary(runs, folder), stopped, where)
+    result = target_summary(runs, folder, fail_on_gaps=series.fail_on_gaps)
+    return _conclude(runs, result, stopped, folder)
 
 
 def _conclude(
-    runs: "Sequence[FinishedRun]", result: "Summary", stopped: BaseException | None, where: str
+    runs: "Sequence[FinishedRun]", result: "Summary", stopped: BaseException | None, folder: Path
 ) -> int:
     """Print the summary and the reason why the campaign *stopped*. Return the exit code."""
     from jepsen_lite.campaign import CampaignStopped  # noqa: PLC0415
+    from jepsen_lite.campaign.conclusion import write_summary  # noqa: PLC0415
     from jepsen_lite.campaign.target_campaign import TargetBroken  # noqa: PLC0415
 
     if runs or not isinstance(stopped, CampaignStopped):
-        print(*result.lines, sep="\n")
-        print(f"verdict: {result.valid.value}; {where}")
+        where = f"results are in {folder}; run again with that --folder to resume"
+        print(*result.lines[:-1], where, result.lines[-1], sep="\n")
+        try:
+            write_summary(result, folder)
+        except OSError as error:
+            _print_notice(f"cannot store the summary: {error}")
     if isinstance(stopped, TargetBroken):
         _print_notice(printable_lines(str(stopped)))
         return stopped.exit_code if stopped.exit_code in {TARGET, USAGE, INTERNAL} else UNKNOWN

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, PointTally
 from jepsen_lite.report.calls import call_table, call_text
-from jepsen_lite.report.frame import heading, totals, write_html
+from jepsen_lite.report.frame import gap_list, heading, totals, write_html
 from jepsen_lite.report.markup import Element, el, svg, titled
 from jepsen_lite.report.page import FILE
 from jepsen_lite.report.power_section import loss_table
@@ -34,13 +34,13 @@ def write_page(result: CrashResult) -> Path:
         result.folder / FILE,
         f"{printable(result.headline)} (crash test)",
         el("header", *_header(result), class_=f"verdict-{result.verdict.value}"),
-        el("main", *_points(result), *failures, *_list("What was not tested", result.untested)),
+        el("main", *_points(result), *failures, *_gaps(result)),
     )
 
 
 def _header(result: CrashResult) -> Iterator[Element]:
     subject = ("crash test", f"{result.crash_model} crash model", result.folder.name)
-    yield from heading(result.verdict, subject, printable(result.headline))
+    yield from heading(result.verdict, subject, printable(result.headline), result.gaps)
     links = [
         el("li", el("a", f"Failure {number}", href=f"#failure-{number}"), f": {_title(one)}")
         for number, one in enumerate(result.failures, 1)
@@ -55,13 +55,13 @@ def _header(result: CrashResult) -> Iterator[Element]:
         "states left out": f"{sum(one.left_out for one in result.points):,}",
     }
     yield totals(figures.items())
-    yield from (el("p", el("b", "Note: "), printable(note)) for note in result.notes)
+    yield from (el("p", el("b", "Note: "), printable(note)) for note in result.statistics)
 
 
-def _list(title: str, items: Sequence[str]) -> Iterator[Element]:
-    if items:
-        yield el("h2", title)
-        yield el("ul", *(el("li", printable(item)) for item in items))
+def _gaps(result: CrashResult) -> Iterator[Element]:
+    if result.gaps:
+        yield el("h2", "What was not tested")
+        yield gap_list(result.gaps)
 
 
 def _points(result: CrashResult) -> Iterator[Element]:

@@ -40,7 +40,7 @@ def test_a_campaign_goes_on_after_its_last_seed(tmp_path: Path) -> None:
 
         assert told.returncode in {0, 2}, told.stdout + told.stderr  # a second may show too little
         assert [run.seed for run in read_lines(tmp_path / FILE, FinishedRun)][-1] == seed
-    assert told.stdout.startswith("2 runs, ")
+    assert told.stdout.splitlines()[1].startswith("2 runs, ")
 
 
 def test_a_kind_of_failure_is_one_line_with_the_command_that_shows_it_again() -> None:
@@ -65,7 +65,7 @@ def test_what_was_expected_and_never_happened_leaves_a_campaign_unknown() -> Non
     for lasted, valid in ((hours / 2, Verdict.TRUE), (hours, Verdict.UNKNOWN)):
         told = summary([a_run(1, figures=Figures(seconds=3600 * lasted, rare_events=rare))])
         assert told.valid is valid
-        assert f"rare events that never occurred: {TRUNCATION}" in told.lines
+        assert f"rare events that never occurred: {TRUNCATION}" in told.lines[-2]
     assert summary([]).valid is Verdict.UNKNOWN
 
 

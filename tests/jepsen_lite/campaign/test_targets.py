@@ -20,8 +20,9 @@ from jepsen_lite.campaign.target_plans import TargetPlan, plans_for
 from jepsen_lite.campaign.target_summary import target_summary
 from jepsen_lite.campaign.target_worker import read_result
 from jepsen_lite.cli import app, main
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support.folders import START_ERROR
-from jepsen_lite.verdict import Check, Finding, Verdict
+from jepsen_lite.verdict import Check, Finding, Verdict, check_with_gaps
 from jepsen_lite.verdicts.results import Results
 from tests.jepsen_lite.campaign.test_coordinator import VERSION, Scripted, only_the_request
 
@@ -38,7 +39,9 @@ def checks_of(kind, seed):
         return (Check("set", Verdict.TRUE, "fine"),)
     load = Check("load", Verdict.UNKNOWN, f"only {seed} requests")
     if kind == "unknown":
-        return load, Check("alive", Verdict.UNKNOWN, f"n{seed} exited")
+        return load, check_with_gaps(
+            "alive", [Gap(GapCode.NODE_EXITED, "nodes", f"n{seed} exited")]
+        )
     return Check("set", Verdict.FALSE, "wrong", findings=findings), load
 
 
@@ -46,7 +49,7 @@ def checks_of(kind, seed):
 def result(tmp_path):
     """Return a function that reads the result of a run that ended in a certain way."""
 
-    def read(seed, kind, code=None, output=""):
+    def read(seed, kind, code=None, output="", gaps=()):
         file = tmp_path / "results.json"
         file.unlink(missing_ok=True)
         (tmp_path / START_ERROR).unlink(missing_ok=True)
@@ -54,7 +57,7 @@ def result(tmp_path):
             (tmp_path / START_ERROR).touch()
         if kind == "error":
             return read_result(plan(seed), 253 if code is None else code, tmp_path, output)
-        results = Results(checks_of(kind, seed), None)
+        results = Results(checks_of(kind, seed), None, gaps=gaps)
         file.write_text(json.dumps(results.to_json()))
         code = results.valid.exit_code if code is None else code
         return read_result(plan(seed), code, tmp_path, output)
@@ -98,17 +101,17 @@ def test_hundreds_of_runs_are_counted_by_kind_and_keep_one_folder_for_each(run, 
     told = run(*kinds, jobs=3)
 
     assert told.valid is Verdict.FALSE
-    assert told.lines[0].startswith(
+    assert told.lines[1].startswith(
         f"200 runs: {counts['pass']} passed, {len(lost)} failed, {counts['unknown']} unknown, "
         f"{counts['error']} without a verdict"
     )
-    assert [line for line in told.lines[1:] if not line.startswith(" ")] == [
+    assert [line for line in told.lines[2:-3] if not line.startswith(" ")] == [
         f"failed in {len(lost)} of 200 runs: set/lost",
         f"failed in {counts['lost+stale']} of 200 runs: set/stale",
         f"unknown in {counts['unknown']} of 200 runs: alive",
         f"no verdict in {counts['error']} of 200 runs: start",
     ]
-    assert told.lines[2:6] == (
+    assert told.lines[3:7] == (
         f"    seed {lost[0]}: {lost[0]} writes were lost.",
         f"    seeds: {', '.join(map(str, lost[:10]))}, and {len(lost) - 10} more",
         f"    folder: {folder / str(lost[0])}",
@@ -146,7 +149,7 @@ def test_a_mistake_stops_the_campaign_and_leaves_no_trace_once_it_is_fixed(run, 
 def test_a_first_run_that_cannot_start_is_counted_if_another_one_can(run):
     told = run("error", "pass", "pass", jobs=2)
 
-    assert told.lines[0].startswith("3 runs: 2 passed, 0 failed, 0 unknown, 1 without a verdict")
+    assert told.lines[1].startswith("3 runs: 2 passed, 0 failed, 0 unknown, 1 without a verdict")
 
 
 def test_a_target_that_breaks_later_stops_the_campaign(run, folder):
@@ -196,14 +199,19 @@ def test_an_exit_code_alone_is_not_a_verdict(result, kind, code, output, problem
     assert result(1, kind, code, output).kinds == {problem}
 
 
-def test_what_was_not_tested_is_counted_whatever_its_numbers(result, folder):
-    outputs = ["not tested: n1 was not read.\nwarning: \x1b[2J", "not tested: n2 was not read.", ""]
-    runs = [result(seed, "pass", output=output) for seed, output in enumerate(outputs)]
+def test_gaps_come_from_the_results_and_are_counted_whatever_their_words(result, folder):
+    gaps = [(Gap(GapCode.NOT_APPLICABLE, "reads", f"n{node} refused"),) for node in (1, 2)]
+    runs = [result(seed, "pass", gaps=own) for seed, own in enumerate(gaps)]
+    runs.append(result(2, "pass", output="not tested: a node printed this\nwarning: \x1b[2J"))
 
-    assert target_summary(runs, folder).lines[1:] == (
-        "not tested in 2 of 3 runs: n1 was not read.",
+    assert target_summary(runs, folder).lines[2:-1] == (
         "warning in 1 of 3 runs: \\x1b[2J",
+        "not tested in 2 of 3 runs: reads: n1 refused.",
     )
+
+
+def test_a_gap_can_make_a_run_unknown_although_its_checks_passed(result):
+    assert result(1, "pass", gaps=(Gap(GapCode.BYPASSED, "n1"),)).kinds == {"unknown: bypassed"}
 
 
 @pytest.mark.parametrize("name", ["lib/campaign_target.py:Mine", "lib.campaign_target:Mine"])

@@ -3,6 +3,7 @@
 from jepsen_lite.crashes.page import COLUMNS_MAX, write_page
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, PointTally
 from jepsen_lite.disks.values import Call, CrashModel, FileLoss, Losses
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.verdict import Verdict
 from tests.jepsen_lite.report.reading import one, parse, text
 
@@ -15,8 +16,10 @@ def page_of(folder, points, verdict=Verdict.FALSE, words="Words.", failures=()):
         points=tuple(points),
         states=sum(point.passed + point.failed for point in points),
         failures=failures,
-        notes=(f"note {words}",),
-        untested=(f"untested {words}",),
+        notes=(),
+        untested=(),
+        statistics=(f"note {words}",),
+        gaps=(Gap(GapCode.OVER_BUDGET, f"untested {words}"),),
         folder=folder,
     )
     return parse(write_page(result))

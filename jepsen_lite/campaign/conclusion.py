@@ -1,0 +1,125 @@
+"""The verdict and the gaps of a whole campaign, whether it is real or simulated."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from jepsen_lite.campaign.results import FinishedRun, Outcome
+from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome_text import gap_rows, headline_of, verdict_line
+from jepsen_lite.report.wording import count
+from jepsen_lite.support.values import printable
+from jepsen_lite.verdict import Verdict
+
+FILE: Final = "summary.json"
+
+_ALWAYS_REPORTED: Final = frozenset(
+    {GapCode.NOT_REACHED, GapCode.MACHINE_CANNOT, GapCode.NO_FAILOVER}
+)
+"""A run that passed without such a gap has covered its subject."""
+
+_NO_RUNS: Final = Gap(GapCode.STOPPED, "runs", "no run has finished")
+_ONLY_OLD_RUNS: Final = Gap(
+    GapCode.PARTLY_CHECKED,
+    "the gaps of its runs",
+    "an earlier release did not record them",
+    "run at least one more seed",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """A campaign's verdict and gaps. Its *lines* start with a headline and end with the verdict."""
+
+    valid: Verdict
+    lines: tuple[str, ...]
+    gaps: tuple[Gap, ...] = ()
+
+
+def conclude(
+    runs: Sequence[FinishedRun],
+    details: Sequence[str],
+    own: Sequence[Gap] = (),
+    *,
+    fail_on_gaps: bool,
+) -> Summary:
+    """Return the summary of *runs* around the lines *details*. *own* gaps belong to no one run."""
+    counts = _open_gaps(runs)
+    if not runs:
+        own = [_NO_RUNS]
+    elif all(run.gaps is None and run.outcome is Outcome.PASSED for run in runs):
+        own = [*own, _ONLY_OLD_RUNS]
+    gaps = in_order([*counts, *own])
+    if failed := sum(run.outcome is Outcome.FAILED for run in runs):
+        valid, headline = Verdict.FALSE, f"The campaign failed in {share(failed, len(runs))}."
+    else:
+        valid = Verdict.TRUE.with_gaps(gaps, fail_on_gaps=fail_on_gaps)
+        passed = f"The campaign passed: {count(len(runs), 'run')} found no violation."
+        headline = headline_of(valid, gaps, passed=passed, test="The campaign")
+    groups: dict[tuple[GapEffect, int], list[Gap]] = {}
+    for gap in gaps:
+        groups.setdefault((gap.effect, counts[gap]), []).append(gap)
+    lines = [headline, *details]
+    for (_, number), group in groups.items():
+        lines += gap_rows(group, f" in {share(number, len(runs))}" if number else "")
+    return Summary(valid, (*map(printable, lines), verdict_line(valid, gaps)), gaps)
+
+
+def write_summary(summary: Summary, folder: Path) -> None:
+    """Store the verdict, the headline and the gaps in the campaign's *folder*."""
+    stored = {
+        "valid": summary.valid.to_json(),
+        "headline": summary.lines[0],
+        "gaps": [gap.to_json() for gap in summary.gaps],
+    }
+    (folder / FILE).write_text(json.dumps(stored, indent=2) + "\n", "utf-8")
+
+
+def share(number: int, total: int) -> str:
+    """Return a phrase such as "2 of 3 runs"."""
+    return f"{number} of {total} run{'s' * (total != 1)}"
+
+
+def _open_gaps(runs: Sequence[FinishedRun]) -> Counter[Gap]:
+    """Count the runs with each gap that no other run has closed. The first one's words are kept."""
+    examples: dict[tuple[GapCode, str], Gap] = {}
+    counts: Counter[Gap] = Counter()
+    for run in runs:
+        gaps = (examples.setdefault((gap.code, gap.subject), gap) for gap in _gaps_of(run))
+        counts.update(in_order(gaps))
+    return Counter(
+        {gap: counts[gap] for gap in counts if not any(_closes(run, gap) for run in runs)}
+    )
+
+
+def _gaps_of(run: FinishedRun) -> Iterator[Gap]:
+    """Yield the gaps of *run* that allow a pass, and the main reason if it was inconclusive."""
+    gaps = run.gaps or ()
+    yield from (gap for gap in gaps if gap.effect is not GapEffect.VOIDS)
+    remedy = "repeat that run to see why"
+    if run.outcome is Outcome.NO_VERDICT:
+        yield Gap(GapCode.STOPPED, min(run.problems), "a run ended without a verdict", remedy)
+    elif run.outcome is Outcome.UNKNOWN:
+        check, message = next(iter(run.unknown.items()))
+        yield (*with_effect(gaps, GapEffect.VOIDS), Gap(GapCode.UNDECIDED, check, message))[0]
+
+
+def _closes(run: FinishedRun, gap: Gap) -> bool:
+    """Return whether *run* has covered what another run, which has *gap*, did not.
+
+    A run cannot make up for what another could not see or check, since a violation may be there.
+    """
+    if gap.code is GapCode.PLANT_MISSED:
+        return run.outcome is Outcome.FAILED
+    if run.outcome is not Outcome.PASSED or run.gaps is None:
+        return False
+    if any(other.subject == gap.subject for other in run.gaps):
+        return False
+    if gap.code in {GapCode.OUT_OF_REACH, GapCode.NOT_APPLICABLE}:
+        return gap.subject in run.effective
+    return gap.code in _ALWAYS_REPORTED
