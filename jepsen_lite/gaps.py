@@ -94,6 +94,12 @@ class GapCode(StrEnum):
         "too few requests succeeded",
         "look at the errors in the report, and use an idle machine if they are timeouts",
     )
+    MACHINE_PREVENTS = (
+        "machine-prevents",
+        _VOIDS,
+        "this machine cannot inject or observe a fault that the run needs",
+        "run jepsen-lite doctor to see what is missing",
+    )
     SERVER_MISSED = (
         "server-missed",
         _VOIDS,
@@ -110,8 +116,10 @@ class GapCode(StrEnum):
         "no-peer-traffic",
         _VOIDS,
         "no node sent anything to another node's public ports",
-        "make the nodes dial those ports, or leave out the partitions if the nodes do not talk "
-        "to each other",
+        (
+            "make the nodes dial those ports, or leave out the partitions if the nodes do not talk "
+            "to each other"
+        ),
     )
     NO_EFFECT = (
         "no-effect",
@@ -123,8 +131,10 @@ class GapCode(StrEnum):
         "no-takeover",
         _VOIDS,
         "no other node took over during a fault that waited for a failover",
-        "raise the target's failover_seconds, or set failover = False if the system has no "
-        "failover, or in the Role of a node that it cannot do without",
+        (
+            "raise the target's failover_seconds, or set failover = False if the system has no "
+            "failover, or in the Role of a node that it cannot do without"
+        ),
     )
     FINAL_STATE_UNREAD = (
         "final-state-unread",

@@ -10,8 +10,9 @@ import math
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -41,6 +42,16 @@ def blind_spots(cluster: BaseCluster, *, identifies_callers: bool) -> Iterator[G
     needs = {UNSEEN_TRAFFIC: identifies_callers, UNSEEN_WRITES: cluster.disks is not None}
     if any(needs.values()) and _has_hidden_node(cluster):
         yield from (gap for gap, is_needed in needs.items() if is_needed)
+
+
+def blame_machine(gaps: Sequence[Gap]) -> list[Gap]:
+    """Return *gaps* without the claim that there was no traffic, if we could not have seen any."""
+    if UNSEEN_TRAFFIC not in gaps or all(gap.code is not GapCode.NO_PEER_TRAFFIC for gap in gaps):
+        return list(gaps)
+    others = (
+        gap for gap in gaps if gap != UNSEEN_TRAFFIC and gap.code is not GapCode.NO_PEER_TRAFFIC
+    )
+    return [*others, replace(UNSEEN_TRAFFIC, code=GapCode.MACHINE_PREVENTS)]
 
 
 def why_syncs_are_unseen() -> str | None:

@@ -137,10 +137,12 @@ class CrashTester:
     def assert_passes(self, run: Action, check: UserCheck, **options: Any) -> CrashResult:
         """Crash *run*, and fail the test unless the verdict is true."""
         __tracebackhide__ = True
+        options.setdefault("fail_on_gaps", _fails_on_gaps(self._test))
         result = self._run(run, check, options)
         if not result.passed:
-            pytest.fail(f"{result.headline}\n\n{result}", pytrace=False)
-        _note(self._test, "crash test", [result.coverage, *result.notes])
+            pytest.fail(str(result), pytrace=False)
+        _note(self._test, "crash test", [result.coverage, *result.statistics])
+        _note_gaps(self._test, result.headline, result.gaps)
         return result
 
     def assert_caught(self, run: Action, check: UserCheck, **options: Any) -> CrashResult:

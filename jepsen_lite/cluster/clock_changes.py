@@ -45,7 +45,7 @@ class ClockChange:
         if any(readings.values()) or not problems:
             return {"clock_readings": readings}
         gap = in_order(filter(None, problems.values()))[0]
-        return {"clock_readings": readings, "description": gap.reason}
+        return {"clock_readings": readings, "description": gap.reason, "gap": gap}
 
 
 def unchangeable_clocks(cluster: BaseCluster) -> Gap | None:

@@ -179,21 +179,7 @@ def unnoticed_jumps(faults: Sequence[FaultRecord]) -> Gap | None:
     if not jumps or any(jump.did_bite for jump in jumps):
         return None
     effect = jumps[-1].bit
-    return Gap(GapCode.OUT_OF_REACH, NAME, effect.description or "")
-
-
-def why_unnoticed(faults: Sequence[FaultRecord]) -> str:
-    """Return the reason if clocks jumped but no server noticed, and otherwise ""."""
-    jumps = [one for one in faults if isinstance(one.fault, ClockJump)]
-    return (
-        str(jumps[-1].bit.description) if jumps and not any(one.did_bite for one in jumps) else ""
-    )
-
-
-def without_evidence(faults: Sequence[FaultRecord]) -> str | None:
-    """Return a sentence on why clocks were not tested, if they jumped but no server noticed."""
-    reason = why_unnoticed(faults)
-    return f"The fault {NAME} was not tested, because {reason}." if reason else None
+    return effect.gap or Gap(GapCode.OUT_OF_REACH, NAME, effect.description or "")
 
 
 def with_unread_jumps(unbitten: tuple[str, ...], faults: Sequence[FaultRecord]) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from jepsen_lite.outcome_text import (
     merged,
 )
 from jepsen_lite.report.markup import Element, el, to_text
+from jepsen_lite.support.values import printable
 from jepsen_lite.verdict import Verdict
 
 _BADGES: Final = {Verdict.TRUE: "Passed", Verdict.FALSE: "Violation", Verdict.UNKNOWN: "Unknown"}
@@ -59,7 +60,7 @@ def gap_list(gaps: Iterable[Gap]) -> Element:
 def _gap_item(gap: Gap) -> Iterator[Element | str]:
     if gap.effect is not GapEffect.INFORMS:
         yield el("b", f"{LABELS[gap.effect].capitalize()} ({gap.code}): ", class_="is-unknown")
-    yield describe_gap(gap)
+    yield printable(describe_gap(gap))
 
 
 def totals(figures: Iterable[tuple[str, str]]) -> Element:

@@ -94,6 +94,8 @@ class DiskUse:
         has_synced = syncs > self._before[1]
         if not acknowledged or has_synced or (writes > self._before[0] and not needs_syncs):
             return ""
+        if writes > self._before[0] and self._cluster.disks.missed_syncs:
+            return "no sync was seen, perhaps because this machine hides sync and syncfs"
         did = "synced anything in" if writes > self._before[0] else "wrote to"
         return (
             f"the disk faults may have missed the data, because no node {did} its directory "

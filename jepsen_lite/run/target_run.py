@@ -41,8 +41,9 @@ from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
 from jepsen_lite.nemeses.table import ALL, EVERYTHING
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
+from jepsen_lite.networks import NetworkUnavailable, NodeNetwork, PacketNetwork
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
+from jepsen_lite.probe import blame_machine, blind_spots
 from jepsen_lite.run.aftermath import Aftermath
 from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
@@ -203,6 +204,7 @@ class TargetRun(ChaosRun[CommandCluster]):
                     self._write_settings(version, clients=len(self._placed))
                     yield self.cluster
                     self._unmodelled = await unmodelled(self.cluster)
+                    self._note_blind_spots()
             except (NodeNotStarted, NetworkUnavailable, DisksUnavailable) as failure:
                 raise StartFailed(f"the cluster did not start: {failure}") from None
 
@@ -285,12 +287,25 @@ class TargetRun(ChaosRun[CommandCluster]):
         await self._load.count_serving()
         self._readiness.writers = lambda: activity.writers_since(self._undisturbed_ns())
         self._readiness.note_ports()
+        self._note_blind_spots()
         needs_syncs = cuts_all_power(self.faults, self.plan.nodes)
         if reason := await self._disk_use.doubt(activity.writes, needs_syncs=needs_syncs):
             self._obstacle = Gap(GapCode.DATA_ELSEWHERE, "disks", reason)
             self.gaps.append(self._obstacle)
         if self.is_optional and (obstacle := await self._why_pointless()):
             self._obstacle, self.cut_short = obstacle, obstacle.reason
+
+    def _note_blind_spots(self) -> None:
+        """Record what this machine hides of the nodes that are running now."""
+        network = self.cluster.proxy
+        is_proxy = isinstance(network, NodeNetwork) and not isinstance(network, PacketNetwork)
+        uses_links = any(kind.track is Track.NETWORK for kind in self.faults) or any(
+            fault.links for fault in self.journal.closed
+        )
+        hidden = blind_spots(
+            self.cluster, identifies_callers=is_proxy and uses_links and self.plan.nodes > 1
+        )
+        self.gaps = blame_machine([*self.gaps, *(gap for gap in hidden if gap not in self.gaps)])
 
     async def _why_pointless(self) -> Gap | None:
         """Return why faults of the disks or the clocks cannot affect the nodes, if so."""

@@ -27,7 +27,7 @@ from jepsen_lite.verdicts import evidence
 from jepsen_lite.verdicts.clocks import doubt_after_jumps
 from jepsen_lite.verdicts.convergence import doubt_if_unfinished
 from jepsen_lite.verdicts.invariants import announce, check_invariants
-from jepsen_lite.verdicts.power import check_return, doubt_if_unmodelled
+from jepsen_lite.verdicts.power import check_return, doubt_if_syncs_unseen, doubt_if_unmodelled
 from jepsen_lite.verdicts.record import (
     FAULTS,
     HISTORY,
@@ -120,4 +120,4 @@ def _check_target_run(
         evidence.check_final(history.operations, ending),
         *([score.as_check()] if score else ()),
     )
-    return results_of(checks, ending)
+    return results_of(doubt_if_syncs_unseen(checks, ending, faults), ending)

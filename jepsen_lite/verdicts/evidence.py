@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from math import inf
 from typing import Final
 
@@ -32,7 +33,12 @@ ATTEMPTS_MIN: Final = 5
 STUCK_MIN: Final = 50
 """How many requests it takes to show that the system handles one kind of them but not another."""
 
-_FAULTS_MISSED: Final = (GapCode.BYPASSED, GapCode.DATA_ELSEWHERE, GapCode.NO_PEER_TRAFFIC)
+_FAULTS_MISSED: Final = (
+    GapCode.BYPASSED,
+    GapCode.DATA_ELSEWHERE,
+    GapCode.NO_PEER_TRAFFIC,
+    GapCode.MACHINE_PREVENTS,
+)
 """The gaps that a run records if its faults could not reach the system."""
 
 
@@ -120,17 +126,25 @@ def check_faults(faults: Sequence[FaultRecord], ending: TargetEnd) -> Check:
         message = "the faults were stopped early" + (f"; {counted}" if effective else "")
         return Check("faults", Verdict.UNKNOWN, message, gaps=(stop,))
     if ending.unbitten:
-        gaps += without_effect(ending.unbitten)
+        gaps += without_effect(ending.unbitten, ending.gaps)
     elif not effective:
         gaps.append(Gap(GapCode.NO_EFFECT, "faults", "no fault had an effect"))
     gaps += filter(None, [missing_failovers(faults, ending)])
     return check_with_gaps("faults", gaps, counted)
 
 
-def without_effect(kinds: Sequence[str]) -> list[Gap]:
-    """Return a gap for each of the required *kinds* of fault, which never had an effect."""
+def without_effect(kinds: Sequence[str], known: Sequence[Gap] = ()) -> list[Gap]:
+    """Return a gap for each of the required *kinds* of fault, which never had an effect.
+
+    It names the machine if one of the *known* gaps shows that the machine is the cause.
+    """
+    prevented = {
+        gap.subject: replace(gap, code=GapCode.MACHINE_PREVENTS)
+        for gap in known
+        if gap.code in {GapCode.MACHINE_CANNOT, GapCode.MAY_NOT_LOOK}
+    }
     reason = f"these faults never had an effect: {', '.join(kinds)}"
-    return [Gap(GapCode.NO_EFFECT, kind, reason) for kind in kinds]
+    return [prevented.get(kind, Gap(GapCode.NO_EFFECT, kind, reason)) for kind in kinds]
 
 
 def check_alive(ending: TargetEnd) -> Check:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.gaps import LOSS_UNPROVEN, Gap, GapCode
+from jepsen_lite.nemeses.faults import DiskFault
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
 from jepsen_lite.verdicts.record import RunEnd
 
@@ -30,3 +32,15 @@ def doubt_if_unmodelled(checks: Sequence[Check], ending: RunEnd) -> tuple[Check,
     gap = Gap(GapCode.UNMODELLED, "disks", reason)
     revised = (doubted(check, gap) if check.valid is Verdict.FALSE else check for check in checks)
     return (*revised, check_with_gaps("disks", [gap]))
+
+
+def doubt_if_syncs_unseen(
+    checks: Sequence[Check], ending: RunEnd, faults: Sequence[FaultRecord]
+) -> Sequence[Check]:
+    """Make failed *checks* unknown if a disk may have lost data that its node had synced."""
+    is_blind = any(gap.code is GapCode.SYNCS_UNSEEN for gap in ending.gaps)
+    if not (is_blind and any(isinstance(record.fault, DiskFault) for record in faults)):
+        return checks
+    return [
+        doubted(check, LOSS_UNPROVEN) if check.valid is Verdict.FALSE else check for check in checks
+    ]

@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite.nemeses.clock_jumps import without_evidence
+from jepsen_lite.clocks.node_clocks import NOT_READ
+from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause
 from tests.jepsen_lite.nemeses.fakes import FakeProcess
 from tests.jepsen_lite.nemeses.model_system import Behavior, ModelSystem, run_model
@@ -15,7 +16,7 @@ def run(monkeypatch, tmp_path):
     def run(behavior, *, size=3, readings=1):
         def change(_cluster, seconds):
             async def undo():
-                return {"clock_readings": dict.fromkeys(seconds, readings), "description": "why"}
+                return {"clock_readings": dict.fromkeys(seconds, readings), "gap": NOT_READ}
 
             return SimpleNamespace(undo=undo, is_watching=lambda: not readings)
 
@@ -82,5 +83,5 @@ def test_the_isolations_are_no_evidence_for_the_jumps(run):
     result = run(Behavior(), readings=0)
 
     assert result.unbitten == ("clock-jump",)
-    assert without_evidence(result.faults) == "The fault clock-jump was not tested, because why."
+    assert unnoticed_jumps(result.faults) == NOT_READ
     assert len(of_type(result, Cut)) == 5  # The later attempts only look for a reading.
