@@ -54,11 +54,14 @@ EMBEDDINGS := tests/embeddings tests/conformance
 LABS := tests/lab/languages
 OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
 
+# `make examples` runs the `repeat` tests of this file, one at a time.
+EXAMPLES := tests/test_example_commands.py
+
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats release-check windows planted bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats examples release-check windows planted bench clean
 
 # The targets that `make help` lists first.
 EVERYDAY := quick test format chaos site
@@ -150,7 +153,10 @@ realtime: with-embeddings with-etcd3gw with-targets ## run the deep tests that d
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m 'deep and not repeat' tests $(addprefix --ignore=,$(COMPUTING) $(OWN_TARGET)) $(ARGS)
 
 repeats: with-etcd3gw with-spec ## run the deep tests that repeat another test or stage, most of them on trio
-	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m repeat tests $(addprefix --ignore=,$(OWN_TARGET)) $(ARGS)
+	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m repeat tests $(addprefix --ignore=,$(OWN_TARGET) $(EXAMPLES)) $(ARGS)
+
+examples: with-targets ## run the slow examples of the README and of --help, and check their exit codes (needs etcd and Redis)
+	$(BIN)/python -m pytest -v -m repeat $(EXAMPLES) $(ARGS)
 
 coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone
 	HYPOTHESIS_PROFILE=brief $(BIN)/python -m coverage run -m pytest -q tests/core \

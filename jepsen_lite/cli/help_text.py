@@ -18,7 +18,7 @@ RUN_EXAMPLES: Final = """\b
 Examples:
   jepsen-lite run --nodes 3 --time-limit 20
   jepsen-lite run --workload mixed --faults kill,partition
-  jepsen-lite run --simulated --seed 7 --plant lease-drift
+  jepsen-lite run --simulated --seed 7 --plant stale-reads
   jepsen-lite run --target etcd --workload set --faults pause
   jepsen-lite run --target redis --thorough
   jepsen-lite run --bin ./my-node --workload broadcast"""
