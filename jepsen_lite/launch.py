@@ -17,7 +17,6 @@ from typing import Any, Final
 
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
 from jepsen_lite.errors import StartFailed, TargetError
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
@@ -46,6 +45,7 @@ from jepsen_lite.target import Target, defines, options_of
 from jepsen_lite.thorough import Thorough
 from jepsen_lite.user_code.added_names import (
     added,
+    gaps_of_ignored,
     ignored_members,
     invariants_of,
     uncover_mixins,
@@ -245,10 +245,7 @@ def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
 def _read_members(run: Run[Any], target: Target) -> None:
     """Give *run* the invariants of *target*, and the warnings about members that are ignored."""
     run.invariants, warnings = invariants_of(target)
-    if warnings:
-        reason = "the target's member of that name was ignored"
-        remedy = "make it a method that returns a list of functions, or rename it"
-        run.gaps.append(Gap(GapCode.PARTLY_CHECKED, "invariants", reason, remedy))
+    run.gaps += gaps_of_ignored(target, has_odd_invariants=bool(warnings))
     run.warnings += misspelled_members(target, Target) + ignored_members(target) + warnings
 
 

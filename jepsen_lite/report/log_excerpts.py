@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from jepsen_lite.cluster.process_events import Phase, ProcessEvent, exit_code
 from jepsen_lite.cluster.timed_log import Line, TimedLog
 from jepsen_lite.report.data import ReportData, ended_ns, node_of
+from jepsen_lite.report.results import CheckResult
 from jepsen_lite.report.wording import (
     clip,
     count,
@@ -69,7 +69,8 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
     """
     proof = data.proof(finding)
     if not proof:
-        return latest_output(data, finding.message)
+        checks = data.results.checks.values()
+        return latest_output(data, [check for check in checks if finding in check.findings])
     begin_ns, end_ns = proof[0].invoke.time, max(map(ended_ns, proof))
     moments = {ended_ns(one) for one in (*proof[:2], proof[-1])}
     last_ns = max(map(ended_ns, data.instances(finding)), default=begin_ns)
@@ -90,10 +91,10 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
     return _excerpt(data, "What the nodes printed around this finding", lines, events)
 
 
-def latest_output(data: ReportData, message: str) -> Excerpt:
-    """Return the output since their last start of the nodes that *message* names, or of all."""
-    words = set(re.findall(r"\w+", message))
-    nodes = ([node for node in data.logs if node in words] or list(data.logs))[:NODES_MAX]
+def latest_output(data: ReportData, checks: Iterable[CheckResult]) -> Excerpt:
+    """Return the output since their last start of the nodes that *checks* blame, or of all."""
+    blamed = {node for check in checks for node in check.nodes}
+    nodes = ([node for node in data.logs if node in blamed] or list(data.logs))[:NODES_MAX]
     lines, since_ns, until_ns = {}, data.end_ns, data.end_ns
     for node in nodes:
         log = data.logs[node]

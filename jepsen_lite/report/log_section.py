@@ -47,9 +47,9 @@ class LogSections:
         """Yield the exits that no finding has shown, and the logs of nodes that did not recover."""
         blocks, self._exits = self._exits, []
         checks = map(self._data.results.checks.get, ("recovery", "final"))
-        doubts = [one.message for one in checks if one and one.verdict is Verdict.UNKNOWN]
+        doubts = [check for check in checks if check and check.verdict is Verdict.UNKNOWN]
         if doubts and self._data.logs:
-            blocks.append(self._output(latest_output(self._data, " ".join(doubts))))
+            blocks.append(self._output(latest_output(self._data, doubts)))
         if blocks:
             yield el("h2", "Logs")
             yield from blocks

@@ -106,7 +106,7 @@ class Replay:
                 if (left := origin + time - now()) > 0:
                     await asyncio.sleep(left)
                 if index not in waits:
-                    waits[index] = await self._begin(group[index], series, stacks[index])
+                    waits[index] = await self.begin(group[index], series, stacks[index])
                     continue
                 if (waiting := waits[index]) is not None:
                     await waiting
@@ -135,7 +135,7 @@ class Replay:
         assert isinstance(change, Replace), "a target has no other change"
         await replace_member(change, step.verb, series)
 
-    async def _begin(
+    async def begin(
         self, step: Step, series: Series, stack: AsyncExitStack
     ) -> asyncio.Task[object] | None:
         """Keep a fault active until *stack* is closed. Return the wait for its `until`, if any."""

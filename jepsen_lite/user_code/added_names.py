@@ -18,6 +18,7 @@ from typing import Any, Final, TypeVar, cast
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.errors import TargetError
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.target import Role, Target, signature_of
 from jepsen_lite.user_code.hooks import describe
 from jepsen_lite.user_code.spelling import is_read
@@ -123,6 +124,8 @@ ADDED_TO_WORKLOADS: Final[Mapping[str, Form]] = {
 
 _FORMS: Final = {**ADDED_TO_TARGET, **ADDED_TO_WORKLOADS}
 
+_STRICTER: Final = ("crash_model", "invariants", "thorough_faults")
+
 
 def added(thing: Thing) -> Thing:
     """Return a view of the added names of a target or a workload, without the user's own members.
@@ -155,6 +158,17 @@ def ignored_members(thing: object) -> list[str]:
     """Return a warning for each added name that a target or a workload uses for something else."""
     reasons = {name: _why_ignored(thing, name) for name in _added_names(type(thing))}
     return [_warning(thing, name, why) for name, why in reasons.items() if why]
+
+
+def gaps_of_ignored(target: Target, *, has_odd_invariants: bool) -> list[Gap]:
+    """Return a gap for each ignored member that would make the test stricter if it were a typo.
+
+    *has_odd_invariants* means that `invariants_of` has returned a warning.
+    """
+    names = {name for name in _STRICTER if _why_ignored(target, name)}
+    names.update(["invariants"] * has_odd_invariants)
+    reason, remedy = "the target's member was ignored", "correct it or rename it"
+    return [Gap(GapCode.PARTLY_CHECKED, name, reason, remedy) for name in sorted(names)]
 
 
 def invariants_of(target: Target) -> tuple[tuple[Invariant, ...], list[str]]:

@@ -8,11 +8,15 @@ import pytest
 
 from jepsen_lite import run_target
 from jepsen_lite.cli import main
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import kinds_named, read_faults
+from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.replay import recorded_plan
+from jepsen_lite.targets.huffleraft.nemeses.choice import choose_faults
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import can_cut_during_removal
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command
 from jepsen_lite.targets.huffleraft.run import MixedRun
 from jepsen_lite.targets.huffleraft.target import Huffleraft
@@ -36,12 +40,33 @@ def kinds_of(faults, **more):
     return Plan(seed=1, faults=faults.split(","), **more).fault_choice().kinds
 
 
-def test_faults_without_a_workload_select_register_and_report_what_that_gives_up():
-    run = new_run("huffleraft", faults="kill")
+@pytest.mark.parametrize("base", ["", "all,", "kill,"])
+def test_every_fault_that_mixed_accepts_keeps_its_checks_without_naming_it(base, monkeypatch):
+    monkeypatch.setattr(f"{choose_faults.__module__}.beyond_the_machine", lambda *_: {})
 
-    assert run.plan.workload == "register"
-    assert "The Raft checks are not run" in run.heading
-    assert "--workload mixed keeps them" in run.heading
+    for name in {*MIXED.names()} - {"none", "loss", "break-disk"}:
+        assert new_run("huffleraft", faults=base + name).workload == "mixed", name
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [{"network": "namespaces"}, {"faults": "kill,loss"}, {"faults": "kill", "rate": 50}],
+)
+def test_a_command_that_only_register_accepts_gets_it_and_passes_only_in_part(arguments):
+    run = new_run("huffleraft", **arguments)
+
+    assert run.workload == "register"
+    assert [gap.code for gap in run.gaps] == [GapCode.PARTLY_CHECKED]
+    assert new_run("huffleraft", workload="register", **arguments).gaps == []
+    with pytest.raises(InvalidPlan):
+        new_run("huffleraft", workload="mixed", **arguments)
+
+
+@pytest.mark.parametrize("workload", ["mixed", "set"])
+def test_a_planted_bug_is_a_gap_until_it_is_caught(workload):
+    run = new_run("huffleraft", workload=workload, faults="kill", options={"plant": "lost-write"})
+
+    assert run.gaps == [Gap(GapCode.PLANT_MISSED, "lost-write")]
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ import pytest
 
 from jepsen_lite import RunResult, Verdict, tester
 from jepsen_lite.cluster import left_behind
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.support import folders
 from jepsen_lite.verdict import Finding
 
@@ -46,7 +47,7 @@ def calls(monkeypatch):
             folder=folders.new_run_folder(arguments["runs"], arguments["seed"]),
             repeat="jepsen-lite run",
             summary="The headline.\n  The proof.\nrepeat: jepsen-lite run\nreport: file:///r.html",
-            untested=("Clocks.",),
+            gaps=(Gap(GapCode.METHOD_LIMIT, "clocks", "no jump"),),
             warnings=("A typo.",),
         )
 
@@ -98,8 +99,25 @@ def test_the_summary_shows_what_a_pass_did_not_test(pytester, calls):
     result = pytester.runpytest_inprocess(*PLUGINS, "-q", "-Werror")
 
     result.assert_outcomes(passed=1)
-    lines = ["*= jepsen-lite =*", "test_it.py::test", "  warning: A typo.", "  not tested: Clocks."]
+    lines = [
+        "*= jepsen-lite =*",
+        "test_it.py::test",
+        "  warning: A typo.",
+        "  not tested: clocks: no jump.",
+    ]
     result.stdout.fnmatch_lines(lines, consecutive=True)
+
+
+def test_the_option_makes_runs_fail_on_gaps_unless_a_test_decides_itself(pytester, calls):
+    pytester.makepyfile("""
+        def test(jepsen):
+            jepsen.assert_passes("true")
+            jepsen.assert_passes("unknown", fail_on_gaps=False)
+    """)
+
+    assert "--jepsen-fail-on-gaps" not in failures(pytester)["test"]
+    assert "--jepsen-fail-on-gaps" in failures(pytester, "--jepsen-fail-on-gaps")["test"]
+    assert [call["fail_on_gaps"] for call in calls] == [False, False, True, False]
 
 
 @pytest.mark.deep

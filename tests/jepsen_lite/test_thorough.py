@@ -8,6 +8,7 @@ import pytest
 
 from jepsen_lite import RunResult, Target, TargetError, Verdict
 from jepsen_lite.errors import FaultUnavailable
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.thorough import Thorough
 from jepsen_lite.verdict import Check
 from jepsen_lite.workload.catalogue import Queue, Register, Set, SetFull
@@ -17,9 +18,9 @@ from jepsen_lite.workload.choice import workloads_for
 @pytest.fixture
 def thorough(tmp_path, monkeypatch):
     """Return a function that performs a test whose parts end as the given words say."""
-    monkeypatch.setattr(Thorough, "_untested", lambda _: ())
+    monkeypatch.setattr("jepsen_lite.thorough.beyond_the_machine", lambda *_: {})
 
-    def thorough(endings, others=(), *, keep_going=False):
+    def thorough(endings, others=(), *, keep_going=False, **more):
         remaining = iter(endings)
 
         def new_run(workload, faults, **_):
@@ -31,9 +32,11 @@ def thorough(tmp_path, monkeypatch):
                 words=words,
                 seed=1,
                 heading="",
-                plan=SimpleNamespace(skipped=()),
+                gaps=[],
+                workload="register",
+                fault_names=("all",),
                 other_workloads=lambda: others,
-                obstacle=lambda: "no data" * ("obstacle" in words),
+                obstacle=lambda: Gap(GapCode.DATA_ELSEWHERE, "") if "obstacle" in words else None,
                 has_started=lambda: "unstarted" not in words,
                 was_stopped=lambda: "stopped" in words,
             )
@@ -44,11 +47,20 @@ def thorough(tmp_path, monkeypatch):
             verdict = Verdict(run.words[0])
             checks = (Check("recovery" if "stuck" in run.words else "faults", verdict, ""),)
             texts = dict.fromkeys(("headline", "repeat", "summary"), run.name)
+            gaps = [word.split(":") for word in run.words if ":" in word]
             return RunResult(
-                verdict=verdict, checks=checks, findings=(), seed=1, folder=tmp_path, **texts
+                gaps=tuple(Gap(GapCode(code), subject) for code, subject in gaps),
+                verdict=verdict,
+                checks=checks,
+                findings=(),
+                seed=1,
+                folder=tmp_path,
+                **texts,
             )
 
-        create = partial(new_run, workload=None, faults=None, time_limit=60, keep_going=keep_going)
+        create = partial(
+            new_run, workload=None, faults=None, time_limit=60, keep_going=keep_going, **more
+        )
         return Thorough(Target(), create, perform).run(create())
 
     return thorough
@@ -72,7 +84,18 @@ def test_every_workload_meets_every_fault(thorough):
 def test_a_fault_that_is_not_possible_is_named(thorough, ending):
     result = thorough(["true", ending, "true"])
     assert result.passed
-    assert "not tested: The fault power-loss was left out" in str(result)
+    first, *_, row, last = str(result).splitlines()
+    assert "passed in part" in first
+    assert row.startswith("gap: power-loss: ")
+    assert last.startswith("verdict: true, passed in part")
+    assert thorough(["true", ending, "true"], fail_on_gaps=True).verdict is Verdict.UNKNOWN
+
+
+def test_the_parts_fill_each_others_gaps_but_keep_their_own(thorough):
+    usual = "true not-selected:power-loss not-selected:disk"
+    result = thorough([usual, "true not-selected:kill out-of-reach:mmap", "true no-failover:x"])
+
+    assert [gap.subject for gap in result.gaps] == ["mmap", "disk"]
 
 
 @pytest.mark.parametrize(
@@ -101,7 +124,7 @@ def test_nothing_else_is_excused(thorough, endings):
     ],
 )
 def test_a_first_look_counts_only_against_the_system(thorough, monkeypatch, endings, verdict):
-    monkeypatch.setattr("jepsen_lite.thorough.TargetRun", SimpleNamespace)
+    monkeypatch.setattr("jepsen_lite.thorough.ChaosRun", SimpleNamespace)
     assert thorough(endings).verdict.value == verdict
 
 

@@ -55,15 +55,13 @@ def no_disks(monkeypatch):
 def test_a_skippable_fault_is_kept_if_the_machine_allows_it(monkeypatch):
     monkeypatch.setattr(machine, "why_unavailable", lambda: None)
     plan = new_run(Lenient).plan
-    assert (plan.faults, plan.skipped) == (Strict.faults, ())
+    assert (plan.faults, plan.gaps) == (Strict.faults, ())
 
 
 def test_a_skippable_fault_is_left_out_with_the_reason(no_disks):
     plan = new_run(Lenient).plan
     assert "--faults isolate,kill " in plan.command()
-    assert plan.skipped == (
-        "The fault power-loss was left out, because this machine cannot run that: no FUSE.",
-    )
+    assert [(gap.code, gap.subject) for gap in plan.gaps] == [("machine-cannot", "power-loss")]
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ def test_nodes_that_never_talk_to_each_other_are_not_tested_under_partitions(run
 
     assert result.verdict is not Verdict.FALSE, result
     assert result.check("faults").valid is Verdict.TRUE
-    assert "not tested, because no node sent a message to another node" in str(result)
+    assert "not tested: partition: no node sent a message to another node" in str(result)
     assert "messages between servers per operation: " in str(result)
     assert "aimed at a leader" not in str(result)
 

@@ -99,15 +99,11 @@ def test_the_terminal_leads_with_the_same_finding_and_lists_its_proof_in_order(t
         "  set           false    The set is wrong.",
         "",
         "tested: redis 7.0.15, set workload, 3 nodes, seed 7",
-        "not tested: Members were not changed.",
-        (
-            "not tested: The run did not test paused processes, power loss, disk faults or clock"
-            " jumps, so a missing fsync goes unnoticed."
-            " Add pause,power-loss,disk,clock-jump to --faults."
-        ),
-        "verdict: false, A VIOLATION WAS FOUND",
         "repeat: jepsen-lite run --target redis --seed 7",
         f"report: {(tmp_path / 'report.html').as_uri()}",
+        "",
+        "not tested: part of the plan: Members were not changed.",
+        "verdict: false, FAILED: a violation was found",
     ]
     assert (tmp_path / "report.html").exists()
 

@@ -220,7 +220,6 @@ def test_a_run_that_passed_says_how_much_was_taken_and_links_to_no_image(tmp_pat
         "disks: 2 power losses under the ext4 crash model took 14 bytes and 1 directory change "
         "that had not been synced.\n"
     ) in summary
-    assert "or clock jumps. Add partition,pause,disk,clock-jump to --faults.\n" in summary
     assert "does not prove the cause" not in summary
     assert "images" not in (tmp_path / "report.html").read_text()
 
@@ -259,7 +258,7 @@ def test_each_new_fault_has_its_own_mark_and_its_effect_in_words(tmp_path):
     jump = ClockJump((("n3", -90), ("n1", 0.5)))
     run.inject("clock-jump", jump, 8, 9, clock_readings={"n3": 2, "n1": 0})
 
-    summary = report_run(run.write(tmp_path, PASSED))
+    report_run(run.write(tmp_path, PASSED))
 
     page = parse(tmp_path / "report.html")
     assert [row[-1] for row in rows(page) if row[0].endswith(" s")] == [
@@ -279,7 +278,6 @@ def test_each_new_fault_has_its_own_mark_and_its_effect_in_words(tmp_path):
         for style in ("fault processes", "state off")
     )
     assert fault[0] < off[0] < off[1] == pytest.approx(fault[1], abs=0.2)
-    assert "Add partition,pause to --faults.\n" in summary
 
 
 def test_the_page_has_all_last_calls_and_the_terminal_a_few_with_a_lost_one(tmp_path):

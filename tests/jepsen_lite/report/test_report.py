@@ -38,7 +38,6 @@ def test_the_first_screen_tells_the_run_in_words(true_page: str) -> None:
         "1 of 2 faults had an effect: isolate-leader. 2 leaders were elected, in terms 2 to 3."
         in true_page
     )
-    assert "The run did not test killed processes, paused processes, power loss," in true_page
 
 
 def test_a_real_run_names_its_seed_and_claims_no_repetition(true_page: str) -> None:

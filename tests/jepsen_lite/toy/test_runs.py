@@ -135,7 +135,7 @@ def test_a_standby_that_refuses_clients_is_listed_as_untested(tmp_path, monkeypa
 
     assert result.check("final").valid is Verdict.TRUE, result
     untested = json.loads((result.folder / "results.json").read_text())["untested"]
-    assert any("n2 was not read" in sentence for sentence in untested)
+    assert any("final state of n2" in sentence for sentence in untested)
 
 
 def test_final_reads_are_repeated_until_the_replicas_agree(tmp_path, patient):

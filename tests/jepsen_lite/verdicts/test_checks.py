@@ -290,9 +290,7 @@ def test_a_run_in_which_a_node_was_heard_past_the_proxy_is_void(tmp_path: Path) 
     check = check_run(run).check("proxied")
 
     assert check.valid is Verdict.UNKNOWN
-    assert check.message == (
-        "inconclusive: n2 (boot 4) connected to n1 from port 6002, bypassing the proxy"
-    )
+    assert check.message == ("n2 (boot 4) connected to n1 from port 6002, bypassing the proxy")
 
 
 def test_a_run_of_the_first_release_is_judged_by_its_own_log_lines(tmp_path: Path) -> None:
@@ -309,11 +307,9 @@ def test_a_run_without_a_word_of_the_proxy_or_of_peers_is_void(tmp_path: Path) -
     judged(run, SOUND)
 
     (run / "nodes" / "n1" / "log").write_text("")
-    assert (
-        check_run(run).check("proxied").message == "inconclusive: no node logged a peer connection"
-    )
+    assert check_run(run).check("proxied").message == "no node logged a peer connection"
     (run / "proxy.json").unlink()
-    assert check_run(run).check("proxied").message == "inconclusive: the proxy wrote no report"
+    assert check_run(run).check("proxied").message == "the proxy wrote no report"
     assert check_run(run).check("proxied").valid is Verdict.UNKNOWN
 
 

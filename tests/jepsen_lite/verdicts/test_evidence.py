@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses import FaultRecord
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run.stages import write_ending
@@ -49,7 +50,7 @@ def test_a_run_with_evidence_passes_and_says_what_the_evidence_is(tmp_path):
         "load": "the system handled 50 of 50 requests during the faults",
         "faults": "1 of 1 faults had an effect: 1 kill",
         "alive": "no node exited unexpectedly",
-        "recovery": "the cluster was ready 0.3 s after the healing",
+        "recovery": "the cluster was ready 0.3 s after the last fault",
         "final": "the final reads succeeded at n1, n2",
     }
 
@@ -127,17 +128,14 @@ def test_a_kind_of_operation_may_fail_for_a_while_after_a_fault(tmp_path):
         ),
         ({"stuck": "the lock was not granted"}, "the lock was not granted"),
         ({"unbitten": ("isolate",)}, "these faults never had an effect: isolate"),
-        (
-            {"untested": ("Untested: no node sent anything to another node's public ports.",)},
-            "no partition had an effect",
-        ),
+        ({"gaps": (Gap(GapCode.NO_PEER_TRAFFIC, "halves"),)}, "no node sent anything"),
         ({"bit": False}, "no fault had an effect"),
         ({"settled_ns": None, "unready": "n2 is down"}, "faults were healed: n2 is down"),
         ({"unread": {"n2": "no response"}}, "the final reads failed at n2 (no response)"),
         ({"unexpected_ends": ("n1 exited with code 3",)}, "n1 exited with code 3"),
         ({"cut_short": "the run was stopped"}, "the run was stopped"),
         ({"healed_ns": None}, "stopped before the run finished"),
-        ({"bypass": "n1 dialed n2 directly"}, "n1 dialed n2 directly"),
+        ({"gaps": (Gap(GapCode.BYPASSED, "", "n1 dialed n2 directly"),)}, "n1 dialed n2 directly"),
         ({"unwritten": "no write succeeded"}, "no write succeeded"),
         ({"unexpected_ends": ("n1", "n2", "n3")}, "n1; n2, and 1 more"),
     ],
@@ -147,6 +145,8 @@ def test_a_run_without_evidence_is_unknown_with_the_reason(tmp_path, changes, re
 
     assert results.valid is Verdict.UNKNOWN
     assert reason in results.headline
+    assert reason in results.gaps[0].reason
+    assert results.gaps[0].code is not GapCode.UNDECIDED
     for one in evidence_of(results).values():
         assert one.valid in {Verdict.TRUE, Verdict.UNKNOWN}
         assert one.message

@@ -63,8 +63,8 @@ def test_a_system_that_never_fails_over_is_unknown_and_is_waited_for_only_once(r
     result = run("kill-leader,pause-leader,isolate-leader", failover=inf)
 
     assert result.check.valid is Verdict.UNKNOWN
-    assert "failover_seconds" in result.check.message
-    assert "failover = False" in result.check.message
+    assert "failover_seconds" in result.check.gaps[0].remedy
+    assert "failover = False" in result.check.gaps[0].remedy
     assert "because no other node took over" in result.load.message
     assert "no other node took over" in describe_effect(result.faults[0])
     assert 30 < result.seconds < 60

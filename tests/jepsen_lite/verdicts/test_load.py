@@ -178,7 +178,7 @@ def test_a_fault_without_effect_changed_nothing() -> None:
 
 
 def test_a_kind_without_effect_is_named() -> None:
-    assert lacks(run_data(unbitten=("kill-all",))) == "faults that never had an effect: kill-all"
+    assert lacks(run_data(unbitten=("kill-all",))) == "these faults never had an effect: kill-all"
 
 
 @pytest.mark.parametrize("demands", [None, Demands(**dict.fromkeys(MET.__struct_fields__, 0))])
@@ -186,7 +186,7 @@ def test_every_chosen_kind_must_have_an_effect(demands: Demands | None) -> None:
     vain = (FAULTS[0], fault(2, "bridge", 3.0, term=None, bit=False))
     run = run_data(demands, faults=vain, chosen=("isolate-leader", "bridge", "slow"))
 
-    assert lacks(run) == "faults that never had an effect: bridge, slow"
+    assert lacks(run) == "these faults never had an effect: bridge, slow"
 
 
 def test_snapshots_and_leader_changes_are_demanded_only_of_the_kinds_that_cause_them() -> None:
@@ -224,7 +224,7 @@ def test_what_was_acknowledged_where_no_quorum_could_talk_does_not_help_the_rate
 def test_a_schedule_that_was_cut_short_proves_nothing_whatever_was_demanded() -> None:
     told = lacks(run_data(None, cut_short="after 10 s n3 is down"))
 
-    assert told == "the schedule was cut short: after 10 s n3 is down"
+    assert told == "after 10 s n3 is down"
 
 
 def test_a_short_run_must_achieve_its_share_and_need_not_inject_every_kind() -> None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Final
 
 from jepsen_lite.cluster import ClusterNotReady
 from jepsen_lite.nemeses.faults import MemberChange
+from jepsen_lite.nemeses.policy import ATTEMPTS
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.proxy.links import CLIENTS
 from jepsen_lite.schedules.names import Names
@@ -56,6 +58,20 @@ class RaftReplay(Replay):
                 await super().play_group(group, series)
         except ExceptionGroup as failures:
             raise failures.exceptions[0] from None
+
+    async def begin(
+        self, step: Step, series: Series, stack: AsyncExitStack
+    ) -> asyncio.Task[object] | None:
+        """Begin *step*. Retry a transfer to any node, because a healthy cluster may abort one."""
+        if step.verb != "transfer-leader" or step.options:
+            return await super().begin(step, series, stack)
+        for _ in range(ATTEMPTS):
+            await series.await_leader()
+            async with AsyncExitStack() as attempt:
+                await super().begin(step, series, attempt)
+            if series.records[-1].did_bite:
+                break
+        return None
 
     async def change_members(self, step: Step, series: Series) -> None:
         """Only start the change, because it may not finish until another fault has ended."""
