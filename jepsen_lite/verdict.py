@@ -66,6 +66,7 @@ class Finding:
     - *explanation* holds sentences that go through the proof.
     - *cycle* holds the edges of a dependency cycle, each as (from line, to line, label).
     - *instances* may list every operation that the message counts, such as each lost write.
+    - *rules_out_lag* marks a finding that no late replica explains, although its kind suggests so.
     """
 
     kind: str
@@ -74,6 +75,7 @@ class Finding:
     explanation: tuple[str, ...] = ()
     cycle: tuple[tuple[int, int, str], ...] = ()
     instances: tuple[int, ...] = ()
+    rules_out_lag: bool = False
 
     def to_json(self) -> dict[str, object]:
         """Return the finding in the form that is stored in `results.json`."""
@@ -92,7 +94,8 @@ class Check:
     """The result of one named check: its verdict, a human-readable message and supporting data.
 
     *findings* say what is wrong if the verdict is false. The worst one comes first. *gaps* say what
-    the check did not reach or could not see.
+    the check did not reach or could not see. *missing* measures how much the final reads lack, if
+    the model can count that. It falls while the replicas catch up.
     """
 
     name: str
@@ -101,6 +104,7 @@ class Check:
     details: Mapping[str, object] = field(default_factory=dict)
     findings: tuple[Finding, ...] = ()
     gaps: tuple[Gap, ...] = ()
+    missing: int = 0
 
     def __str__(self) -> str:
         return f"{self.name:13} {self.valid.value:8} {self.message}"

@@ -4,10 +4,11 @@ A read may be stale, so each is checked by itself. Only the final reads must sho
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from jepsen_lite.checkers.evidence import (
+    as_sentences,
     conclude,
     counted,
     end_of,
@@ -21,13 +22,21 @@ from jepsen_lite.checkers.evidence import (
     result_of,
 )
 from jepsen_lite.checkers.transfers import Audit
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
 from jepsen_lite.support.values import show
 from jepsen_lite.verdict import Check, Finding
 
-_NOT_AUDITED: Final = (
-    "A transfer that is lost or repeated as a whole shows only with final reads and the option "
-    "opening_balance."
+_NO_FINAL_READS: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    "lost or repeated transfers",
+    "a transfer that is lost or repeated as a whole shows only with final reads and the option "
+    "opening_balance",
+)
+_NO_OPENING_BALANCE: Final = replace(
+    _NO_FINAL_READS,
+    code=GapCode.PARTLY_CHECKED,
+    remedy="open every account with the same balance, and set that option",
 )
 
 
@@ -75,7 +84,7 @@ def check(
         f"during {counted(done, 'transfer')}."
     )
     finals = last_at_each_node(read.operation for read in reads if is_final(read.operation))
-    limits = [] if findings else [_NOT_AUDITED]
+    limits = [] if findings else [_NO_OPENING_BALANCE if finals else _NO_FINAL_READS]
     if finals and opening_balance is not None and not findings:
         audit = Audit(transfers, [(one, _parse(one).balances) for one in finals], opening_balance)
         findings, limits = list(audit.findings()), list(audit.limits())
@@ -85,8 +94,13 @@ def check(
         unknown = "No transfer succeeded."
     elif done and finals and _never_changed(reads, opening_balance):
         unknown = "No read showed the effect of a transfer."
-    details = {"reads": len(reads), "transfers": done, "total": expected, "incomplete": limits}
-    return conclude("bank", findings, unknown=unknown, passed=passed, details=details)
+    details = {
+        "reads": len(reads),
+        "transfers": done,
+        "total": expected,
+        "incomplete": as_sentences(limits),
+    }
+    return conclude("bank", findings, unknown=unknown, passed=passed, details=details, gaps=limits)
 
 
 def _never_changed(reads: Sequence[_Read], opening: int | None) -> bool:

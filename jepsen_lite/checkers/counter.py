@@ -79,9 +79,8 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
     if not checked:  # Jepsen accepts a history that has no reads, and so do we.
         passed = f"Nothing was checked, because the history has {acknowledged} and no reads."
     findings = list(_findings(adds, checked, wrong, finals))
-    if final_only and not findings:
-        wrong = [read for read in reads if not adds.can_reach(read)]
-        findings = [_out_of_reach(wrong)] if wrong else []
+    if final_only and (beyond := [read for read in reads if not adds.can_reach(read)]):
+        findings, wrong = _with_out_of_reach(findings, beyond), wrong or beyond
     is_exact = adds.only_grows and not bounds_only
     if is_exact and not findings:
         surpluses = [(read, _count(read) - adds.bounds(read)[0]) for read in reads]
@@ -101,6 +100,7 @@ def _check(history: History, *, final_only: bool, bounds_only: bool = True) -> C
             "incomplete": as_sentences(gaps),
         },
         gaps=gaps,
+        missing=sum(map(adds.shortfall, finals)),
     )
 
 
@@ -162,6 +162,10 @@ class _Adds:
             self._acknowledged_down[required] + self._begun_up[possible],
         )
 
+    def shortfall(self, read: Operation) -> int:
+        """Return by how much *read* is too low, or 0 if the counter can also fall."""
+        return max(0, self.bounds(read)[0] - _count(read)) if self.only_grows else 0
+
     def can_reach(self, read: Operation) -> bool:
         """Return whether *read* is within the bounds that hold if it may miss any add."""
         possible = self._positions(read)[1]
@@ -198,9 +202,7 @@ def _running_totals(adds: Sequence[Operation]) -> tuple[list[int], list[int]]:
 def _findings(
     adds: _Adds, reads: Sequence[Operation], wrong: Sequence[Operation], finals: Sequence[Operation]
 ) -> Iterator[Finding]:
-    def shortfall(read: Operation) -> int:
-        return adds.bounds(read)[0] - _count(read) if adds.only_grows else 0
-
+    shortfall = adds.shortfall
     low = [read for read in wrong if shortfall(read) > 0]
     others = [read for read in wrong if shortfall(read) <= 0]
     if low and finals and min(map(shortfall, finals)) > 0:
@@ -214,6 +216,14 @@ def _findings(
     if low:
         message = f"{counted(len(low), 'read')} missed adds that had been acknowledged."
         yield replace(_explain("stale", message, adds, low[0], reads), instances=_lines(low))
+
+
+def _with_out_of_reach(findings: Sequence[Finding], reads: Sequence[Operation]) -> list[Finding]:
+    """Return *findings*, with one for the *reads* that no replica can return, however late."""
+    lines = set(_lines(reads))
+    if not any(found.operations[-1] in lines for found in findings):
+        findings = [*findings, _out_of_reach(reads)]
+    return [replace(found, rules_out_lag=found.operations[-1] in lines) for found in findings]
 
 
 def _out_of_reach(reads: Sequence[Operation]) -> Finding:

@@ -116,6 +116,7 @@ def conclude(
     passed: str,
     details: Mapping[str, object],
     gaps: Sequence[Gap] = (),
+    missing: int = 0,
 ) -> Check:
     """Return the check *name*.
 
@@ -124,9 +125,9 @@ def conclude(
     """
     if findings:
         message = " ".join(found.message for found in findings)
-        return Check(name, Verdict.FALSE, message, details, tuple(findings))
+        return Check(name, Verdict.FALSE, message, details, tuple(findings), missing=missing)
     if unknown is not None:
-        return Check(name, Verdict.UNKNOWN, unknown, details)
+        return Check(name, Verdict.UNKNOWN, unknown, details, missing=missing)
     return Check(name, Verdict.TRUE, passed, details, gaps=tuple(gaps))
 
 

@@ -39,7 +39,8 @@ def check_each_key(history: History, check: Callable[[History], Check]) -> Check
     message = " ".join((message, *as_sentences(gaps)))
     per_key = [{"key": key, **one.to_json()} for key, one in checks.items()]
     findings = [_on_key(key, found) for key, one in worst[:_KEYS_SHOWN] for found in one.findings]
-    return Check(first.name, valid, message, {"per_key": per_key}, tuple(findings), gaps)
+    missing = sum(result.missing for result in checks.values())
+    return Check(first.name, valid, message, {"per_key": per_key}, tuple(findings), gaps, missing)
 
 
 def _on_key(key: Key, finding: Finding) -> Finding:

@@ -90,7 +90,15 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
             )
         else:
             [unknown] = as_sentences(gaps)
-    return conclude(name, findings, unknown=unknown, passed=passed, details=details, gaps=gaps)
+    return conclude(
+        name,
+        findings,
+        unknown=unknown,
+        passed=passed,
+        details=details,
+        gaps=gaps,
+        missing=len(lost if once else missing),
+    )
 
 
 def check_total(history: History) -> Check:

@@ -59,7 +59,14 @@ def check(history: History, *, strict: bool = False) -> Check:
         unknown = f"{adds} acknowledged too late for the last read to check."
     writes = counted(len(elements.acknowledged), "acknowledged write")
     passed = f"Nothing was lost: {counted(len(finals), 'final read')} returned {writes}."
-    return conclude("set", findings, unknown=unknown, passed=passed, details=elements.details())
+    return conclude(
+        "set",
+        findings,
+        unknown=unknown,
+        passed=passed,
+        details=elements.details(),
+        missing=elements.missing,
+    )
 
 
 def check_full(history: History, *, linearizable: bool = False, strict: bool = False) -> Check:
@@ -85,7 +92,14 @@ def check_full(history: History, *, linearizable: bool = False, strict: bool = F
         stale = counted(len(elements.late), "element was", "elements were")
         passed += f" {stale} missing for a while, which only a linearizable set forbids."
     details = elements.details()
-    return conclude("set-full", findings, unknown=unknown, passed=passed, details=details)
+    return conclude(
+        "set-full",
+        findings,
+        unknown=unknown,
+        passed=passed,
+        details=details,
+        missing=elements.missing,
+    )
 
 
 def check_g_set(history: History) -> Check:
@@ -165,6 +179,8 @@ class _Elements:
         """The elements that some final reads return, each with a final read that misses it."""
         self.late = {e: read for e, read in missed.items() if e not in missed_finally}
         """The elements that only earlier reads miss, each with the last such read."""
+        self.missing = sum(len(missed_finally.keys() - _returned(read)) for read in finals)
+        """How many elements the final reads miss, added up over the nodes."""
 
     def _note_first_sightings(self, reads: Sequence[Operation], learn: bool) -> None:
         seen: set[Hashable] = set()

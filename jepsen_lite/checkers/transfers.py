@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 from jepsen_lite.checkers.evidence import counted, end_of, finding, is_failed, is_ok, mention
 from jepsen_lite.checkers.subset_sums import SubsetSums
+from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory, Operation
 from jepsen_lite.support.values import join_names, show
 from jepsen_lite.verdict import Finding
@@ -108,8 +109,8 @@ class Audit:
                 *sentences,
             )
 
-    def limits(self) -> Iterator[str]:
-        """Yield a sentence if the loss of some transfers could have gone unnoticed."""
+    def limits(self) -> Iterator[Gap]:
+        """Yield a gap if the loss of some transfers could have gone unnoticed."""
         covered: set[int] = set()
         blurred: set[int] = set()
         for group in self._groups:
@@ -117,7 +118,10 @@ class Audit:
             lines.update(one.invoked_at for one in group.acknowledged)
         if hidden := len(blurred - covered):
             transfers = counted(len(blurred | covered), "acknowledged transfer")
-            yield f"For {hidden:,} of {transfers}, those with an unknown outcome could hide a loss."
+            reason = (
+                f"for {hidden:,} of {transfers}, those with an unknown outcome could hide a loss"
+            )
+            yield Gap(GapCode.METHOD_LIMIT, "some lost transfers", reason)
 
 
 def _parse(transfer: Operation) -> _Transfer:

@@ -9,19 +9,21 @@ import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.gaps import GapEffect, with_effect
 from jepsen_lite.model_table import model_names
 from jepsen_lite.support.values import printable
+from jepsen_lite.verdict import CannotCheck, Check, Verdict
 
 if TYPE_CHECKING:
     from jepsen_lite.checkers.invariants import Invariant
     from jepsen_lite.history import History
-    from jepsen_lite.verdict import Check
     from jepsen_lite.verdicts import Results
 
 
@@ -103,6 +105,10 @@ def check(
             help="Also check your own function of the history. May be given several times.",
         ),
     ] = None,
+    fail_on_gaps: Annotated[
+        bool,
+        typer.Option("--fail-on-gaps", help="Exit with 2 if the check passes only in part."),
+    ] = False,
 ) -> int:
     """Check a recorded history or run.
 
@@ -132,7 +138,9 @@ def check(
     from jepsen_lite.checkers.memory import out_of_memory  # noqa: PLC0415
 
     with _no_garbage_collection(), suppress(MemoryError):
-        return _check_and_print(path, model, options, report, invariants, as_json=as_json)
+        return _check_and_print(
+            path, model, options, report, invariants, as_json=as_json, fail_on_gaps=fail_on_gaps
+        )
     result = out_of_memory("history")
     print(json.dumps(result.to_json()) if as_json else result.message)
     return result.valid.exit_code
@@ -168,6 +176,7 @@ def _check_and_print(
     invariants: Sequence["Invariant"],
     *,
     as_json: bool,
+    fail_on_gaps: bool,
 ) -> int:
     # An invariant may print, but standard output is for the result.
     with _status(f"Checking {str(path)!a}"), redirect_stdout(sys.stderr):
@@ -175,9 +184,11 @@ def _check_and_print(
             history, result = _check_with_invariants(path, model, options, invariants)
         else:
             history, result = _check_file(path, model, options)
+    is_partial = result.valid is Verdict.TRUE and bool(with_effect(result.gaps, GapEffect.NARROWS))
+    result = replace(result, valid=result.valid.with_gaps(result.gaps, fail_on_gaps=fail_on_gaps))
     for warning in history.warnings:
         print(f"warning: {warning}", file=sys.stderr)
-    _print_result(history, result, as_json=as_json)
+    _print_result(history, result, as_json=as_json, is_partial=is_partial)
     if {".edn", ".txt", ".log"} & set(path.suffixes) and _blames_null_read(history, result):
         print(
             "note: Knossos accepts a read of nil in any state; "
@@ -189,7 +200,7 @@ def _check_and_print(
     return result.valid.exit_code
 
 
-def _blames_null_read(history: "History", result: "Check") -> bool:
+def _blames_null_read(history: "History", result: Check) -> bool:
     """Return whether the proof of a finding about a register ends with a read of null."""
     lines = {line for finding in result.findings for line in finding.operations[-1:]}
     if not lines or history.model.free_form:
@@ -238,7 +249,7 @@ def _no_garbage_collection() -> Iterator[None]:
 
 def _check_file(
     path: Path, model: str | None, options: dict[str, object]
-) -> tuple["History", "Check"]:
+) -> tuple["History", Check]:
     """Read and check the history at *path*. Raise `UsageError` if there can be no verdict."""
     from jepsen_lite.checkers import availability, registry  # noqa: PLC0415
 
@@ -262,7 +273,7 @@ def _check_file(
 
 def _check_with_invariants(
     path: Path, model: str | None, options: dict[str, object], invariants: Sequence["Invariant"]
-) -> tuple["History", "Check"]:
+) -> tuple["History", Check]:
     """Check *invariants* as well as *model*. Without a model, the history may have any values."""
     from jepsen_lite.checkers.invariants import with_invariants  # noqa: PLC0415
     from jepsen_lite.history import read_history  # noqa: PLC0415
@@ -300,7 +311,6 @@ def _suggest_models(path: Path, model: str | None) -> str:
 def explained(path: Path, expected: str, model: str | None = None) -> Iterator[None]:
     """Turn an error about the history file *path*, read for *model*, into a `UsageError`."""
     from jepsen_lite.history import MalformedHistory  # noqa: PLC0415
-    from jepsen_lite.verdict import CannotCheck  # noqa: PLC0415
 
     name = ascii(str(path))
     try:
@@ -315,7 +325,10 @@ def explained(path: Path, expected: str, model: str | None = None) -> Iterator[N
         raise UsageError(f"cannot read {name}: {reason}") from None
 
 
-def _print_result(history: "History", result: "Check", *, as_json: bool) -> None:
+def _print_result(history: "History", result: Check, *, as_json: bool, is_partial: bool) -> None:
+    """Print *result*. The first and the last line state it if the pass *is_partial*."""
+    from jepsen_lite.outcome_text import gap_rows, headline_of, verdict_line  # noqa: PLC0415
+
     ends = Counter[str]([one.completion.type for one in history.operations if one.completion])
     total, ok, failed = len(history.operations), ends["ok"], ends["fail"]
     if as_json:
@@ -325,11 +338,15 @@ def _print_result(history: "History", result: "Check", *, as_json: bool) -> None
     counted = f"{ok + failed:,} of {total:,} operations completed: {ok:,} ok and {failed:,} failed."
     if not history.model.free_form:  # Scripts rely on one line, which starts with the verdict.
         print(*(line for line in _describe(result) if not line.startswith(" ")), "In all,", counted)
-    else:
-        print(*_describe(result), counted, sep="\n")
+        return
+    lines = [*_describe(result), counted, *gap_rows(result.gaps)]
+    if is_partial:
+        headline = headline_of(result.valid, result.gaps, passed=result.message, test="The check")
+        lines = [headline, *lines, verdict_line(result.valid, result.gaps)]
+    print(*lines, sep="\n")
 
 
-def _describe(result: "Check") -> Iterator[str]:
+def _describe(result: Check) -> Iterator[str]:
     """Yield the verdict's sentence and the worst findings. Their explanations are indented."""
     if not result.findings or result.findings[0].message != result.message:
         yield result.message
@@ -344,7 +361,7 @@ def _describe(result: "Check") -> Iterator[str]:
         yield f"--json lists all {len(result.findings)} findings."
 
 
-def _write_report(history: "History", result: "Check", path: Path, report: Path) -> None:
+def _write_report(history: "History", result: Check, path: Path, report: Path) -> None:
     from jepsen_lite.report import write_history_report  # noqa: PLC0415
 
     if report.exists() and report.samefile(path):

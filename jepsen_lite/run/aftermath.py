@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.readiness import Readiness
-from jepsen_lite.support.clock import seconds
+from jepsen_lite.verdicts.record import CatchUp
 from jepsen_lite.workload import Recorder
 from jepsen_lite.workload.activity import Activity
-from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
+from jepsen_lite.workload.on_target import TargetWorkload
 from jepsen_lite.workload.recovery import await_writes
 
 UNRECOVERED_SECONDS: Final = 2.0
@@ -31,6 +32,7 @@ class Aftermath:
     unready: str = ""
     missing: tuple[str, ...] = ()
     unread: dict[str, str] = field(default_factory=dict)
+    catch_up: CatchUp | None = None
     stuck: str = ""
     responders: tuple[str, ...] = ()
     gaps: list[Gap] = field(default_factory=list)
@@ -61,17 +63,20 @@ class Aftermath:
         else:
             self.settled_ns = self.cluster.now() - healed_ns
 
-    async def read(self, recorder: Recorder, *, may_lag: bool) -> None:
-        """Send the workload's final requests to every node, and confirm that it makes progress."""
+    async def read(self, recorder: Recorder, new_watch: Callable[[], LagWatch | None]) -> None:
+        """Send the workload's final requests to every node, and confirm that it makes progress.
+
+        If *new_watch* returns a watch, repeat them while writes are missing. A run that was stopped
+        early waits too, because the checker takes the last reads as final.
+        """
         cluster, load = self.cluster, self.load
         within = min(self.within, UNRECOVERED_SECONDS) if self.unready else self.within
-        read = self._read_until_equal if may_lag else load.read_finally
         before = await cluster.proxy.report()
-        standbys = await read(recorder, within)
+        standbys = await self._read(recorder, within, new_watch())
         if refusing := cluster.damaged.intersection(load.errors):
             await cluster.repair(refusing)  # They may have found the damage only now.
             await self.readiness.serving(within)
-            standbys = await read(recorder, within)
+            standbys = await self._read(recorder, within, new_watch())
         self.unread = load.errors
         if not self.unread:
             self.stuck = await load.confirm_progress(recorder, within)
@@ -83,22 +88,14 @@ class Aftermath:
                 f"The final state of {', '.join(standbys)} was not read: requests were refused."
             )
 
-    async def _read_until_equal(self, recorder: Recorder, within: float) -> tuple[str, ...]:
-        """Repeat the final reads while replicas may still be catching up. Return the standbys.
-
-        A run that was stopped early waits too, because the checker takes a difference as final.
-        """
-        load, begin_ns, pause = self.load, self.cluster.now(), RETRY_SECONDS
-        while True:
-            standbys = await load.read_finally(recorder, within)
-            if load.errors or not load.differ:
-                return standbys
-            left = within - seconds(self.cluster.now() - begin_ns)
-            if left <= 0:
-                self.untested.append(
-                    f"The replicas still differed after {within - left:.0f} s of final reads. If "
-                    "they converge later, raise the target's recovery_seconds or settle_seconds."
-                )
-                return standbys
-            await asyncio.sleep(min(pause, left))
-            pause = min(2 * pause, within / 10)  # Each read may add a whole set to the history.
+    async def _read(
+        self, recorder: Recorder, within: float, watch: LagWatch | None
+    ) -> tuple[str, ...]:
+        """Send the final requests, note what *watch* saw, and return the standbys."""
+        if watch is None:
+            return await self.load.read_finally(recorder, within)
+        standbys = await self.load.read_finally(recorder, within, watch.is_behind)
+        down = set(self.cluster.nodes).difference(self.cluster.running())
+        nodes = sorted({*down, *self.missing, *self.load.errors})
+        self.catch_up = watch.summary(nodes or (["some node"] if self.unready else []))
+        return standbys

@@ -15,7 +15,7 @@ from math import inf
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.checkers.registry import checker_named, model_named
+from jepsen_lite.checkers.registry import checker_named, resolve_model
 from jepsen_lite.clocks.library import adapted_library
 from jepsen_lite.clocks.node_clocks import Clocks
 from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted
@@ -46,6 +46,7 @@ from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, writ
 from jepsen_lite.probe import blame_machine, blind_spots
 from jepsen_lite.run.aftermath import Aftermath
 from jepsen_lite.run.bypasses import Bypasses
+from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
 from jepsen_lite.run.clock_trial import announce_problem, tried_clocks
 from jepsen_lite.run.disk_use import DiskUse, age_disks, crash_model_of, require_disks, unmodelled
@@ -62,9 +63,8 @@ from jepsen_lite.user_code.added_names import (
 )
 from jepsen_lite.user_code.hooks import call_hook, separate_loop
 from jepsen_lite.user_code.roles import node_roles
-from jepsen_lite.verdicts.convergence import EVENTUAL_MODELS
 from jepsen_lite.verdicts.evidence import under_faults_ns
-from jepsen_lite.verdicts.record import STOPPED, NoRecovery, TargetEnd
+from jepsen_lite.verdicts.record import HISTORY, STOPPED, NoRecovery, TargetEnd
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
@@ -463,12 +463,16 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     async def read_finally(self) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress."""
-        await self._after.read(self.recorder, may_lag=self.may_converge_late())
+        await self._after.read(self.recorder, self._new_lag_watch)
+
+    def _new_lag_watch(self) -> LagWatch | None:
+        if not self.may_converge_late():
+            return None
+        return LagWatch.of_file(self.folder / HISTORY, self.kind.model, self.model_options)
 
     def may_converge_late(self) -> bool:
         """Return whether the workload's model allows the replicas to differ for a while."""
-        is_eventual = model_named(self.kind.model).name in EVENTUAL_MODELS
-        return is_eventual and not self.model_options.get("linearizable")
+        return resolve_model(self.kind.model, self.model_options).may_lag
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the names of the other workloads that the client supports."""
@@ -511,6 +515,7 @@ class TargetRun(ChaosRun[CommandCluster]):
             writers=self._writers,
             with_clients=tuple(self.cluster.with_clients()),
             responders=self._after.responders,
+            catch_up=self._after.catch_up,
             stuck=self._after.stuck,
             gaps=tuple(self._after.gaps),
             figures=self.figures,

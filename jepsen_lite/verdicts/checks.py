@@ -15,7 +15,13 @@ import msgspec
 from jepsen_lite.checkers.availability import check_availability
 from jepsen_lite.checkers.invariants import Invariant, by_name
 from jepsen_lite.checkers.memory import out_of_memory
-from jepsen_lite.checkers.registry import bind, check_history, checker_named, model_named
+from jepsen_lite.checkers.registry import (
+    bind,
+    check_history,
+    checker_named,
+    model_named,
+    resolve_model,
+)
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
 from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory, read_history
@@ -25,7 +31,7 @@ from jepsen_lite.shipped import OWN_CHECKS
 from jepsen_lite.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.verdicts import evidence
 from jepsen_lite.verdicts.clocks import doubt_after_jumps
-from jepsen_lite.verdicts.convergence import doubt_if_unfinished
+from jepsen_lite.verdicts.convergence import allow_for_lag
 from jepsen_lite.verdicts.invariants import announce, check_invariants
 from jepsen_lite.verdicts.power import check_return, doubt_if_syncs_unseen, doubt_if_unmodelled
 from jepsen_lite.verdicts.record import (
@@ -95,8 +101,11 @@ def _check_target_run(
         first = check_history(history, model, **options)
     except (CannotCheck, MalformedHistory) as error:
         first = Check(model, Verdict.UNKNOWN, f"the history cannot be checked: {error}")
-    if ending.healed_ns is None:
-        first = doubt_if_unfinished(first, model, options)
+    else:
+        resolved = resolve_model(model, options)
+        first = allow_for_lag(
+            first, resolved, ending.catch_up, was_aborted=ending.healed_ns is None
+        )
     if first.valid is Verdict.FALSE or ending.no_recovery:  # So the faults did reach the data.
         ending = _without(GapCode.DATA_ELSEWHERE, ending)
     faults = read_faults(folder / FAULTS)

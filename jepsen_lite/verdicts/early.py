@@ -10,16 +10,15 @@ import select
 import signal
 import sys
 import time
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.checkers.registry import check_history, model_named
-from jepsen_lite.history import History, MalformedHistory, read_history
+from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
+from jepsen_lite.history import MalformedHistory, read_history
 from jepsen_lite.models import KV
 from jepsen_lite.plan import read_settings
-from jepsen_lite.verdict import CannotCheck, Verdict
-from jepsen_lite.verdicts.convergence import NEVER_LEGAL
+from jepsen_lite.verdict import CannotCheck
+from jepsen_lite.verdicts.convergence import is_certain_violation
 from jepsen_lite.verdicts.record import HISTORY
 
 VIOLATION: Final = 10
@@ -32,27 +31,16 @@ PAUSE_FACTOR: Final = 15
 CPU_SECONDS_MAX: Final = 10.0
 """The process is killed if one check takes longer, and the run then continues to its end."""
 
-_NEED_FINAL_READS: Final = frozenset(
-    {"set", "set-full", "g-set", "eventual-counter", "queue", "total-queue", "kafka"}
-)
-
-
-def is_certain(history: History, model: str, options: Mapping[str, object]) -> bool:
-    """Return whether *history* violates *model*, whatever events follow it."""
-    check = check_history(history, model, **options)
-    if model_named(model).name in _NEED_FINAL_READS and not options.get("linearizable"):
-        return any(one.kind in NEVER_LEGAL for one in check.findings)
-    return check.valid is Verdict.FALSE
-
 
 def has_certain_violation(folder: Path) -> bool:
     """Return whether the history that the run in *folder* has recorded so far proves a bug."""
     settings = read_settings(folder)
     model, options = settings.get("model", KV.name), settings.get("model_options", {})
     try:
-        return is_certain(read_history(folder / HISTORY, model_named(model)), model, options)
+        check = check_history(read_history(folder / HISTORY, model_named(model)), model, **options)
     except (CannotCheck, MalformedHistory):  # The final check reports these.
         return False
+    return is_certain_violation(check, resolve_model(model, options))
 
 
 def main(folder: Path) -> int:

@@ -27,6 +27,21 @@ class NoRecovery(msgspec.Struct, frozen=True):
     """One line on what is wrong. The last lines of a node's log may follow."""
 
 
+class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
+    """What a run saw while it repeated its final reads for the sake of late replicas."""
+
+    waited_seconds: float
+    """The time from the first round of final reads to the last."""
+    missing: tuple[int, ...]
+    """`Check.missing` after each round."""
+    progress_seconds: tuple[float, ...]
+    """The times of the rounds in which a replica had advanced."""
+    is_shrinking: bool
+    """Whether the missing part still seemed to be shrinking at the end."""
+    not_working: tuple[str, ...]
+    """The nodes that were down or unreadable at the end, and may have what is missing."""
+
+
 class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     """The part of `ending.json` that all runs have. It holds what only the harness knows.
 
@@ -75,6 +90,8 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """Which nodes did not recover after the healing, and why."""
     unread: dict[str, str] = {}
     """The nodes whose final reads did not all succeed, each with its last error."""
+    catch_up: CatchUp | None = None
+    """None if the model allows no lag, or if the replicas had a fixed time to converge."""
     stuck: str = ""
     """Why the system made no progress after the healing. See `Workload.confirm_progress`."""
     unwritten: str = ""

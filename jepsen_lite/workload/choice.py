@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from jepsen_lite.checkers.registry import bind, checker_named
-from jepsen_lite.checkers.transactions.levels import levels_named
+from jepsen_lite.checkers.registry import bind, checker_named, resolve_model
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan, RunPlan, is_setting
 from jepsen_lite.target import Target
@@ -67,10 +66,10 @@ def model_options_of(kind: type[Workload], plan: RunPlan, target: Target) -> dic
         if plan.consistency is not None and not plan.thorough:
             raise InvalidPlan(f"the workload {kind.name} has no isolation level to choose")
         return dict(kind.options)
-    if (level := plan.consistency or target.consistency) is None:
-        return dict(kind.options)
+    level = plan.consistency or target.consistency
+    options = dict(kind.options) if level is None else {**kind.options, "consistency": level}
     try:
-        levels_named(level)
-    except ValueError as error:
+        resolve_model(kind.model, options)
+    except CannotCheck as error:
         raise InvalidPlan(str(error)) from None
-    return {**kind.options, "consistency": level}
+    return options

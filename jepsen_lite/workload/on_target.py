@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
-from itertools import pairwise
 from typing import Final
 
 from jepsen_lite.clients import Outcome, Request
@@ -64,8 +63,9 @@ class TargetWorkload:
         self._serves_everywhere = not defines(target, "ready")
         self.serving = len(members) if self._serves_everywhere else 1
         """How many nodes must serve requests. With a `ready` hook, the others may be standbys."""
-        self.differ = False
-        """Whether the latest final reads returned different results at different nodes."""
+        self._results: set[int] = set()
+        """A hash of each result in the latest round of final reads."""
+        self._rounds = 0
 
     def client(self, node: str) -> TargetClient:
         """Return a new client of *node*."""
@@ -206,28 +206,42 @@ class TargetWorkload:
                 place(node, writer, 0)
         return placed
 
-    async def read_finally(self, recorder: Recorder, within: float) -> tuple[str, ...]:
+    async def read_finally(
+        self,
+        recorder: Recorder,
+        within: float,
+        is_behind: Callable[[float, frozenset[int]], Awaitable[bool]] | None = None,
+    ) -> tuple[str, ...]:
         """Send the final requests to every node, and record them.
 
         Give up on a node after *within* seconds without a success, and leave it in `errors`.
         Return the nodes that were skipped because they are standbys. While the workload expects
-        more, send the requests again, for up to *within* seconds.
+        more, or a replica *is_behind*, send the requests again, for up to *within* seconds.
         """
         standbys = await self._read_every_node(recorder, within)
         now = asyncio.get_running_loop().time
-        deadline, pause = now() + within, RETRY_SECONDS
-        while not self.errors and added(self.workload).expects_more() and now() < deadline:
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, within / 10)
+        begin, waited, pause = now(), 0.0, RETRY_SECONDS
+        while not self.errors:
+            lags = is_behind is not None and await is_behind(waited, frozenset(self._results))
+            if waited >= within or not (lags or added(self.workload).expects_more()):
+                break
+            left = begin + within - now()
+            await asyncio.sleep(min(pause, left))
+            waited = max(now() - begin, within if left <= pause else 0)  # A timer may be early.
+            pause = min(2 * pause, within / 10)  # Each read may add a whole set to the history.
             standbys = await self._read_every_node(recorder, within)
         return standbys
 
+    def _unused_process(self, recorder: Recorder) -> int:
+        """Return the first free process id. Each round connects again, so it is a new session."""
+        return recorder.unused + self._rounds * recorder.processes
+
     async def _read_every_node(self, recorder: Recorder, within: float) -> tuple[str, ...]:
         requests = tuple(self.workload.final())
-        self.errors, first = {}, recorder.unused
+        self.errors, self._results, first = {}, set(), self._unused_process(recorder)
+        self._rounds += 1
         readers = max(1, recorder.processes // len(self._members))
         refusing: set[str] = set()
-        results: dict[str, dict[int, object]] = {}
 
         async def read(number: int, node: str, waiting: deque[tuple[int, Request]]) -> None:
             client = self._patient_client(node)
@@ -236,6 +250,7 @@ class TargetWorkload:
                 while waiting and node not in self.errors:
                     at, request = waiting.popleft()
                     outcome = await self._insist(process, request, within)
+                    self._results.add(hash((node, at, repr(outcome.value))))
                     if outcome.type is not EventType.OK:
                         is_slow = outcome.type is EventType.INFO and not client.has_error
                         self.errors[node] = f"{outcome.error}{SLOW_ADVICE * is_slow}"
@@ -243,8 +258,6 @@ class TargetWorkload:
                             refusing.add(node)
                     elif again := self.workload.again(request, outcome):
                         waiting.appendleft((at, again if isinstance(again, Request) else request))
-                    else:
-                        results.setdefault(node, {})[at] = outcome.value
             finally:
                 await client.close()
 
@@ -253,7 +266,6 @@ class TargetWorkload:
                 waiting = deque(enumerate(requests))
                 for reader in range(min(readers, len(requests))):
                     tasks.create_task(read(first + place * readers + reader, node, waiting))
-        self.differ = any(one != other for one, other in pairwise(results.values()))
         if len(self._members) - len(refusing) < self.serving or len(self.errors) == len(
             self._members
         ):
@@ -268,7 +280,7 @@ class TargetWorkload:
         """
         now = asyncio.get_running_loop().time
         deadline, why = now() + within, ""
-        number = recorder.unused + recorder.processes  # the final reads have used the ids between
+        number = self._unused_process(recorder)
         while True:
             for node in tuple(self._members):
                 client = self._patient_client(node)

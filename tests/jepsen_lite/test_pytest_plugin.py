@@ -262,10 +262,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
 
             asyncio.run(main())
 
-        def test_forgetful(jepsen, monkeypatch):
-            # They never agree.
-            monkeypatch.setattr("jepsen_lite.run.target_run.EVENTUAL_MODELS", ())
-
+        def test_forgetful(jepsen):
             class Local(Toy):
                 pass
 

@@ -1,7 +1,7 @@
 """The verdict on a history of Kafka-style logs."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from jepsen_lite.checkers.evidence import conclude, counted, finding
@@ -33,12 +33,14 @@ class _Instances:
     first: Anomaly
     keys: dict[str, None] = field(default_factory=dict)
     culprits: list[Operation] = field(default_factory=list)
+    rules_out_lag: bool = False
 
     def as_finding(self) -> Finding:
         kind, proof, sentences = self.first
         others = f" and {counted(len(self.keys) - 1, 'other key')}" * (len(self.keys) > 1)
         message = f"{ANOMALIES[kind]}, on key {show(next(iter(self.keys)))}{others}."
-        return finding(kind, message, proof, *sentences, instances=self.culprits)
+        found = finding(kind, message, proof, *sentences, instances=self.culprits)
+        return replace(found, rules_out_lag=self.rules_out_lag)
 
 
 def check(history: History) -> Check:
@@ -50,18 +52,22 @@ def check(history: History) -> Check:
     logs = read_logs(history)
     has_final_polls = any(poll.is_final for log in logs.values() for poll in log.polls)
     found: dict[str, _Instances] = {}
-    acknowledged = polled = unpolled = unfinished = 0
+    acknowledged = polled = unpolled = unfinished = unreached = 0
     for key, log in logs.items():
         known = messages.first_at_each_offset(log.entries())
         anomalies = list(_anomalies(log, known))
+        passed_over = [anomaly for anomaly in anomalies if anomaly.kind == "lost"]
         if has_final_polls and (missing := messages.missing_at_the_end(log, known)):
             lost = messages.lost_at_the_end(log, missing)
             anomalies += [lost] if lost else []
             unfinished += 1
+            unreached += sum(offset >= missing.offset for offset in known)
         for anomaly in anomalies:
             instances = found.setdefault(anomaly.kind, _Instances(anomaly))
             instances.keys[key] = None
             instances.culprits.append(anomaly.proof[-1])
+        if passed_over:
+            found["lost"].rules_out_lag = True
         offsets = {entry.offset for poll in log.polls for entry in poll.entries}
         acknowledged += len(log.acknowledged)
         polled += len(offsets)
@@ -90,6 +96,7 @@ def check(history: History) -> Check:
             "polled_count": polled,
             "unpolled_count": unpolled,
         },
+        missing=unreached,
     )
 
 

@@ -57,7 +57,7 @@ def check_model(
 
 
 def _guarded(step: Step, read_only: Collection[str]) -> Step:
-    """Wrap a user's *step*, so that a mistake in it is reported as that."""
+    """Wrap a user's *step*, so that a mistake in it raises `CannotCheck` with an explanation."""
 
     def guarded(state: Any, call: Call) -> Hashable:
         try:

@@ -163,7 +163,8 @@ def _check(
     }
     name = "list-append" if isinstance(evidence, Lists) else "rw-register"
     gaps = tuple(limits) if verdict is Verdict.TRUE else ()
-    return _with_loss(Check(name, verdict, message, details, findings, gaps), loss)
+    result = _with_loss(Check(name, verdict, message, details, findings, gaps), loss)
+    return replace(result, missing=durability.missing)
 
 
 def _with_loss(isolation: Check, loss: Finding | None) -> Check:

@@ -8,6 +8,7 @@ Nothing replaces an append. Any other write can replace a write to a register, u
 come first: a transaction saw or wrote that value, and then overwrote it.
 """
 
+from collections import Counter
 from collections.abc import Hashable, Iterator
 from typing import Any, Final, NamedTuple
 
@@ -63,12 +64,14 @@ class Durability:
                     writers[key][value] = transaction
         self._lost: list[_Access] = []
         self._undecided = self._lagging = self._reordered = 0
+        self.missing = 0
+        """How many writes the final reads miss, added up over the nodes."""
         for key, written in writers.items():
             self._compare(key, written)
 
     def _compare(self, key: Hashable, written: dict[Hashable, Transaction]) -> None:
         reads = self._finals[key].values()
-        results = {read.value for read in reads}
+        results = Counter(read.value for read in reads)
         if self._of_lists:
             misses = [written.keys() - result for result in results]
         else:
@@ -77,6 +80,11 @@ class Durability:
         for value, writer in written.items():
             if (writer.completed_at or begin) >= begin:
                 continue
+            self.missing += sum(
+                nodes
+                for nodes, missed in zip(results.values(), misses, strict=True)
+                if value in missed
+            )
             if not all(value in missed for missed in misses):
                 self._lagging += any(value in missed for missed in misses)
                 self._reordered += not self._of_lists and all(
@@ -128,7 +136,7 @@ class Durability:
                 "the convergence of the replicas",
                 f"{_writes_were(self._lagging)} still missing at some nodes at the end, which "
                 "this level allows",
-                "raise the target's recovery_seconds",
+                "raise the target's settle_seconds",
             )
         if self._reordered:
             yield Gap(

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import ClassVar, Final
 
+from jepsen_lite.checkers.registry import checker_named
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.errors import Refused
 from jepsen_lite.history import EventType
@@ -188,7 +189,7 @@ class Queue(Workload):
 
     def expects_more(self) -> bool:
         """Return whether a value is missing that the queue may be holding for a dead consumer."""
-        redelivers = self.__has_two_steps or self.model == "total-queue"
+        redelivers = self.__has_two_steps or checker_named(self.model).redelivers
         left = self.__stored - self.__consumed
         return redelivers and not all(self.__acknowledgements[value] for value in left)
 

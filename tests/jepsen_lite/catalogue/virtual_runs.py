@@ -66,7 +66,8 @@ class InMemory(Target):
         return result
 
 
-async def _run(kind, target, seed, outages):
+async def apply_load(kind, target, seed, outages):
+    """Run the clients until the final reads are due. Return the workload, recorder and events."""
     members = {
         name: Node(name=name, index=index, dir=Path(), host="", listen={}, public={})
         for index, name in enumerate(("n1", "n2"))
@@ -89,6 +90,12 @@ async def _run(kind, target, seed, outages):
     if network is not SLOW:
         target.links = RELIABLE
     await asyncio.sleep(target.settle_seconds)
+    return load, recorder, events
+
+
+async def _run(kind, target, seed, outages):
+    network = target.links
+    load, recorder, events = await apply_load(kind, target, seed, outages)
     await load.read_finally(recorder, target.recovery_seconds)
     assert not load.errors, load.errors
     target.server.stuck = await load.confirm_progress(recorder, 30 if network is SLOW else 0.5)

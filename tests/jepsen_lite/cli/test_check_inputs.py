@@ -152,3 +152,25 @@ def test_the_headline_is_printed_once(check):
 
 def test_a_file_name_is_not_a_module(check):
     assert "without .py" in check(STALE, "no_such_model.py:step")[2]
+
+
+@pytest.mark.parametrize(
+    "flags, exit_code, verdict",
+    [((), 0, "true, passed in part"), (("--fail-on-gaps",), 2, "unknown")],
+)
+def test_a_history_that_shows_no_write_passes_only_in_part(check, flags, exit_code, verdict):
+    history = edn(("txn", "[[:append :x 1]]"), ("txn", "[[:r :x nil]]"))
+
+    code, out, _ = check(history, "list-append", "-c", "serializable", *flags)
+
+    assert code == exit_code
+    assert "did not cover lost writes" in out.splitlines()[0]
+    assert "[partly-checked]" in out
+    assert out.splitlines()[-1].startswith(f"verdict: {verdict}")
+
+
+def test_a_limit_of_the_method_is_listed_but_does_not_fail_a_check(check):
+    code, out, _ = check(edn(("read", "nil", "[5 5]")), "bank", "--fail-on-gaps")
+
+    assert code == 0
+    assert "not tested: lost or repeated transfers" in out

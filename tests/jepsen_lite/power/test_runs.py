@@ -32,6 +32,8 @@ class Journal(Toy):
 def run(tmp_path, monkeypatch):
     require_disks()
     monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
+    # A journal has no replica to wait for, but a restart may need all of recovery_seconds.
+    monkeypatch.setattr("jepsen_lite.run.target_run.TargetRun.may_converge_late", lambda _: False)
 
     def run(target, **arguments):
         return run_target(

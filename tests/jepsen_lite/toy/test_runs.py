@@ -72,9 +72,7 @@ def await_load(process, runs, file="history.jsonl"):
         time.sleep(0.05)
 
 
-def test_runs_with_one_seed_can_share_a_folder_from_any_thread(tmp_path, patient, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.run.target_run.EVENTUAL_MODELS", ())  # The nodes never agree.
-
+def test_runs_with_one_seed_can_share_a_folder_from_any_thread(tmp_path, patient):
     async def inside_an_event_loop(target):
         return run_target(target, time_limit=SECONDS, seed=7, runs=tmp_path)
 
@@ -153,6 +151,24 @@ def test_replicas_that_may_not_differ_for_so_long_are_accused(tmp_path, workload
 
     assert result.verdict is Verdict.FALSE, result
     assert ("raise the target's recovery_seconds" in str(result)) == (workload == "set")
+
+
+@pytest.mark.long
+def test_a_loss_is_inconclusive_if_a_node_that_may_have_the_writes_cannot_be_read(tmp_path):
+    class Unreadable(targets.Client):
+        def elements(self):
+            if any('"final"' in path.read_text() for path in tmp_path.glob("*/history.jsonl")):
+                raise ConnectionResetError
+            return super().elements()
+
+    class Split(targets.Toy):
+        def client(self, node):
+            return Unreadable(node) if node.name == "n2" else super().client(node)
+
+    result = run_target(Split(durable=False), time_limit=SECONDS, runs=tmp_path)
+
+    assert (result.verdict, result.findings) == (Verdict.UNKNOWN, ()), result
+    assert "n2 did not work at the end" in result.check("set").message
 
 
 @pytest.mark.parametrize(

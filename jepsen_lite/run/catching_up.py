@@ -1,0 +1,85 @@
+"""Watch the rounds of final reads to see whether late replicas are catching up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from jepsen_lite.checkers.registry import check_history, load_history, resolve_model
+from jepsen_lite.history import MalformedHistory
+from jepsen_lite.model_table import Checker
+from jepsen_lite.verdict import CannotCheck, Check, Verdict
+from jepsen_lite.verdicts.convergence import is_certain_violation
+from jepsen_lite.verdicts.record import CatchUp
+
+STALL_SHARE: Final = 1 / 3
+"""The replicas have stalled only if they made no progress in this last share of the wait."""
+
+STALL_FACTOR: Final = 1.5
+"""A stall must also be this much longer than any earlier pause, as progress may come in bursts."""
+
+
+class LagWatch:
+    """Decides whether to read again. *check* checks the history so far against *model*."""
+
+    def __init__(self, model: Checker, check: Callable[[], Awaitable[Check]]) -> None:
+        self._model, self._check = model, check
+        self._latest: tuple[frozenset[int], Check] | None = None
+        self._seen: set[int] = set()
+        self._missing: list[int] = []
+        self._progress: list[float] = []
+        self._waited = 0.0
+
+    @classmethod
+    def of_file(cls, path: Path, model: str, options: Mapping[str, object]) -> LagWatch:
+        """Return a watch on the history that a run is writing to *path*."""
+
+        def check() -> Check:
+            try:
+                return check_history(load_history(path, model), model, **options)
+            except (CannotCheck, MalformedHistory, MemoryError) as error:
+                return Check(model, Verdict.UNKNOWN, str(error))  # The final check reports it.
+
+        return cls(resolve_model(model, options), lambda: asyncio.to_thread(check))
+
+    async def is_behind(self, waited: float, results: frozenset[int]) -> bool:
+        """Note a round of final reads, and return whether another one could change the verdict.
+
+        It came *waited* seconds after the first. *results* has a hash of each result with its node.
+        """
+        if self._latest is None or self._latest[0] != results:
+            self._latest = results, await self._check()
+        check = self._latest[1]
+        if self._missing and self._has_advanced(results, check.missing):
+            self._progress.append(round(waited, 3))
+        self._seen |= results
+        self._missing.append(check.missing)
+        self._waited = round(waited, 3)
+        lacks_writes = bool(check.findings or check.missing)
+        return lacks_writes and not is_certain_violation(check, self._model)
+
+    def _has_advanced(self, results: frozenset[int], missing: int) -> bool:
+        """Return whether some node is in a new state, and not because it has lost more.
+
+        A node that alternates between old states has not advanced. One that lost its copy and is
+        fetching it again has, although less was missing before. Balances do not show how many
+        writes they lack, so without a count of what is *missing*, every new state is progress.
+        """
+        is_less = missing < max(self._missing) and missing not in self._missing
+        return not results <= self._seen and (is_less or not missing)
+
+    def summary(self, not_working: Iterable[str] = ()) -> CatchUp:
+        """Return what the rounds so far have shown."""
+        times = (0.0, *self._progress, self._waited)
+        *pauses, quiet = (later - earlier for earlier, later in pairwise(times))
+        stall = max(STALL_SHARE * self._waited, STALL_FACTOR * max(pauses, default=0))
+        return CatchUp(
+            waited_seconds=self._waited,
+            missing=tuple(self._missing),
+            progress_seconds=tuple(self._progress),
+            is_shrinking=bool(self._progress) and quiet <= stall,
+            not_working=tuple(not_working),
+        )
