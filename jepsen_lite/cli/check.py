@@ -134,7 +134,7 @@ def check(
                 f"{str(path)!a} is a folder, but --model, --budget, --mutants, --seed, "
                 "--consistency, --availability, --option and --report apply only to a history file"
             )
-        return _check_run(path, invariants, as_json=as_json)
+        return _check_run(path, invariants, as_json=as_json, fail_on_gaps=fail_on_gaps)
     from jepsen_lite.checkers.memory import out_of_memory  # noqa: PLC0415
 
     with _no_garbage_collection(), suppress(MemoryError):
@@ -375,13 +375,16 @@ def _write_report(history: "History", result: Check, path: Path, report: Path) -
         print("warning: cannot write the report: out of memory", file=sys.stderr)
 
 
-def _check_run(folder: Path, invariants: Sequence["Invariant"], *, as_json: bool) -> int:
+def _check_run(
+    folder: Path, invariants: Sequence["Invariant"], *, as_json: bool, fail_on_gaps: bool
+) -> int:
     """Check the run in *folder* again, write its report, print the results and return the code."""
+    from jepsen_lite.outcome_text import verdict_line  # noqa: PLC0415
     from jepsen_lite.plan import read_settings  # noqa: PLC0415
     from jepsen_lite.report.summary import report_run, summarize_briefly  # noqa: PLC0415
 
     with redirect_stdout(sys.stderr):
-        results = check_folder(folder, invariants)
+        results = check_folder(folder, invariants, fail_on_gaps=fail_on_gaps)
     lines = [printable(str(line)) for line in (results.headline, *results.checks)]
     try:
         if "model" in read_settings(folder):  # a workload from the catalogue
@@ -393,12 +396,17 @@ def _check_run(folder: Path, invariants: Sequence["Invariant"], *, as_json: bool
         print(f"warning: cannot write the report: {printable(str(error))}", file=sys.stderr)
     except MemoryError:
         print("warning: cannot write the report: out of memory", file=sys.stderr)
-    lines.append(f"verdict: {results.valid.value}")
+    if results.valid is not Verdict.FALSE and with_effect(results.gaps, GapEffect.NARROWS):
+        lines.append(verdict_line(results.valid, results.gaps))
+    else:  # Scripts compare this whole line.
+        lines.append(f"verdict: {results.valid.value}")
     print(json.dumps(results.to_json()) if as_json else "\n".join(lines))
     return results.valid.exit_code
 
 
-def check_folder(folder: Path, invariants: Sequence["Invariant"] = ()) -> "Results":
+def check_folder(
+    folder: Path, invariants: Sequence["Invariant"] = (), *, fail_on_gaps: bool = False
+) -> "Results":
     """Run all checks on the run recorded in *folder*. Raise `UsageError` if it is unusable."""
     from jepsen_lite.history import MalformedHistory  # noqa: PLC0415
     from jepsen_lite.verdicts import check_run  # noqa: PLC0415
@@ -407,7 +415,7 @@ def check_folder(folder: Path, invariants: Sequence["Invariant"] = ()) -> "Resul
         raise UsageError(problem)
     sys.path.append(str(Path.cwd()))  # The run may name a model in the current folder.
     try:
-        return check_run(folder, invariants=invariants)
+        return check_run(folder, invariants=invariants, fail_on_gaps=fail_on_gaps)
     except (OSError, ValueError, MalformedHistory) as error:
         reason = str(error)
         if isinstance(error, OSError):

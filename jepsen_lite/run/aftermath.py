@@ -36,7 +36,6 @@ class Aftermath:
     stuck: str = ""
     responders: tuple[str, ...] = ()
     gaps: list[Gap] = field(default_factory=list)
-    untested: list[str] = field(default_factory=list)
 
     async def await_writers(self, activity: Activity, writers: int, requests: int) -> str:
         """Wait until as many nodes accept writes as before the faults. Return what is missing."""
@@ -84,9 +83,6 @@ class Aftermath:
         if standbys:
             subject = f"the final state of {', '.join(standbys)}"
             self.gaps.append(Gap(GapCode.NOT_APPLICABLE, subject, "requests were refused"))
-            self.untested.append(
-                f"The final state of {', '.join(standbys)} was not read: requests were refused."
-            )
 
     async def _read(
         self, recorder: Recorder, within: float, watch: LagWatch | None

@@ -113,7 +113,7 @@ class LosesTheFirstTransfer(Ledger):
 )
 def test_a_run_checks_a_seeded_ledger_against_its_own_balances(tmp_path, kind, accounts, verdict):
     ledger = kind(accounts)
-    target = type("Seeded", (Toy,), {"client": lambda _self, _node: ledger})
+    target = type("Seeded", (Toy,), {"client": lambda _self, _node: ledger, "recovery_seconds": 2})
     result = run_target(
         target, workload="bank", nodes=1, faults="none", time_limit=1, runs=tmp_path
     )

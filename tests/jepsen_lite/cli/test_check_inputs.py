@@ -8,7 +8,9 @@ import sys
 import pytest
 
 from jepsen_lite.cli import main
+from jepsen_lite.gaps import Gap, GapCode
 from tests.jepsen_lite.cli.test_check_run import told
+from tests.jepsen_lite.verdicts import test_evidence
 
 
 def edn(*operations):
@@ -174,3 +176,13 @@ def test_a_limit_of_the_method_is_listed_but_does_not_fail_a_check(check):
 
     assert code == 0
     assert "not tested: lost or repeated transfers" in out
+
+
+def test_a_run_folder_with_a_gap_fails_only_on_request(tmp_path, capsys):
+    test_evidence.check(tmp_path, gaps=(Gap(GapCode.MACHINE_CANNOT, "power-loss"),))
+
+    code, out, _ = told(capsys, str(tmp_path))
+
+    assert code == 0
+    assert out.splitlines()[-1].startswith("verdict: true, passed in part")
+    assert told(capsys, "--fail-on-gaps", str(tmp_path))[0] == 2

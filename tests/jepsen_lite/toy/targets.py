@@ -55,7 +55,7 @@ class Toy(Target):
     def __init__(self, durable=True):
         self.durable = durable
         if not durable:
-            self.recovery_seconds = 2.0  # A run waits this long for the missing elements.
+            self.recovery_seconds = 3.0  # A run waits this long for the missing elements.
 
     def commands(self, me, nodes):
         shared = [str(nodes[0].dir / "set")] if self.durable else []

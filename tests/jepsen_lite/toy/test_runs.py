@@ -279,6 +279,7 @@ def test_the_example_in_the_docs_loses_writes(tmp_path):
     page = (Path(__file__).parents[3] / "docs" / "jepsen-lite" / "targets.md").read_text()
     example = page[page.index("    import redis") : page.index("Save it as")]
     quick = "    fault_seconds, settle_seconds, operation_seconds = 0.5, 0, 30\n"
+    quick += "    recovery_seconds = 3\n"
     (tmp_path / "one_redis.py").write_text(textwrap.dedent(example) + quick)
 
     target = f"{tmp_path / 'one_redis.py'}:OneRedis"
