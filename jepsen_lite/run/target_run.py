@@ -297,7 +297,7 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     def _note_blind_spots(self) -> None:
         """Record what this machine hides of the nodes that are running now."""
-        network = self.cluster.proxy
+        network: object = self.cluster.proxy  # A subclass may have its own kind.
         is_proxy = isinstance(network, NodeNetwork) and not isinstance(network, PacketNetwork)
         uses_links = any(kind.track is Track.NETWORK for kind in self.faults) or any(
             fault.links for fault in self.journal.closed
