@@ -31,7 +31,7 @@ for name, value in {
     "nemeses.policy.ATTEMPTS": 10,
     "Target.start_seconds": 120,
     "Target.recovery_seconds": 120,
-    "run.target_run.EVENTUAL_MODELS": (),  # These replicas never catch up, so do not wait for them.
+    "run.target_run.TargetRun.may_converge_late": lambda _: False,  # These replicas never do.
 }.items():
     patch(f"jepsen_lite.{name}", value).start()  # This fails if the name has moved.
 """

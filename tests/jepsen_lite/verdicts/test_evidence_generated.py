@@ -68,7 +68,7 @@ def operations_of(batches):
 
 
 def has_enough_load(batches, faults, ending):
-    """The rows `load` of the table in docs/jepsen-lite/reports.md."""
+    """The rules for `low-load` in docs/jepsen-lite/gaps.md."""
 
     def number(*, f=None, outcomes=None, done_from=0, sent_after=-1):
         return sum(
