@@ -47,7 +47,7 @@ def patched(source, diff):
 
 def shape(line):
     """Return *line* without its numbers, singular forms, paths and padding."""
-    line = re.sub(r"/\S+", "/", line).replace("write was", "writes were")
+    line = re.sub(r"/\S+", "/", line.removesuffix(" ...")).replace("write was", "writes were")
     return re.sub(r"\d+", "0", re.sub(r" \(\d+:\d+:\d+\)", "", line)).strip("= ")
 
 
