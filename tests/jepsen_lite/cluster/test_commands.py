@@ -115,7 +115,7 @@ def test_a_node_that_exits_at_once_is_reported_with_its_output(run, end, code):
         ready=lambda _: False,
     )
 
-    with pytest.raises(ClusterNotReady, match=rf"n1 exited with code {code}; .*\nno port"):
+    with pytest.raises(ClusterNotReady, match=rf"n1 exited with code {code}\n.*\nno port"):
         run(target, 1, become_ready)
 
 
