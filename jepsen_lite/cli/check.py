@@ -379,13 +379,16 @@ def _check_run(
     folder: Path, invariants: Sequence["Invariant"], *, as_json: bool, fail_on_gaps: bool
 ) -> int:
     """Check the run in *folder* again, write its report, print the results and return the code."""
-    from jepsen_lite.outcome_text import verdict_line  # noqa: PLC0415
+    from jepsen_lite.outcome_text import gap_rows, verdict_line  # noqa: PLC0415
     from jepsen_lite.plan import read_settings  # noqa: PLC0415
     from jepsen_lite.report.summary import report_run, summarize_briefly  # noqa: PLC0415
 
     with redirect_stdout(sys.stderr):
         results = check_folder(folder, invariants, fail_on_gaps=fail_on_gaps)
-    lines = [printable(str(line)) for line in (results.headline, *results.checks)]
+    lines = [
+        printable(str(line))
+        for line in (results.headline, *results.checks, *gap_rows(results.gaps))
+    ]
     try:
         if "model" in read_settings(folder):  # a workload from the catalogue
             summary = report_run(folder).splitlines()

@@ -127,7 +127,7 @@ def test_a_kind_of_damage_that_is_never_noticed_is_listed_as_not_tested(tmp_path
     results = run_of(tmp_path, "counter", operations)
 
     assert results.valid is Verdict.TRUE
-    assert "planted lost writes or repeated writes" in results.untested[-1]
+    assert "lost writes and repeated writes: the check noticed none" in results.untested[-1]
 
 
 def accept(state, call):
