@@ -70,6 +70,8 @@ def worth_reading(verdict: Verdict, gaps: Sequence[Gap]) -> list[Gap]:
     voiding = with_effect(gaps, GapEffect.VOIDS)
     if verdict is Verdict.FALSE:
         return [gap for gap in gaps if gap not in voiding]
+    voided = {gap.subject for gap in voiding if gap.code is GapCode.MACHINE_PREVENTS}
+    gaps = [gap for gap in gaps if gap in voiding or gap.subject not in voided]  # the same cause
     has_cause = voiding and voiding[0].code is not GapCode.STOPPED
     return [gap for gap in gaps if not (has_cause and gap.code is GapCode.STOPPED)]
 

@@ -177,7 +177,7 @@ def _note_gaps(test: pytest.Item, headline: str, gaps: Sequence[Gap]) -> None:
 
 
 def _fails_on_gaps(test: pytest.Item) -> bool:
-    return bool(test.config.getoption("jepsen_fail_on_gaps"))
+    return bool(test.config.getoption("jepsen_fail_on_gaps", default=False))
 
 
 def _runs_of(test: pytest.Item) -> Path:

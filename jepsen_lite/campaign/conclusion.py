@@ -6,14 +6,17 @@ import json
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 from jepsen_lite.campaign.results import FinishedRun, Outcome
 from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.outcome_text import gap_rows, headline_of, verdict_line
 from jepsen_lite.report.wording import count
 from jepsen_lite.support.values import printable
+from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.verdict import Verdict
 
 FILE: Final = "summary.json"
@@ -118,8 +121,14 @@ def _closes(run: FinishedRun, gap: Gap) -> bool:
         return run.outcome is Outcome.FAILED
     if run.outcome is not Outcome.PASSED or run.gaps is None:
         return False
-    if any(other.subject == gap.subject for other in run.gaps):
+    if any(_meanings(other.subject) & _meanings(gap.subject) for other in run.gaps):
         return False
     if gap.code in {GapCode.OUT_OF_REACH, GapCode.NOT_APPLICABLE}:
         return gap.subject in run.effective
     return gap.code in _ALWAYS_REPORTED
+
+
+@cache
+def _meanings(subject: str) -> frozenset[str]:
+    """Return *subject* with the faults that it stands for, since a run may name a whole group."""
+    return frozenset({subject, *(row.name for row in (*BUILT_IN, *MIXED) if subject in row.groups)})

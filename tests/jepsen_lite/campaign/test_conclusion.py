@@ -62,3 +62,8 @@ def test_old_runs_keep_their_verdicts_but_cannot_show_that_there_is_no_gap(summa
     assert summarize([unknown, run()]).valid is Verdict.UNKNOWN
     assert summarize([OLD], fail_on_gaps=True).valid is Verdict.UNKNOWN
     assert summarize([OLD, run()], fail_on_gaps=True).valid is Verdict.TRUE
+
+
+def test_runs_that_miss_a_fault_under_different_names_do_not_cover_it(summarize):
+    gaps = {Gap(GapCode.NOT_REACHED, subject) for subject in ("kill", "kill-one")}
+    assert gaps <= set(summarize([run(gap) for gap in gaps]).gaps)

@@ -148,7 +148,7 @@ def test_a_recording_of_version_1_is_read():
 
 @pytest.mark.parametrize(
     "change",
-    [{"version": 2}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
+    [{"version": 3}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
 )
 def test_a_damaged_recording_is_refused(tmp_path, change):
     saved = msgspec.msgpack.decode((VERSION_1 / "recording").read_bytes())
