@@ -121,7 +121,9 @@ def _closes(run: FinishedRun, gap: Gap) -> bool:
         return run.outcome is Outcome.FAILED
     if run.outcome is not Outcome.PASSED or run.gaps is None:
         return False
-    if any(_meanings(other.subject) & _meanings(gap.subject) for other in run.gaps):
+    # All runs select the same faults, but a selected one can have the name of a larger group.
+    others = (other for other in run.gaps if other.code is not GapCode.NOT_SELECTED)
+    if any(_meanings(other.subject) & _meanings(gap.subject) for other in others):
         return False
     if gap.code in {GapCode.OUT_OF_REACH, GapCode.NOT_APPLICABLE}:
         return gap.subject in run.effective

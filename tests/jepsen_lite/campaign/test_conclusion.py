@@ -42,6 +42,7 @@ def test_a_gap_of_every_run_narrows_the_campaign(summarize, code):
         (GapCode.NOT_REACHED, run(Gap(GapCode.NOT_REACHED, "pause")), True),
         (GapCode.NOT_REACHED, run(Gap(GapCode.NOT_APPLICABLE, "kill")), False),
         (GapCode.NOT_REACHED, run(unknown={"load": "too low"}), False),
+        (GapCode.NOT_REACHED, run(Gap(GapCode.NOT_SELECTED, "kill-one")), True),
         (GapCode.NOT_REACHED, OLD, False),
         (GapCode.OUT_OF_REACH, run(effective=("kill",)), True),
         (GapCode.OUT_OF_REACH, run(), False),
