@@ -380,8 +380,7 @@ def _check_run(
 ) -> int:
     """Check the run in *folder* again, write its report, print the results and return the code."""
     from jepsen_lite.outcome_text import gap_rows, verdict_line  # noqa: PLC0415
-    from jepsen_lite.plan import read_settings  # noqa: PLC0415
-    from jepsen_lite.report.summary import report_run, summarize_briefly  # noqa: PLC0415
+    from jepsen_lite.report.summary import report_run  # noqa: PLC0415
 
     with redirect_stdout(sys.stderr):
         results = check_folder(folder, invariants, fail_on_gaps=fail_on_gaps)
@@ -390,11 +389,7 @@ def _check_run(
         for line in (results.headline, *results.checks, *gap_rows(results.gaps))
     ]
     try:
-        if "model" in read_settings(folder):  # a workload from the catalogue
-            summary = report_run(folder).splitlines()
-            lines = [line for line in summary if not line.startswith("verdict: ")]
-        else:
-            lines += summarize_briefly(folder)
+        *lines, _verdict = report_run(folder).splitlines()
     except (OSError, ValueError) as error:  # The verdict does not depend on the report.
         print(f"warning: cannot write the report: {printable(str(error))}", file=sys.stderr)
     except MemoryError:

@@ -62,14 +62,6 @@ def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> str:
     return "\n".join((*map(printable, lines), closing(data.results.verdict, data.results.gaps)))
 
 
-def summarize_briefly(folder: Path) -> list[str]:
-    """Write the report of the run in *folder*. Return the lines on power losses, and the link."""
-    data = read_run(folder)
-    page = write_page(data, folder / FILE)
-    lines = (*_power_losses(data, folder), *_disks(data), f"report: {page.absolute().as_uri()}")
-    return list(map(printable, lines))
-
-
 def _summary(data: ReportData, folder: Path, warnings: Sequence[str]) -> Iterator[str]:
     results = data.results
     yield results.headline

@@ -32,9 +32,10 @@ def test_a_run_is_judged_again_by_each_of_its_checks(
     code, out, err = told(capsys, str(tmp_path / "run"))
 
     assert (code, err) == (0, "")
-    headline, *checks, link, last = out.splitlines()
-    assert (headline, checks, last) == (first.headline, [*map(str, first.checks)], "verdict: true")
-    assert link == f"report: {(tmp_path / 'run' / 'report.html').as_uri()}"
+    headline, *lines, last = out.splitlines()
+    assert (headline, last) == (first.headline, "verdict: true")
+    assert [line[2:] for line in lines if line.startswith("  ")] == [*map(str, first.checks)]
+    assert f"report: {(tmp_path / 'run' / 'report.html').as_uri()}" in lines
     assert first.headline in (tmp_path / "run" / "report.html").read_text()
     written = json.loads((tmp_path / "run" / "results.json").read_text())
     assert written == first.to_json()

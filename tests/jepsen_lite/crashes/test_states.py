@@ -140,6 +140,12 @@ def test_every_call_of_the_kernel_that_changes_a_disk_is_recorded():
     assert set(called) - reads - upkeep - {"crash", "release", "snapshot"} == METHODS
 
 
+def test_a_recording_of_version_2_is_read_with_its_gaps():
+    saved = SavedRecording.read(VERSION_1.with_name("recording-2"))
+    assert [gap.code for gap in saved.gaps] == ["partly-checked"]
+    assert (b"saved\n", b"new\n") in contents(Exploration(saved.under(CrashModel.EXT4), 100))
+
+
 def test_a_recording_of_version_1_is_read():
     recording = SavedRecording.read(VERSION_1).under(CrashModel.EXT4)
     assert {event.name for event in recording.events} >= METHODS

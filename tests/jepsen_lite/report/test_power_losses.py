@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from jepsen_lite.disks.values import Call, FileLoss, FlippedBit, Losses, NameLoss, Trouble
 from jepsen_lite.nemeses.faults import BitFlip, ClockJump, DiskTrouble
-from jepsen_lite.report.summary import report_run, summarize_briefly
+from jepsen_lite.report.summary import report_run
 from jepsen_lite.verdict import Check, Finding, Verdict
 from tests.jepsen_lite.report.foreign import Run, failed
 from tests.jepsen_lite.report.forgetful import MODELS, POWER_LOSSES, checked, forgetful
@@ -81,7 +81,6 @@ def test_the_terminal_lists_the_bytes_and_names_of_each_node_and_its_image(tmp_p
     section = one(parse(tmp_path / "report.html"), "section")
     assert [link.get("href") for link in section.iter("a")] == ["nodes/n2/images/fault-1/"]
     assert ["1", "add 17", "n1", "30 ms before"] in rows(section)
-    assert f"    disk image: {image}" in summarize_briefly(tmp_path)
 
 
 def test_a_power_loss_of_an_uninvolved_node_is_passed_over(tmp_path):
