@@ -1,26 +1,29 @@
 """The search `twice` fails a run that its seed does not determine."""
 
 import asyncio
+from contextlib import suppress
 from functools import partial
 
 import pytest
 
 from jepsen_lite.targets.huffleraft.schedule import Schedule
+from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
 from tests.tools.search.adapters import twice
 
 
-def restart(order, _plan, _folder):
-    """Return a schedule that restarts a node at a time that depends on the *order* of strings."""
+def dial(order, _plan, _folder):
+    """Return a schedule that dials unused simulated ports in *order*, which no log shows."""
 
-    async def play(context):
-        await asyncio.sleep(float(next(iter(order(f"0.{number}" for number in range(100))))))
-        await context.cluster.kill(["n1"])
-        await context.cluster.restart(["n1"])
+    async def play(_context):
+        for port in order("123456789"):
+            with suppress(ConnectionRefusedError):
+                await SimulatedSocket().connect(int(port))
+        await asyncio.sleep(1)
 
     return Schedule(1, play)
 
 
-ordered, unordered = partial(restart, sorted), partial(restart, set)
+ordered, unordered = partial(dial, sorted), partial(dial, set)
 
 
 @pytest.mark.deep

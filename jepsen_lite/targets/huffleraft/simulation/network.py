@@ -34,6 +34,8 @@ class SimulatedNetwork:
     def __init__(self, loop: SimulatedLoop, seed: int) -> None:
         self.loop = loop
         self.addresses: dict[str, str] = {}
+        self.checksum = 0
+        """A hash of the time, the port and the order of every dial and send so far."""
         self._seed = seed
         # Deliveries run in this context. It belongs to no node, so killing a node cannot stop them.
         self._context = copy_context()
@@ -144,6 +146,7 @@ class SimulatedNetwork:
 
         *port* may be a port on which a node really listens, or a port that a node advertises.
         """
+        self.checksum = hash((self.checksum, self.loop.now, port))
         when = self.loop.now + self.direct_link.latencies.uniform(*_LATENCY)
         self.loop.call_at(when, self._connect, socket, port, context=self._context)
 
@@ -152,6 +155,7 @@ class SimulatedNetwork:
 
         If the link is cut, the piece is held back.
         """
+        self.checksum = hash((self.checksum, self.loop.now, socket.port))
         link_state, size = (
             socket.link_state,
             len(piece) if isinstance(piece, bytes) else piece is not END,

@@ -47,11 +47,11 @@ def simulate(plan: Plan, folder: Path, clock: Clock, schedule: Schedule | None =
     async def run() -> None:
         progress = Progress()
         signal.signal(signal.SIGINT, lambda *_: progress.stop.set())
-        printing = asyncio.create_task(_print_progress(progress, clock))
+        reporting = asyncio.create_task(_report_each_second(progress, clock, folder))
         try:
             await perform(plan, folder, progress, schedule, begin=begin)
         finally:
-            printing.cancel()
+            reporting.cancel()
 
     runner.run(run())
     Figures(
@@ -94,8 +94,16 @@ async def simulated_cluster(config: ClusterConfig, folder: Path) -> AsyncIterato
         yield cluster
 
 
-async def _print_progress(progress: Progress, clock: Clock) -> None:
+async def _report_each_second(progress: Progress, clock: Clock, folder: Path) -> None:
+    """Print the progress, and record the network's checksum for `first_difference`.
+
+    Two runs can diverge long before their histories or logs show it.
+    """
+    network = SimulatedSocket.network
+    assert isinstance(network, SimulatedNetwork), "`simulated_runner` installs it"
     while True:
         sys.stdout.write(f"{clock.seconds:.0f} simulated s | {progress.line()}\n")
         sys.stdout.flush()
         await asyncio.sleep(1)
+        with (folder / "traffic.jsonl").open("a", encoding="utf-8") as traffic:
+            traffic.write(f'{{"time":{time.monotonic_ns()},"checksum":{network.checksum}}}\n')
