@@ -93,7 +93,7 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
 
 def latest_output(data: ReportData, checks: Iterable[CheckResult]) -> Excerpt:
     """Return the output since their last start of the nodes that *checks* blame, or of all."""
-    blamed = {node for check in checks for node in check.nodes}
+    blamed = {node for check in checks for node in check.blamed}
     nodes = ([node for node in data.logs if node in blamed] or list(data.logs))[:NODES_MAX]
     lines, since_ns, until_ns = {}, data.end_ns, data.end_ns
     for node in nodes:

@@ -26,7 +26,7 @@ class CheckResult(msgspec.Struct, frozen=True):
     """Measurements by name, which are shown as a table."""
     violation: dict[str, Any] | None = None
     """A linearizability violation. Older versions stored this instead of findings."""
-    nodes: tuple[str, ...] = ()
+    blamed: tuple[str, ...] = ()
     """The nodes that are to blame, if the check knows them."""
     fault: object = None
     """The ID of the fault from which the system did not recover, if the check failed for that."""

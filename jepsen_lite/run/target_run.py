@@ -41,7 +41,7 @@ from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
 from jepsen_lite.nemeses.table import ALL, EVERYTHING
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.networks import NetworkUnavailable, NodeNetwork, PacketNetwork
+from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
 from jepsen_lite.probe import blame_machine, blind_spots
 from jepsen_lite.run.aftermath import Aftermath
@@ -297,8 +297,8 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     def _note_blind_spots(self) -> None:
         """Record what this machine hides of the nodes that are running now."""
-        network: object = self.cluster.proxy  # A subclass may have its own kind.
-        is_proxy = isinstance(network, NodeNetwork) and not isinstance(network, PacketNetwork)
+        network = self.cluster.proxy  # A subclass may have its own kind.
+        is_proxy = type(network) is NodeNetwork
         uses_links = any(kind.track is Track.NETWORK for kind in self.faults) or any(
             fault.links for fault in self.journal.closed
         )
@@ -468,6 +468,7 @@ class TargetRun(ChaosRun[CommandCluster]):
     def _new_lag_watch(self) -> LagWatch | None:
         if not self.may_converge_late():
             return None
+        self.progress.phase = f"final reads, for up to {self.target.recovery_seconds:g} s"
         return LagWatch.of_file(self.folder / HISTORY, self.kind.model, self.model_options)
 
     def may_converge_late(self) -> bool:

@@ -112,7 +112,7 @@ def _check_target_run(
     recovery = check_return(ending) or evidence.check_recovery(ending, faults)
     if ending.unready or ending.no_recovery or ending.unwritten:
         recovery = doubt_after_jumps(recovery, faults)
-    recovery = replace(recovery, details={**recovery.details, "nodes": list(ending.missing)})
+    recovery = replace(recovery, details={**recovery.details, "blamed": list(ending.missing)})
     score = None
     if first.valid is Verdict.TRUE:
         score = measure_sensitivity(history, model, options, since_ns=ending.faults_begin_ns)

@@ -186,7 +186,7 @@ def check_final(operations: Sequence[Operation], ending: TargetEnd) -> Check:
         nodes = [f"{node} ({why})" for node, why in ending.unread.items()]
         reason = f"the final reads failed at {listed(nodes)}"
         gaps = (Gap(GapCode.FINAL_STATE_UNREAD, node, reason) for node in ending.unread)
-        return check_with_gaps("final", gaps, details={"nodes": list(ending.unread)})
+        return check_with_gaps("final", gaps, details={"blamed": list(ending.unread)})
     if ending.stuck:
         return check_with_gaps("final", [Gap(GapCode.NO_RECOVERY, "progress", ending.stuck)])
     reads = [one for one in operations if one.invoke.extra.get(FINAL) and _succeeded(one)]

@@ -44,6 +44,9 @@ OPT_IN = {
 A program may handle every member that it knows, and fail on any other.
 """
 
+_OPEN = {"jepsen_lite.GapCode"}
+"""The enums whose documentation has always said that they will grow."""
+
 Description: TypeAlias = dict[str, str]
 """Maps each part of a public object to its signature or value. The object itself is the part ""."""
 
@@ -170,7 +173,7 @@ def incompatibilities(old: dict[str, Description], new: dict[str, Description]) 
                 yield f"{where} is gone"
             elif now != was and not _accepts_old_calls(was, now):
                 yield f"{where} was `{was}`, and is `{now}`"
-        if parts[""] in {"type", "enum"}:
+        if parts[""] in {"type", "enum"} and name not in _OPEN:
             for part in new[name]:
                 if part not in parts and f"{name} {part}" not in OPT_IN:
                     yield f"{name} {part} is new; make programs ask for it, and list it in OPT_IN"

@@ -52,7 +52,7 @@ class Folder:
     def excerpts(self, *findings, name="alive"):
         valid = False if findings else "unknown"
         check = {"valid": valid, "message": "", "findings": [one.to_json() for one in findings]}
-        stored = {"valid": valid, "checks": {name: check | {"nodes": ["n2"]}}}
+        stored = {"valid": valid, "checks": {name: check | {"blamed": ["n2"]}}}
         (self.path / "results.json").write_text(json.dumps(stored))
         blocks = parse(write_report(self.path)).findall(".//pre[@class='log']")
         return [[" ".join(text(row).split()) for row in block] for block in blocks]

@@ -62,6 +62,21 @@ def test_a_partial_pass_shows_in_the_summary_the_page_and_the_json(tmp_path):
     assert len(stored["untested"]) == 2
 
 
+def any_step(state, _call):
+    return state
+
+
+def test_a_users_own_model_gets_a_plain_pass_and_a_note_on_its_sensitivity(tmp_path):
+    check(tmp_path)
+    write_settings(tmp_path, {"model": f"{__name__}:any_step"})
+    check_run(tmp_path, fail_on_gaps=True)
+
+    *_, row, last = report_run(tmp_path).splitlines()
+
+    assert row.startswith("not tested: sensitivity: ")
+    assert last == "verdict: true, passed: no violation was found"
+
+
 def test_failing_on_gaps_is_a_choice_of_the_run_or_of_a_later_check(tmp_path):
     check(tmp_path, gaps=(NO_DISKS,))
 
