@@ -12,7 +12,7 @@ from jepsen_lite.cluster import ClusterNotReady
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
-from jepsen_lite.nemeses.kinds import Kind, View, may_overlap
+from jepsen_lite.nemeses.kinds import Kind, View, fits, may_overlap
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.tracks import Track
@@ -20,8 +20,15 @@ from jepsen_lite.plan import REPLAY
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.membership import SnapshotInstalls
 from jepsen_lite.targets.huffleraft.nemeses.inject import RaftInjector
-from jepsen_lite.targets.huffleraft.nemeses.kinds import PARTITIONED_LOSS, REMOVE_LEADER
-from jepsen_lite.targets.huffleraft.nemeses.member_changes import CHANGE_SECONDS
+from jepsen_lite.targets.huffleraft.nemeses.kinds import (
+    PARTITIONED_LOSS,
+    REMOVE_LEADER,
+    REPLACE_MEMBER,
+)
+from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
+    CHANGE_SECONDS,
+    can_cut_during_removal,
+)
 from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 
 LEADER_SECONDS: Final = 5.0
@@ -117,7 +124,18 @@ class RaftPolicy(Policy):
         if kind.name == REPLAY:
             return not attempts
         shrinks = kind.name == REMOVE_LEADER.name and self._members.is_larger
-        return kind.name in self._owed and (shrinks or not had_effect) and not is_overdue
+        is_needed = shrinks or not had_effect or self._is_awaited(kind)
+        return kind.name in self._owed and is_needed and not is_overdue
+
+    def _is_awaited(self, kind: Kind) -> bool:
+        """Return whether *kind* is a partition, and `replace-member` still needs one to count."""
+        name = REPLACE_MEMBER.name
+        return (
+            name in self._owed
+            and can_cut_during_removal([kind], self.size)
+            and not any(fault.did_bite for fault in self._journal.closed if fault.kind == name)
+            and fits(REPLACE_MEMBER, self.size)
+        )
 
     def _may_overlap(self, one: Kind, other: Kind) -> bool:
         for own, beside in ((one, other), (other, one)):

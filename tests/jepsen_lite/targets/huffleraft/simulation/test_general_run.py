@@ -2,6 +2,8 @@
 
 import json
 import re
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,6 +11,8 @@ from jepsen_lite.cli import main
 from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.targets.huffleraft.nemeses.kinds import HALVES, KILL_ALL
+from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
 
 SCHEDULE = """
 transfer-leader to=follower.2
@@ -68,6 +72,22 @@ def test_a_violation_stops_the_faults_and_comes_with_logs_and_a_schedule(run):
     assert healed[1] < 24 < healed[0]
     assert "What the nodes printed around this finding" in (folder / "report.html").read_text()
     assert run(bug[0], "--replay", str(folder / "schedule.txt"))[0] == 1
+
+
+def test_partitions_continue_until_a_member_was_replaced_during_one():
+    cluster = SimpleNamespace(nodes="abc", config=SimpleNamespace(size=3))
+    journal = SimpleNamespace(closed=[SimpleNamespace(kind="replace-member", did_bite=False)])
+    owed = {"halves", "kill-all", "replace-member"}
+    policy = RaftPolicy(
+        SimpleNamespace(cluster=cluster), journal, owed=owed, wants_snapshots=False, recovers=False
+    )
+    is_owed = partial(policy.is_owed, had_effect=True, attempts=1, is_overdue=False)
+
+    assert is_owed(HALVES)
+    assert not is_owed(KILL_ALL)
+    assert not is_owed(HALVES, is_overdue=True)
+    journal.closed[0].did_bite = True
+    assert not is_owed(HALVES)
 
 
 @pytest.mark.parametrize(
