@@ -70,8 +70,14 @@ class RunPlan:
         words = ["jepsen-lite", "run", "--target", self.target]
         for name, value in self.options.items():
             words += ["--option", f"{name}={value}"]
-        words += ["--workload", self.workload]
-        words += ["--replay", self.replay] if self.replay else ["--faults", ",".join(self.faults)]
+        # Naming what the run settled for would hide the gap that has made it unknown.
+        is_implicit = self.fail_on_gaps and self.gaps and not self.replay
+        if "workload" in self.given or not is_implicit:
+            words += ["--workload", self.workload]
+        if self.replay:
+            words += ["--replay", self.replay]
+        elif "faults" in self.given or not is_implicit:
+            words += ["--faults", ",".join(self.faults)]
         if self.network != "proxy":
             words += ["--network", self.network]
         if self.consistency is not None:

@@ -134,7 +134,7 @@ def check_with_gaps(
 
 def doubted(check: Check, gap: Gap) -> Check:
     """Return the failed *check* as an unknown one without findings, since *gap* may explain it."""
-    message = f"{gap.reason}, so this proves nothing: {check.message}"
+    message = f"{gap.reason}, so this finding is not certain: {check.message}"
     return Check(check.name, Verdict.UNKNOWN, message, gaps=(*check.gaps, gap))
 
 

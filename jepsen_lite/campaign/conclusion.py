@@ -27,6 +27,9 @@ _ALWAYS_REPORTED: Final = frozenset(
 """A run that passed without such a gap has covered its subject."""
 
 _NO_RUNS: Final = Gap(GapCode.STOPPED, "runs", "no run has finished")
+_STOPPED: Final = Gap(
+    GapCode.STOPPED, "the remaining seeds", "it was stopped early", "resume it with --folder"
+)
 _ONLY_OLD_RUNS: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the gaps of its runs",
@@ -50,6 +53,7 @@ def conclude(
     own: Sequence[Gap] = (),
     *,
     fail_on_gaps: bool,
+    was_stopped: bool = False,
 ) -> Summary:
     """Return the summary of *runs* around the lines *details*. *own* gaps belong to no one run."""
     counts = _open_gaps(runs)
@@ -57,7 +61,7 @@ def conclude(
         own = [_NO_RUNS]
     elif all(run.gaps is None and run.outcome is Outcome.PASSED for run in runs):
         own = [*own, _ONLY_OLD_RUNS]
-    gaps = in_order([*counts, *own])
+    gaps = in_order([*counts, *own, *[_STOPPED] * was_stopped])
     if failed := sum(run.outcome is Outcome.FAILED for run in runs):
         valid, headline = Verdict.FALSE, f"The campaign failed in {share(failed, len(runs))}."
     else:

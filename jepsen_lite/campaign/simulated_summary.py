@@ -12,7 +12,9 @@ from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPECTED_HOURS
 from jepsen_lite.verdict import Verdict, listed
 
 
-def summary(runs: Sequence[FinishedRun], *, fail_on_gaps: bool = False) -> Summary:
+def summary(
+    runs: Sequence[FinishedRun], *, fail_on_gaps: bool = False, was_stopped: bool = False
+) -> Summary:
     """Summarize simulated *runs*: the totals, the checks that did not pass, and the gaps.
 
     With *fail_on_gaps*, a campaign that has passed only in part is unknown.
@@ -27,7 +29,9 @@ def summary(runs: Sequence[FinishedRun], *, fail_on_gaps: bool = False) -> Summa
                 f"{check} {verdict.value} in {count} of {len(runs)} runs: {message}",
                 f"    to reproduce: {first.command}",
             ]
-    return conclude(runs, lines, list(_missing_events(runs)), fail_on_gaps=fail_on_gaps)
+    return conclude(
+        runs, lines, list(_missing_events(runs)), fail_on_gaps=fail_on_gaps, was_stopped=was_stopped
+    )
 
 
 def _missing_events(runs: Sequence[FinishedRun]) -> Iterator[Gap]:

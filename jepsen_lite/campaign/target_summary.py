@@ -15,7 +15,11 @@ WARNINGS_SHOWN_MAX: Final = 20
 
 
 def target_summary(
-    runs: Sequence[FinishedRun], folder: Path, *, fail_on_gaps: bool = False
+    runs: Sequence[FinishedRun],
+    folder: Path,
+    *,
+    fail_on_gaps: bool = False,
+    was_stopped: bool = False,
 ) -> Summary:
     """Summarize the *runs* of the campaign in *folder*, which are in the order of their results.
 
@@ -32,7 +36,7 @@ def target_summary(
         lines.append(f"warning in {share(number, len(runs))}: {warning}")
     if (more := len(warnings) - WARNINGS_SHOWN_MAX) > 0:
         lines.append(f"warning: {more} more, which are in campaign.jsonl")
-    return conclude(runs, lines, fail_on_gaps=fail_on_gaps)
+    return conclude(runs, lines, fail_on_gaps=fail_on_gaps, was_stopped=was_stopped)
 
 
 def target_totals(runs: Sequence[FinishedRun]) -> str:

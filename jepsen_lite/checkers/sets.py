@@ -226,7 +226,7 @@ class _Elements:
             writes = counted(len(self.diverged), "write was", "writes were")
             yield finding(
                 "stale",
-                f"{writes} still missing at some nodes at the end, while others had caught up.",
+                f"{writes} still missing at some nodes at the end, but not at others.",
                 (*self._origin(element), holder, read),
                 self._how_known(element),
                 f"{mention(read)} began later and did not return it.",

@@ -233,7 +233,7 @@ def _simulate(
             )
 
     runs, stopped = series.perform(Campaign, folder, make_plan, notice_other_options)
-    result = summary(runs, fail_on_gaps=series.fail_on_gaps)
+    result = summary(runs, fail_on_gaps=series.fail_on_gaps, was_stopped=bool(stopped))
     return _conclude(runs, result, stopped, folder)
 
 
@@ -266,7 +266,9 @@ def _run_target(
             )
 
     runs, stopped = series.perform(TargetCampaign, folder, make_plan, notice_earlier_runs)
-    result = target_summary(runs, folder, fail_on_gaps=series.fail_on_gaps)
+    result = target_summary(
+        runs, folder, fail_on_gaps=series.fail_on_gaps, was_stopped=bool(stopped)
+    )
     return _conclude(runs, result, stopped, folder)
 
 

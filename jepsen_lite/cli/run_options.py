@@ -123,7 +123,8 @@ Rate = Annotated[
     float | None,
     typer.Option(
         min=1,
-        help="Operations per second. The default is the target's, or 60 with --simulated.",
+        help="Operations per second. The default is the target's, or 60 with --simulated. "
+        "On real nodes, the workload mixed chooses its own rate.",
     ),
 ]
 

@@ -210,6 +210,12 @@ def test_gaps_come_from_the_results_and_are_counted_whatever_their_words(result,
     )
 
 
+def test_a_campaign_that_was_stopped_has_not_passed(result, folder):
+    summary = target_summary([result(1, "pass")], folder, was_stopped=True)
+
+    assert summary.lines[-1].startswith("verdict: unknown")
+
+
 def test_a_gap_can_make_a_run_unknown_although_its_checks_passed(result):
     assert result(1, "pass", gaps=(Gap(GapCode.BYPASSED, "n1"),)).kinds == {"unknown: bypassed"}
 

@@ -42,7 +42,7 @@ ANOMALIES = [
         "set", {}, [add(1), add(2), add(3), final("n1", [3]), final("n2", [])],
         ("lost", [0, 3, 4], "2 acknowledged writes were lost."),
         ("stale", [2, 3, 4],
-         "1 write was still missing at some nodes at the end, while others had caught up."),
+         "1 write was still missing at some nodes at the end, but not at others."),
     ),
     (
         "set", STRICT, [add(1, "fail"), add(2), read([1, 2, 2])],

@@ -64,6 +64,13 @@ def test_a_skippable_fault_is_left_out_with_the_reason(no_disks):
     assert [(gap.code, gap.subject) for gap in plan.gaps] == [("machine-cannot", "power-loss")]
 
 
+def test_the_command_that_repeats_a_strict_run_keeps_its_gaps(no_disks):
+    assert "--faults" not in new_run(Lenient, fail_on_gaps=True).plan.command()
+    command = new_run("huffleraft", faults="kill,loss", fail_on_gaps=True).plan.command()
+    assert "--workload" not in command
+    assert "--faults kill,loss" in command
+
+
 @pytest.mark.parametrize(
     "target, arguments, ending",
     [
