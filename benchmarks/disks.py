@@ -32,7 +32,7 @@ from huffleraft.cli.dev.layout import Layout
 from huffleraft.store.directory import DATABASE
 from jepsen_lite.cluster import left_behind
 from jepsen_lite.disks.client import open_disks, why_unavailable
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import LATEST
 
 GOAL: Final = 0.15

@@ -9,7 +9,7 @@ import time
 
 from jepsen_lite.disks.model import ROOT, Disk
 from jepsen_lite.disks.model.trail import TracedDisk
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 
 def measure(kind: type[Disk], size: int, writes: int) -> tuple[float, float]:

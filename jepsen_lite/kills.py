@@ -31,9 +31,9 @@ from rich.console import Console
 from rich.progress import track
 
 from huffleraft.client import Client, OperationFailed, Patience
-from jepsen_lite.cli.clean import kill_leftovers
 from jepsen_lite.cli.exits import INTERRUPTED
 from jepsen_lite.cluster import ClusterNotReady
+from jepsen_lite.machine.cleanup import kill_leftovers
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.support.platforms import exit_on_windows
 from jepsen_lite.support.randomness import derive_rng

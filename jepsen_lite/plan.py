@@ -9,10 +9,10 @@ import shlex
 import tomllib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
 
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.gaps import Gap
 
 FILE: Final = "run.toml"
@@ -27,6 +27,15 @@ REPLAY_ONCE: Final = 1.0
 """A time limit that is over once any schedule has been played."""
 
 _BARE_KEY: Final = re.compile(r"[A-Za-z0-9_-]+")
+
+
+class CrashModel(StrEnum):
+    """The rules for unsynced changes in a power loss. See docs/jepsen-lite/crash-model.md."""
+
+    EXT4 = "ext4"
+    """Only what ext4 can do with its default options."""
+    STRICT = "strict"
+    """Anything that POSIX allows."""
 
 
 class InvalidPlan(ValueError):  # noqa: N818  # our style omits the Error suffix

@@ -18,8 +18,8 @@ from rich.console import Console
 
 from jepsen_lite.canaries.run import problem_with, run_canary, why_skipped
 from jepsen_lite.canaries.schedules import SCHEDULES
-from jepsen_lite.cli.clean import kill_leftovers
 from jepsen_lite.cli.exits import INTERRUPTED
+from jepsen_lite.machine.cleanup import kill_leftovers
 from jepsen_lite.report import write_report
 from jepsen_lite.support.folders import TRACEBACK, new_temporary_folder
 from jepsen_lite.support.platforms import exit_on_windows

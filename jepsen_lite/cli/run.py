@@ -156,7 +156,7 @@ def run(
 
 def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
     """Kill the processes that earlier runs left behind, and create the folder of this run."""
-    from jepsen_lite.cli.clean import kill_leftovers  # noqa: PLC0415
+    from jepsen_lite.machine.cleanup import kill_leftovers  # noqa: PLC0415
     from jepsen_lite.support.folders import new_run_folder  # noqa: PLC0415
 
     kill_leftovers(runs)

@@ -22,9 +22,9 @@ from jepsen_lite.cluster.process import State
 from jepsen_lite.cluster.process_events import UnexpectedEnd, exit_code
 from jepsen_lite.cluster.short_paths import data_directories
 from jepsen_lite.disks.client import open_disks, watching_syncs
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.networks import NodeNetwork, open_network
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.target import Node, Target, defines
 from jepsen_lite.user_code.added_names import (

@@ -15,9 +15,8 @@ from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, St
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.disks import copying
 from jepsen_lite.disks.unseen import is_written_outside
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.gaps import UNSEEN_SYNCS, Gap, GapCode
-from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.plan import CrashModel, InvalidPlan
 
 
 def record_run(

@@ -8,9 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.gaps import Gap, GapCode
-from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.plan import CrashModel, InvalidPlan
 
 Action: TypeAlias = str | Callable[[], object]
 """A shell command, or a function."""

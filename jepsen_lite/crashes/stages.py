@@ -23,10 +23,9 @@ from jepsen_lite.crashes.search import Search
 from jepsen_lite.crashes.states import key_of, rebuild
 from jepsen_lite.disks import copying
 from jepsen_lite.disks.boot import loaded_reader
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.gaps import LOSS_UNPROVEN, Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome_text import describe_gap, headline_of, untested_sentences
-from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.plan import CrashModel, InvalidPlan
 from jepsen_lite.probe import usable_cores
 from jepsen_lite.report.wording import count
 from jepsen_lite.support import folders

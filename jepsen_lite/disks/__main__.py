@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 from jepsen_lite.disks.server import serve
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 if __name__ == "__main__":
     folder, model, *beside = sys.argv[1:]

@@ -31,7 +31,8 @@ from jepsen_lite.disks.commands import Command, Response
 from jepsen_lite.disks.global_syncs import watching_children
 from jepsen_lite.disks.mounts import DEVICE_VARIABLE, show_siblings
 from jepsen_lite.disks.unseen import flush_mappings, is_written_outside
-from jepsen_lite.disks.values import CrashModel, DiskCounts, FlippedBit, Losses, Trouble
+from jepsen_lite.disks.values import DiskCounts, FlippedBit, Losses, Trouble
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import reclaim
 
 DISKS_LOG: Final = "disks.log"

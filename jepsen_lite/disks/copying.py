@@ -14,7 +14,7 @@ from typing import Final
 
 from jepsen_lite.disks.model import ROOT, Attributes, Disk, SnapshotEntry
 from jepsen_lite.disks.model.trail import TracedDisk
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 _CHUNK_BYTES: Final = 1 << 20
 

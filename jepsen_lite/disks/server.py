@@ -28,7 +28,8 @@ from jepsen_lite.disks.commands import Command, Response
 from jepsen_lite.disks.drive import Drive
 from jepsen_lite.disks.mounts import Mounts, way_in
 from jepsen_lite.disks.processes import sharing_mounts_with
-from jepsen_lite.disks.values import CrashModel, DiskCounts
+from jepsen_lite.disks.values import DiskCounts
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.proxy.server import CommandRefused
 from jepsen_lite.support.folders import IMAGES, in_use
 

@@ -8,15 +8,6 @@ from typing import Literal, TypeAlias
 import msgspec
 
 
-class CrashModel(StrEnum):
-    """The rules for unsynced changes in a power loss. See docs/jepsen-lite/crash-model.md."""
-
-    EXT4 = "ext4"
-    """Only what ext4 can do with its default options."""
-    STRICT = "strict"
-    """Anything that POSIX allows."""
-
-
 class Trouble(StrEnum):
     """A way in which a disk misbehaves while it has power. The value is the name of the fault."""
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from jepsen_lite.disks.values import CrashModel, FileLoss, Losses, NameLoss, Trouble
+from jepsen_lite.disks.values import FileLoss, Losses, NameLoss, Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.data import ReportData, natural_key, off_ns
 from jepsen_lite.report.wording import (
     count,

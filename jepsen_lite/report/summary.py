@@ -36,9 +36,9 @@ from jepsen_lite.report.wording import (
     file_name,
     seconds,
 )
+from jepsen_lite.schedules import SCHEDULE
 from jepsen_lite.support.values import printable
 from jepsen_lite.verdict import Finding, Verdict
-from jepsen_lite.verdicts.record import SCHEDULE
 
 _NODES_MAX: Final = 3
 _FILES_MAX: Final = 4

@@ -13,10 +13,11 @@ from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT
 from jepsen_lite.run.early_stop import EarlyStop
 from jepsen_lite.run.stages import ClusterT, Run, unless_stopped
+from jepsen_lite.schedules import SCHEDULE
 from jepsen_lite.schedules.names import Names
 from jepsen_lite.schedules.playing import Replay
 from jepsen_lite.schedules.writing import schedule_of
-from jepsen_lite.verdicts.record import SCHEDULE, STOPPED
+from jepsen_lite.verdicts.record import STOPPED
 
 WARM_UP_SECONDS: Final = 1.0
 

@@ -15,11 +15,10 @@ from typing import Final, Self
 
 from jepsen_lite.cluster import BaseCluster
 from jepsen_lite.disks.client import why_unavailable
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.plan import InvalidPlan, RunPlan, crash_model_named
+from jepsen_lite.plan import CrashModel, InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (
     added,

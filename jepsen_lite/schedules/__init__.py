@@ -3,3 +3,8 @@
 docs/jepsen-lite/replay.md describes the file. `names` finds nodes by their roles, `steps` turns one
 line into a fault, `reading` and `writing` handle whole files, and `playing` injects the faults.
 """
+
+from typing import Final
+
+SCHEDULE: Final = "schedule.txt"
+"""The name of the file in a run's folder."""

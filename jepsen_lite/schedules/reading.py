@@ -10,13 +10,13 @@ from typing import Final
 
 from jepsen_lite.nemeses.faults import Custom, Cut
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.schedules import SCHEDULE
 from jepsen_lite.schedules.names import Names, unknown
 from jepsen_lite.schedules.steps import MEMBER_CHANGES, ONLY_MIXED, WAITS, Step
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (
     added,
 )
-from jepsen_lite.verdicts.record import SCHEDULE
 
 BYTES_MAX: Final = 4 << 20
 

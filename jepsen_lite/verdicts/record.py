@@ -13,7 +13,6 @@ from jepsen_lite.verdicts.old_endings import with_gaps
 ENDING: Final = "ending.json"
 FAULTS: Final = "faults.jsonl"
 HISTORY: Final = "history.jsonl"
-SCHEDULE: Final = "schedule.txt"
 
 STOPPED: Final = "the run was stopped"
 BROKEN_OFF: Final = Gap(GapCode.STOPPED, "run", "the test harness stopped before the run finished")

@@ -18,7 +18,8 @@ from jepsen_lite.disks.model.inodes import MAX_SIZE, Attributes, Directory, File
 from jepsen_lite.disks.model.losses import Before
 from jepsen_lite.disks.model.names import EXCHANGE
 from jepsen_lite.disks.model.survival import Outcome
-from jepsen_lite.disks.values import Call, CrashModel, Fate, FlippedBit, Losses
+from jepsen_lite.disks.values import Call, Fate, FlippedBit, Losses
+from jepsen_lite.plan import CrashModel
 
 MAX_ENTRIES: Final = 8192
 """The most calls that are remembered. The latest half of that number always are."""

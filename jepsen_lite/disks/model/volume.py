@@ -15,7 +15,8 @@ from jepsen_lite.disks.model.inodes import INODE_COST, ROOT, Directory, File, In
 from jepsen_lite.disks.model.journal import Journal
 from jepsen_lite.disks.model.snapshots import Snapshot
 from jepsen_lite.disks.model.twins import Twins
-from jepsen_lite.disks.values import CrashModel, DiskCounts, Trouble
+from jepsen_lite.disks.values import DiskCounts, Trouble
+from jepsen_lite.plan import CrashModel
 
 CAPACITY: Final = 1 << 30
 COMMIT_AFTER: Final = 5 * 10**9

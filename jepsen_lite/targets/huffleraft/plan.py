@@ -10,9 +10,8 @@ from typing import Final
 import msgspec
 
 from huffleraft import __version__
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
-from jepsen_lite.plan import REPLAY, write_settings
+from jepsen_lite.plan import REPLAY, CrashModel, write_settings
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY

@@ -17,8 +17,9 @@ from jepsen_lite.cluster.interface import BaseCluster
 from jepsen_lite.cluster.leftovers import HARNESS, recorded
 from jepsen_lite.cluster.process_events import UnexpectedEnd
 from jepsen_lite.disks.client import open_disks, watching_syncs
-from jepsen_lite.disks.values import CrashModel, Losses
+from jepsen_lite.disks.values import Losses
 from jepsen_lite.errors import TargetError
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node

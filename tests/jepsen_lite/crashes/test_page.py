@@ -2,8 +2,9 @@
 
 from jepsen_lite.crashes.page import COLUMNS_MAX, write_page
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, PointTally
-from jepsen_lite.disks.values import Call, CrashModel, FileLoss, Losses
+from jepsen_lite.disks.values import Call, FileLoss, Losses
 from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.verdict import Verdict
 from tests.jepsen_lite.report.reading import one, parse, text
 

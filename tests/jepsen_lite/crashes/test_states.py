@@ -14,7 +14,7 @@ from jepsen_lite.crashes.recording import METHODS, Recording, SavedRecording, St
 from jepsen_lite.crashes.states import Exploration
 from jepsen_lite.disks import drive, operations
 from jepsen_lite.disks.model import ROOT
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 VERSION_1 = Path(__file__).with_name("recording-1")
 

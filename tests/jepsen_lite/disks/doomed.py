@@ -14,8 +14,8 @@ from jepsen_lite.cluster.family import Family
 from jepsen_lite.cluster.leftovers import HARNESS, recorded
 from jepsen_lite.cluster.short_paths import data_directories
 from jepsen_lite.disks.client import open_disks, watching_syncs
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.networks import open_network
+from jepsen_lite.plan import CrashModel
 
 NODE = """
 import mmap, os, signal, socket, sys

@@ -15,7 +15,7 @@ from jepsen_lite.disks.drive import Drive
 from jepsen_lite.disks.global_syncs import watch_syncs
 from jepsen_lite.disks.model import Disk
 from jepsen_lite.disks.mounts import Mounts
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 SET_CHILD_SUBREAPER = 36
 calls = []

@@ -14,7 +14,8 @@ import pytest
 from jepsen_lite.disks import protocol as fuse
 from jepsen_lite.disks.drive import STALL_SECONDS_MAX, Drive
 from jepsen_lite.disks.model import ROOT, Disk
-from jepsen_lite.disks.values import CrashModel, Trouble
+from jepsen_lite.disks.values import Trouble
+from jepsen_lite.plan import CrashModel
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs epoll")
 

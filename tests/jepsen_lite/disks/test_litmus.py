@@ -2,7 +2,7 @@
 
 import pytest
 
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.machine import machine_in
 
 pytestmark = [pytest.mark.anyio, pytest.mark.long]

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from jepsen_lite.disks.values import CrashModel
 from jepsen_lite.nemeses import Journal, Pace, Replace
 from jepsen_lite.nemeses.kinds import AimedFault
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, run_nemesis
 from jepsen_lite.targets.huffleraft.nemeses.kinds import REPLACE_MEMBER

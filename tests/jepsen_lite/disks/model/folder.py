@@ -3,7 +3,7 @@
 import stat
 
 from jepsen_lite.disks.model import ROOT, Disk
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 
 SECOND = 10**9
 

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import strategies as st
 
 from jepsen_lite.disks.model import ROOT, Disk
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.oracle import SECOND, Oracle, State
 
 WEIGHTS = {

@@ -6,7 +6,7 @@ import tracemalloc
 import pytest
 
 from jepsen_lite.disks.model import ROOT, volume
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 
 MIB = 1 << 20

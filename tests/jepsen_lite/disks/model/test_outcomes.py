@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite.disks.model import ROOT, Disk, disk, survival
 from jepsen_lite.disks.model.changes import Flush
-from jepsen_lite.disks.values import CrashModel
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 from tests.jepsen_lite.disks.model.oracle import State
 from tests.jepsen_lite.disks.model.programs import Run, check_memory, seeded_program

@@ -2,7 +2,8 @@
 
 import pytest
 
-from jepsen_lite.disks.values import CrashModel, FileLoss, Losses, NameLoss
+from jepsen_lite.disks.values import FileLoss, Losses, NameLoss
+from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.disk_wording import list_losses
 from tests.jepsen_lite.disks.model.folder import Folder
 

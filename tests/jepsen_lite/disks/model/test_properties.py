@@ -5,7 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from jepsen_lite.disks.model.extents import Extents
-from jepsen_lite.disks.values import CrashModel, Losses
+from jepsen_lite.disks.values import Losses
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.oracle import State
 from tests.jepsen_lite.disks.model.programs import Run, programs, seeded_program
 

@@ -5,7 +5,8 @@ from collections import Counter
 
 import pytest
 
-from jepsen_lite.disks.values import CrashModel, DiskCounts, Trouble
+from jepsen_lite.disks.values import DiskCounts, Trouble
+from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 
 OLD, NEW = b"o" * 8192, b"n" * 4096

@@ -1,0 +1,1 @@
+"""What a run uses of the machine that it runs on."""
