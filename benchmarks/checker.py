@@ -29,7 +29,7 @@ from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.checkers.linearizability.one_key import check_key
 from jepsen_lite.checkers.linearizability.search import Found, Refuted
 from jepsen_lite.checkers.linearizability.shrink import shrink
-from jepsen_lite.models import Read
+from jepsen_lite.history.models import Read
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 
 _LOST = 10

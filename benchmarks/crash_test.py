@@ -25,7 +25,7 @@ import typer
 
 from huffleraft.system.file_sync import sync
 from jepsen_lite import crash_test
-from jepsen_lite.disks.client import why_unavailable
+from jepsen_lite.machine.disks.client import why_unavailable
 
 
 class Cost(NamedTuple):

@@ -30,8 +30,8 @@ from benchmarks.nodes import Node, free_ports, running, spawn, wait_for_leader
 from huffleraft.cli.dev.cluster import node_command
 from huffleraft.cli.dev.layout import Layout
 from huffleraft.store.directory import DATABASE
-from jepsen_lite.cluster import left_behind
-from jepsen_lite.disks.client import open_disks, why_unavailable
+from jepsen_lite.machine.cluster import left_behind
+from jepsen_lite.machine.disks.client import open_disks, why_unavailable
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import LATEST
 

@@ -27,7 +27,7 @@ import typer
 
 from benchmarks.checker import with_unknown
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import Read, Write
+from jepsen_lite.history.models import Read, Write
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 
 _ROOT = Path(__file__).parents[1]

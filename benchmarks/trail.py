@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import time
 
-from jepsen_lite.disks.model import ROOT, Disk
-from jepsen_lite.disks.model.trail import TracedDisk
+from jepsen_lite.machine.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.model.trail import TracedDisk
 from jepsen_lite.plan import CrashModel
 
 

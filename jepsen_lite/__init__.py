@@ -3,18 +3,19 @@
     result = run_target(MyService, workload="set", faults="kill,partition", time_limit=20)
     assert result.passed, result
 
-The vocabulary is Jepsen's, and the names in backticks are modules of this package. A `target`
-describes a system, and `targets` has the ones that come with the suite. `launch` turns arguments
-into a `plan`. A `run` starts a `cluster` in one of the `networks`. The client processes of a
-`workload` send operations through `clients`, while the `nemeses` inject faults. Every invocation
-and completion is recorded in a `history`, which the `checkers` compare with a model. `verdicts`
-applies all checks to a whole run, and `report` presents it.
+The vocabulary is Jepsen's, and the names in backticks are modules of this package. They form five
+layers, and none imports a layer above it:
 
-`crashes` tests how a single program saves its files, with no server and no clients.
-
-Only huffleraft can run in simulated time, where a failure can be shrunk by `replay`. `canaries` are
-runs of huffleraft with planted bugs, which the checks must catch. `kills` counts the writes that
-are lost or applied twice when its nodes are killed with SIGKILL.
+- Starting tests: `cli`, the `pytest_plugin` with its `tester`, a `campaign` of many seeds, and the
+  `targets` that come with the suite. What serves only huffleraft is in `targets.huffleraft`.
+- Performing one test: `run` performs a chaos run. `crashes` tests how a single program saves its
+  files, with no server and no clients.
+- Checking a stored run: `run_checks` applies all checks to its folder, and `report` presents them.
+- The parts of a run: `machine` provides the nodes' processes, network, disks and clocks. A
+  `workload` sends operations while the `nemeses` inject faults. The operations are recorded in a
+  `history`, which the `checkers` compare with a model. `user_code` calls a user's classes.
+- Shared definitions: a `target` describes a system, a `plan` holds the parameters of a run, and the
+  `outcome` of any check is a verdict and its gaps.
 
 The public names are imported on first use, so that the suite's helper processes start quickly.
 """
@@ -22,17 +23,19 @@ The public names are imported on first use, so that the suite's helper processes
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from jepsen_lite.support.former_paths import FORMER_PATHS, keep_former_paths
+
 if TYPE_CHECKING:
-    from jepsen_lite.clients import Request
     from jepsen_lite.crashes.launch import crash_test
     from jepsen_lite.crashes.result import CrashResult
     from jepsen_lite.errors import Refused, TargetError
-    from jepsen_lite.gaps import Gap, GapCode, GapEffect
-    from jepsen_lite.launch import run_target
-    from jepsen_lite.result import RunResult
+    from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect
+    from jepsen_lite.outcome.verdict import Verdict
+    from jepsen_lite.run.launch import run_target
+    from jepsen_lite.run.result import RunResult
     from jepsen_lite.target import Node, Role, Target
-    from jepsen_lite.verdict import Verdict
     from jepsen_lite.workload.catalogue import Workload
+    from jepsen_lite.workload.clients import Request
 
 __all__ = [
     "CrashResult",
@@ -54,27 +57,30 @@ __all__ = [
 
 _HOMES = {
     "CrashResult": "crashes.result",
-    "Gap": "gaps",
-    "GapCode": "gaps",
-    "GapEffect": "gaps",
+    "Gap": "outcome.gaps",
+    "GapCode": "outcome.gaps",
+    "GapEffect": "outcome.gaps",
     "Node": "target",
     "Refused": "errors",
-    "Request": "clients",
+    "Request": "workload.clients",
     "Role": "target",
-    "RunResult": "result",
+    "RunResult": "run.result",
     "Target": "target",
     "TargetError": "errors",
-    "Verdict": "verdict",
+    "Verdict": "outcome.verdict",
     "Workload": "workload.catalogue",
     "crash_test": "crashes.launch",
-    "run_target": "launch",
+    "run_target": "run.launch",
 }
 
+keep_former_paths(__name__, FORMER_PATHS)
 
 if not TYPE_CHECKING:  # A type checker that saw this function would accept misspelled names.
 
     def __getattr__(name: str) -> object:
         """Import a public name on first use."""
+        if name in FORMER_PATHS:
+            return import_module(f"{__name__}.{name}")
         if name not in _HOMES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)

@@ -13,7 +13,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
 
-from jepsen_lite.gaps import Gap
+from jepsen_lite.outcome.gaps import Gap
 
 FILE: Final = "run.toml"
 

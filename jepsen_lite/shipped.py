@@ -49,5 +49,5 @@ REPORT_ADDITIONS: Final[Mapping[str, str]] = {
 }
 """Maps a target's name to the function that reads what the target adds to a run's report."""
 
-OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.verdicts.checks:check_raft_run"
+OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.run_checks.checks:check_raft_run"
 """The function that checks one of huffleraft's own runs, whose `run.toml` names no model."""

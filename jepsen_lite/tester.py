@@ -21,18 +21,18 @@ from jepsen_lite.crashes.launch import crash_test
 from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.result import CrashResult
 from jepsen_lite.errors import FaultUnavailable, TargetError
-from jepsen_lite.gaps import Gap, GapEffect, with_effect
-from jepsen_lite.launch import run_target
-from jepsen_lite.outcome_text import (
+from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import (
     gap_rows,
 )
 from jepsen_lite.plan import InvalidPlan
-from jepsen_lite.result import RunResult
+from jepsen_lite.run.launch import run_target
+from jepsen_lite.run.result import RunResult
 from jepsen_lite.support import folders
 from jepsen_lite.support.platforms import refuse_on_windows
 from jepsen_lite.support.values import printable, printable_lines
 from jepsen_lite.target import Target
-from jepsen_lite.verdict import Verdict
 
 __all__ = ["CrashTester", "Tester"]
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from huffleraft.core import invariants
-from jepsen_lite import canaries, clients, workload
+from jepsen_lite import workload
 from jepsen_lite.canaries import run as canary_run
 from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType, History, HistoryWriter, read_history
@@ -18,8 +18,10 @@ from jepsen_lite.history.grammar import Grammar
 from jepsen_lite.models import KV
 from jepsen_lite.nemeses.kinds import View
 from jepsen_lite.support.clock import RunClock
+from jepsen_lite.targets.huffleraft import canaries
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, NodeProcess
 from jepsen_lite.verdicts import Demands
+from jepsen_lite.workload import clients
 from tests.raftstore.stores import free_addresses
 
 READ = Request("read", "k")

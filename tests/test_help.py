@@ -10,7 +10,7 @@ from typer.testing import CliRunner
 import huffleraft.cli
 import jepsen_lite.cli
 from jepsen_lite.cli import run_options
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.shipped import SHIPPED
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 

@@ -20,7 +20,7 @@ def test_verdicts_and_reports_load_no_code_that_runs_processes(windows):
     contracts = project["tool"]["importlinter"]["contracts"]
     [contract] = (one for one in contracts if one["id"] == "offline-checks")
     modules = [*contract["source_modules"], "jepsen_lite.report.summary"]
-    modules += ["jepsen_lite.targets.huffleraft.verdicts.checks"]
+    modules += ["jepsen_lite.targets.huffleraft.run_checks.checks"]
 
     loaded = windows.python("-c", f"import sys, {', '.join(modules)}; print(*sys.modules)")
 
@@ -77,8 +77,8 @@ def test_both_clients_and_the_command_line_reach_a_node(windows, tmp_path):
             for one in ("test", "campaign", "shrink", "clean", "doctor", "crash-test")
         ),
         "jepsen_lite run --target target.py:MyRaft",
-        "jepsen_lite.kills",
-        "jepsen_lite.canaries",
+        "jepsen_lite.targets.huffleraft.kills",
+        "jepsen_lite.targets.huffleraft.canaries",
     ],
 )
 def test_another_command_is_refused_in_one_line(windows, command):

@@ -9,6 +9,7 @@ from pathlib import Path
 import griffe
 
 from docs.site.paths import SiteError
+from jepsen_lite.support.former_paths import public_path
 
 _PACKAGES = ("huffleraft", "jepsen_lite")
 
@@ -18,26 +19,28 @@ def write(root: Path, folder: Path) -> dict[str, dict[str, str]]:
     loader = griffe.GriffeLoader(search_paths=[root], allow_inspection=False)
     packages = [loader.load(name) for name in _PACKAGES]
     modules = [one for package in packages for one in _public_modules(package)]
+    modules.sort(key=lambda module: public_path(module.path))
     # A name that several modules export is described on the page of the innermost one.
     homes = {
-        _definition(module, name).path: module.path
-        for module in sorted(modules, key=lambda one: one.path.count("."))
+        _definition(module, name).path: public_path(module.path)
+        for module in sorted(modules, key=lambda module: public_path(module.path).count("."))
         for name in _names(module)
     }
     (folder / "api").mkdir()
     urls: dict[str, dict[str, str]] = {}
     for module in modules:
-        names = urls[module.path] = {}
-        blocks = [f"# {module.path}", module.docstring.value if module.docstring else ""]
+        public = public_path(module.path)
+        names = urls[public] = {}
+        blocks = [f"# {public}", module.docstring.value if module.docstring else ""]
         for name in _names(module):
             path = _definition(module, name).path
             names[name] = f"api/{homes[path]}.html#{path}"
-            if homes[path] == module.path:
+            if homes[path] == public:
                 blocks.append(f"::: {path}\n    options: {{heading: {name}, toc_label: {name}}}")
             else:
                 link = f"[`{homes[path]}.{name}`]({homes[path]}.md#{path})"
                 blocks.append(f"## `{name}`\n\nSee {link}.")
-        (folder / "api" / f"{module.path}.md").write_text("\n\n".join(blocks), encoding="utf-8")
+        (folder / "api" / f"{public}.md").write_text("\n\n".join(blocks), encoding="utf-8")
     (folder / "api" / "index.md").write_text(_index(modules), encoding="utf-8")
     return urls
 
@@ -75,9 +78,10 @@ def _moved_definition(module: griffe.Module, name: str) -> griffe.Object:
 
 
 def _index(modules: list[griffe.Module]) -> str:
-    rows = [
-        f"| [`{one.path}`]({one.path}.md) | {one.docstring.lines[0] if one.docstring else ''} |"
-        for one in modules
-    ]
+    rows = []
+    for module in modules:
+        public = public_path(module.path)
+        summary = module.docstring.lines[0] if module.docstring else ""
+        rows.append(f"| [`{public}`]({public}.md) | {summary} |")
     head = "# API reference\n\nThese modules and the names on their pages are public.\n"
     return "\n".join([head, "| Module | Summary |", "|--|--|", *rows, ""])

@@ -14,11 +14,11 @@ from typing import Final, TypeAlias
 
 from docs.site.paths import ROOT, SiteError
 from jepsen_lite.checkers.registry import resolve_model
-from jepsen_lite.gaps import GapCode
 from jepsen_lite.model_table import CHECKERS, Checker
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.table import ALL, Need, Nodes, Row
-from jepsen_lite.outcome_text import sentence
+from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.outcome.wording import sentence
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.workload.catalogue import WORKLOADS
 

@@ -4,7 +4,7 @@
         await campaign.run_for(seconds=600)
     print(*summary(campaign.runs).lines)
 
-`coordinator` gives the `plans` to any `concurrent.futures.Executor`, and records the `results`.
+`coordinator` gives the plans to any `concurrent.futures.Executor`, and records the `results`.
 The executor is a `process_pool` by default, and can be a `dask_cluster`. Each `worker` performs
 and checks whole runs, provided that it has the same `version`. It sends a run's folder back as an
 `archive`, so the workers need no shared folder.
@@ -17,11 +17,11 @@ of `jepsen-lite run` under a `supervisor`. Both kinds of summary share their `co
 from jepsen_lite.campaign.conclusion import Summary as Summary
 from jepsen_lite.campaign.coordinator import FILE as FILE
 from jepsen_lite.campaign.coordinator import CampaignStopped
-from jepsen_lite.campaign.plans import plan_for_seed
 from jepsen_lite.campaign.results import FinishedRun as FinishedRun
 from jepsen_lite.campaign.results import check_finished_run as check_finished_run
 from jepsen_lite.campaign.simulated_campaign import Campaign
 from jepsen_lite.campaign.simulated_summary import summary
+from jepsen_lite.targets.huffleraft.campaign_plans import plan_for_seed
 from jepsen_lite.targets.huffleraft.plan import command as command
 
 __all__ = ["Campaign", "CampaignStopped", "plan_for_seed", "summary"]

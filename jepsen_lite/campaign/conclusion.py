@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.campaign.results import FinishedRun, Outcome
-from jepsen_lite.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.outcome_text import gap_rows, headline_of, verdict_line
+from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import gap_rows, headline_of, verdict_line
 from jepsen_lite.report.wording import count
 from jepsen_lite.support.values import printable
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
-from jepsen_lite.verdict import Verdict
 
 FILE: Final = "summary.json"
 

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 
 from jepsen_lite.campaign.conclusion import Summary, conclude
 from jepsen_lite.campaign.results import FinishedRun, hours_of, totals
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Verdict, listed
 from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPECTED_HOURS, FORMER_WORDING
-from jepsen_lite.verdict import Verdict, listed
 
 
 def summary(

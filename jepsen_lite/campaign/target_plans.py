@@ -12,8 +12,8 @@ from typing import Any, Final
 
 import msgspec
 
-from jepsen_lite.launch import new_run
 from jepsen_lite.run.chaos_run import OVERTIME_FACTOR_MAX, ChaosRun
+from jepsen_lite.run.launch import new_run
 
 HANG_SECONDS: Final = 1800.0
 """A run is stopped if it takes this much longer than its faults may last."""

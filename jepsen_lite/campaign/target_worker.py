@@ -23,15 +23,15 @@ from jepsen_lite.campaign.results import (
 from jepsen_lite.campaign.supervision import SupervisedRun, own_program
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
 from jepsen_lite.campaign.target_plans import TargetPlan
-from jepsen_lite.cluster.leftovers import clean, is_harness_alive
-from jepsen_lite.gaps import Gap
+from jepsen_lite.machine.cluster.leftovers import clean, is_harness_alive
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.plan import read_settings
+from jepsen_lite.run_checks.record import FAULTS, HISTORY
+from jepsen_lite.run_checks.results import FILE as RESULTS
 from jepsen_lite.support import folders
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts.record import FAULTS, HISTORY
-from jepsen_lite.verdicts.results import FILE as RESULTS
 
 ERROR_LENGTH_MAX: Final = 4000
 

@@ -34,8 +34,8 @@ from jepsen_lite.checkers.linearizability.mutation import MutationScore, mutatio
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.checkers.registry import check_history, load_history
-from jepsen_lite.models import Illegal
-from jepsen_lite.verdict import CannotCheck
+from jepsen_lite.history.models import Illegal
+from jepsen_lite.outcome.verdict import CannotCheck
 
 __all__ = [
     "NODES_MAX",

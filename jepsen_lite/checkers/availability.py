@@ -5,8 +5,8 @@ from contextlib import suppress
 
 from jepsen_lite.checkers.evidence import conclude, counted, finding, is_final, is_ok, mention
 from jepsen_lite.history import Operation
+from jepsen_lite.outcome.verdict import CannotCheck, Check
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import CannotCheck, Check
 
 
 def parse_availability(given: str | float) -> float:

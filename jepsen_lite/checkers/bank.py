@@ -22,10 +22,10 @@ from jepsen_lite.checkers.evidence import (
     result_of,
 )
 from jepsen_lite.checkers.transfers import Audit
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 _NO_FINAL_READS: Final = Gap(
     GapCode.METHOD_LIMIT,

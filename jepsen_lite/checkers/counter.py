@@ -29,10 +29,10 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.checkers.final_reads import check_with_final_reads
 from jepsen_lite.checkers.unknown_adds import account
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, MalformedHistory, Operation
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 PROOF_ADDS_MAX: Final = 6
 """The maximum number of adds that a finding lists."""

@@ -15,8 +15,8 @@ from jepsen_lite.checkers.evidence import (
     result_of,
 )
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.verdict import Check
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check
 
 ERROR_RESPONSE: Final = "the node responded with "
 """The start of the error that a run records if a node responds to an echo with an error."""

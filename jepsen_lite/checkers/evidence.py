@@ -4,10 +4,10 @@ import json
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Final, NoReturn
 
-from jepsen_lite.gaps import Gap
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding, Verdict
 
 SAMPLE_MAX: Final = 100
 """The maximum number of values that a check lists in its details."""

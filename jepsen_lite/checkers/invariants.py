@@ -17,9 +17,9 @@ from typing import Final, TypeAlias
 
 from jepsen_lite.checkers.evidence import finding
 from jepsen_lite.history import History, Operation
-from jepsen_lite.models import Illegal
+from jepsen_lite.history.models import Illegal
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.support.values import printable
-from jepsen_lite.verdict import CannotCheck, Check, Verdict
 
 Invariant: TypeAlias = Callable[[History], object]
 

@@ -6,11 +6,11 @@ from dataclasses import replace
 from typing import Final
 
 from jepsen_lite.checkers.evidence import as_sentences
-from jepsen_lite.gaps import in_order
 from jepsen_lite.history import Event, EventType, History, MalformedHistory, Operation
 from jepsen_lite.history.keyed import split_keyed
+from jepsen_lite.outcome.gaps import in_order
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import Key, show
-from jepsen_lite.verdict import Check, Finding, Verdict
 
 _KEYS_SHOWN: Final = 5
 """How many keys contribute their findings to the merged result."""

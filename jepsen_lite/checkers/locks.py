@@ -26,8 +26,8 @@ from jepsen_lite.checkers.evidence import (
     named,
 )
 from jepsen_lite.history import History, MalformedHistory, Operation
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 NOT_HELD: Final = "not-held"
 """The error of a release which found that its owner did not hold the lock."""

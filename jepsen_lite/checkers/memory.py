@@ -1,6 +1,6 @@
 """The result of a check that ran out of memory, which is neither a violation nor a bug."""
 
-from jepsen_lite.verdict import Check, Verdict
+from jepsen_lite.outcome.verdict import Check, Verdict
 
 
 def out_of_memory(name: str) -> Check:

@@ -34,10 +34,10 @@ from jepsen_lite.checkers.evidence import (
     sample,
     value_of,
 )
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 EMPTY_ERRORS: Final = ("empty", "exhausted")
 """The errors with which a dequeue reports an empty queue."""

@@ -34,8 +34,8 @@ from jepsen_lite.checkers.evidence import (
 )
 from jepsen_lite.checkers.final_reads import check_with_final_reads
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 
 def check(history: History, *, strict: bool = False) -> Check:

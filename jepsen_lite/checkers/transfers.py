@@ -14,10 +14,10 @@ from typing import Final, NamedTuple
 
 from jepsen_lite.checkers.evidence import counted, end_of, finding, is_failed, is_ok, mention
 from jepsen_lite.checkers.subset_sums import SubsetSums
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import MalformedHistory, Operation
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import join_names, show
-from jepsen_lite.verdict import Finding
 
 PROOF_TRANSFERS_MAX: Final = 6
 

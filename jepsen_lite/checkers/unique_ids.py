@@ -18,8 +18,8 @@ from jepsen_lite.checkers.evidence import (
     value_of,
 )
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.verdict import Check
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check
 
 
 def check(history: History) -> Check:

@@ -3,7 +3,7 @@
 Each subcommand has its own module, which delays slow imports until the subcommand runs. A
 subcommand returns its exit code, or raises `UsageError` if its arguments or input are unusable.
 This module registers the subcommands and turns any exception into a one-line message and an exit
-code (see `exits`).
+code (see `support.exits`).
 """
 
 import gc
@@ -18,7 +18,7 @@ from typing import Annotated, Any, NoReturn
 import typer
 from typer.core import TyperGroup
 
-from jepsen_lite.cli import crash_test, exits, help_text, maelstrom_options
+from jepsen_lite.cli import crash_test, help_text, maelstrom_options
 from jepsen_lite.cli.campaign import campaign
 from jepsen_lite.cli.check import check
 from jepsen_lite.cli.clean import clean
@@ -28,6 +28,7 @@ from jepsen_lite.cli.run import run
 from jepsen_lite.cli.shrink import shrink
 from jepsen_lite.cli.streams import guarded
 from jepsen_lite.errors import FaultUnavailable, TargetError
+from jepsen_lite.support import exits
 from jepsen_lite.support.platforms import refuse_on_windows
 from jepsen_lite.support.values import printable_lines
 

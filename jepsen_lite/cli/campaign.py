@@ -21,7 +21,7 @@ import typer
 
 from jepsen_lite.cli import run_options
 from jepsen_lite.cli.durations import parse_duration
-from jepsen_lite.cli.exits import INTERNAL, INTERRUPTED, TARGET, UNKNOWN, USAGE, UsageError
+from jepsen_lite.support.exits import INTERNAL, INTERRUPTED, TARGET, UNKNOWN, USAGE, UsageError
 from jepsen_lite.support.values import printable_lines
 
 if TYPE_CHECKING:
@@ -297,7 +297,7 @@ def _conclude(
 
 def _check_options(**options: str | None) -> None:
     """Raise `UsageError` unless the target huffleraft accepts *options*."""
-    from jepsen_lite.launch import load_target  # noqa: PLC0415
+    from jepsen_lite.run.launch import load_target  # noqa: PLC0415
 
     try:
         load_target("huffleraft", options)

@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from jepsen_lite.cli.exits import UsageError
-from jepsen_lite.gaps import GapEffect, with_effect
 from jepsen_lite.model_table import model_names
+from jepsen_lite.outcome.gaps import GapEffect, with_effect
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
+from jepsen_lite.support.exits import UsageError
 from jepsen_lite.support.values import printable
-from jepsen_lite.verdict import CannotCheck, Check, Verdict
 
 if TYPE_CHECKING:
     from jepsen_lite.checkers.invariants import Invariant
     from jepsen_lite.history import History
-    from jepsen_lite.verdicts import Results
+    from jepsen_lite.run_checks import Results
 
 
 def check(
@@ -277,7 +277,7 @@ def _check_with_invariants(
     """Check *invariants* as well as *model*. Without a model, the history may have any values."""
     from jepsen_lite.checkers.invariants import with_invariants  # noqa: PLC0415
     from jepsen_lite.history import read_history  # noqa: PLC0415
-    from jepsen_lite.models import FREE_FORM  # noqa: PLC0415
+    from jepsen_lite.history.models import FREE_FORM  # noqa: PLC0415
 
     if model is not None or options:
         history, result = _check_file(path, model, options)
@@ -327,7 +327,7 @@ def explained(path: Path, expected: str, model: str | None = None) -> Iterator[N
 
 def _print_result(history: "History", result: Check, *, as_json: bool, is_partial: bool) -> None:
     """Print *result*. The first and the last line state it if the pass *is_partial*."""
-    from jepsen_lite.outcome_text import gap_rows, headline_of, verdict_line  # noqa: PLC0415
+    from jepsen_lite.outcome.wording import gap_rows, headline_of, verdict_line  # noqa: PLC0415
 
     ends = Counter[str]([one.completion.type for one in history.operations if one.completion])
     total, ok, failed = len(history.operations), ends["ok"], ends["fail"]
@@ -379,7 +379,7 @@ def _check_run(
     folder: Path, invariants: Sequence["Invariant"], *, as_json: bool, fail_on_gaps: bool
 ) -> int:
     """Check the run in *folder* again, write its report, print the results and return the code."""
-    from jepsen_lite.outcome_text import gap_rows, verdict_line  # noqa: PLC0415
+    from jepsen_lite.outcome.wording import gap_rows, verdict_line  # noqa: PLC0415
     from jepsen_lite.report.summary import report_run  # noqa: PLC0415
 
     with redirect_stdout(sys.stderr):
@@ -407,7 +407,7 @@ def check_folder(
 ) -> "Results":
     """Run all checks on the run recorded in *folder*. Raise `UsageError` if it is unusable."""
     from jepsen_lite.history import MalformedHistory  # noqa: PLC0415
-    from jepsen_lite.verdicts import check_run  # noqa: PLC0415
+    from jepsen_lite.run_checks import check_run  # noqa: PLC0415
 
     if (problem := _explain_missing_files(folder)) is not None:
         raise UsageError(problem)
@@ -424,7 +424,7 @@ def check_folder(
 
 def _explain_missing_files(folder: Path) -> str | None:
     """Return an error message with advice if *folder* lacks a complete run, or else None."""
-    from jepsen_lite.verdicts.record import ENDING, HISTORY  # noqa: PLC0415
+    from jepsen_lite.run_checks.record import ENDING, HISTORY  # noqa: PLC0415
 
     name, history = ascii(str(folder)), folder / HISTORY
     if not history.is_file():

@@ -8,7 +8,7 @@ from typing import Annotated, Final
 import typer
 
 from jepsen_lite.cli.durations import parse_duration
-from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.support.exits import UsageError
 
 EXAMPLES: Final = """\b
 Examples:

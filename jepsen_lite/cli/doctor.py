@@ -9,11 +9,11 @@ def doctor() -> int:
     """
     import asyncio  # noqa: PLC0415
 
-    from jepsen_lite import doctor as trials  # noqa: PLC0415
-    from jepsen_lite import probe  # noqa: PLC0415
-    from jepsen_lite.clocks import self_test as clocks  # noqa: PLC0415
-    from jepsen_lite.disks import client as disks  # noqa: PLC0415
-    from jepsen_lite.networks import NETWORKS  # noqa: PLC0415
+    from jepsen_lite.machine import probe  # noqa: PLC0415
+    from jepsen_lite.machine.clocks import self_test as clocks  # noqa: PLC0415
+    from jepsen_lite.machine.disks import client as disks  # noqa: PLC0415
+    from jepsen_lite.machine.networks import NETWORKS  # noqa: PLC0415
+    from jepsen_lite.run import doctor as trials  # noqa: PLC0415
     from jepsen_lite.shipped import SHIPPED  # noqa: PLC0415
 
     print("Faults")

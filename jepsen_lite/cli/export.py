@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from jepsen_lite.cli.check import explained, resolve_history
-from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.support.exits import UsageError
 
 
 def export(
@@ -22,7 +22,7 @@ def export(
     from jepsen_lite.checkers.keys import has_keyed_values, with_keys_from_values  # noqa: PLC0415
     from jepsen_lite.history import read_history  # noqa: PLC0415
     from jepsen_lite.history.export import edn_lines  # noqa: PLC0415
-    from jepsen_lite.models import FREE_FORM  # noqa: PLC0415
+    from jepsen_lite.history.models import FREE_FORM  # noqa: PLC0415
 
     path = resolve_history(path)
     if os.path.isdir(path):  # noqa: PTH112  # Path.is_dir raises if the name is too long

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from typer.core import TyperCommand
 
-from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.support.exits import UsageError
 
 HELP: Final = (
     "--bin implies --target maelstrom, which also accepts the options of `maelstrom test`, such as "

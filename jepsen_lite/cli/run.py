@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from jepsen_lite.cli import run_options
-from jepsen_lite.cli.exits import UsageError
 from jepsen_lite.errors import StartFailed, TargetError
+from jepsen_lite.support.exits import UsageError
 
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from jepsen_lite.result import RunResult
     from jepsen_lite.run import Run
+    from jepsen_lite.run.result import RunResult
 
 
 def run(
@@ -106,10 +106,10 @@ def run(
     """
     from rich.console import Console  # noqa: PLC0415  # slow to import, so only when needed
 
-    from jepsen_lite.launch import load_target, new_run  # noqa: PLC0415
+    from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
     from jepsen_lite.plan import REPLAY_ONCE, InvalidPlan  # noqa: PLC0415
-    from jepsen_lite.thorough import Thorough  # noqa: PLC0415
-    from jepsen_lite.verdict import Verdict  # noqa: PLC0415
+    from jepsen_lite.run.launch import load_target, new_run  # noqa: PLC0415
+    from jepsen_lite.run.thorough import Thorough  # noqa: PLC0415
 
     if twice and not simulated:
         raise UsageError("--twice requires --simulated: only simulated runs are deterministic")
@@ -183,8 +183,8 @@ def _test_part(part: "Run[Any]", *, runs: Path, console: "Console", keep: bool) 
 
 
 def _print_result(test: "Callable[[], RunResult]") -> tuple[int, bool]:
-    from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
-    from jepsen_lite.verdict import Verdict  # noqa: PLC0415
+    from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
+    from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
 
     try:
         result = test()
@@ -199,9 +199,9 @@ def _print_result(test: "Callable[[], RunResult]") -> tuple[int, bool]:
 def _result_of(
     chosen: "Run[Any]", folder: Path, performing: Coroutine[Any, Any, None], *, keep: bool
 ) -> "RunResult":
-    from jepsen_lite.launch import conclude  # noqa: PLC0415
+    from jepsen_lite.run.launch import conclude  # noqa: PLC0415
+    from jepsen_lite.run_checks.record import HISTORY  # noqa: PLC0415
     from jepsen_lite.support.folders import in_use  # noqa: PLC0415
-    from jepsen_lite.verdicts.record import HISTORY  # noqa: PLC0415
 
     try:
         with in_use(folder):
@@ -221,10 +221,10 @@ def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
     recorded enough data to be checked, and otherwise re-raise the exception. Raise
     `KeyboardInterrupt` if a signal aborted the run.
     """
-    from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
-    from jepsen_lite.launch import supervised  # noqa: PLC0415
+    from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
+    from jepsen_lite.run.launch import supervised  # noqa: PLC0415
+    from jepsen_lite.run_checks.record import ENDING  # noqa: PLC0415
     from jepsen_lite.support.folders import START_ERROR, TRACEBACK  # noqa: PLC0415
-    from jepsen_lite.verdicts.record import ENDING  # noqa: PLC0415
 
     try:
         with supervised(folder):

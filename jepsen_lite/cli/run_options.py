@@ -4,9 +4,9 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from jepsen_lite.cli.exits import UsageError
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, SHIPPED, WORKLOAD_CLASSES
+from jepsen_lite.support.exits import UsageError
 from jepsen_lite.support.values import join_names
 
 NODES_MAX: Final = 100

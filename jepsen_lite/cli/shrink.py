@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from jepsen_lite.cli.durations import parse_duration
-from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.support.exits import UsageError
 
 if TYPE_CHECKING:
-    from jepsen_lite.replay import Shrinking
-    from jepsen_lite.replay.steps import Steps
+    from jepsen_lite.targets.huffleraft.shrink import Shrinking
+    from jepsen_lite.targets.huffleraft.shrink.steps import Steps
 
 SHRUNK = "shrunk"
 """The subfolder of a run folder in which the smallest failing run is saved."""
@@ -49,16 +49,16 @@ def shrink(
     from rich.console import Console  # noqa: PLC0415  # slow to import, so only when needed
 
     from jepsen_lite.cli.check import check_folder  # noqa: PLC0415
+    from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
     from jepsen_lite.plan import read_settings  # noqa: PLC0415
-    from jepsen_lite.replay import (  # noqa: PLC0415
+    from jepsen_lite.report import write_report  # noqa: PLC0415
+    from jepsen_lite.targets.huffleraft.shrink import (  # noqa: PLC0415
         Shrinking,
         recorded_plan,
         recorded_steps,
         replay,
         saved_test,
     )
-    from jepsen_lite.report import write_report  # noqa: PLC0415
-    from jepsen_lite.verdict import Verdict  # noqa: PLC0415
 
     failed = [one for one in check_folder(folder).checks if one.valid is Verdict.FALSE]
     if not failed:
@@ -118,7 +118,7 @@ async def _search(search: "Shrinking", within: float) -> bool:
 
 def _count_steps(steps: "Steps") -> str:
     """Summarize *steps* in the form "3 faults and 1 operation"."""
-    from jepsen_lite.replay import TimedFault  # noqa: PLC0415
+    from jepsen_lite.targets.huffleraft.shrink import TimedFault  # noqa: PLC0415
 
     faults = sum(isinstance(step, TimedFault) for step in steps)
     counts = {"fault": faults, "operation": len(steps) - faults}

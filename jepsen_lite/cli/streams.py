@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from typing import Any, TextIO
 
-from jepsen_lite.cli.exits import BROKEN_PIPE, UNWRITABLE
+from jepsen_lite.support.exits import BROKEN_PIPE, UNWRITABLE
 
 
 class _File(io.RawIOBase):

@@ -14,10 +14,10 @@ from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.recording import lines_of
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox
 from jepsen_lite.crashes.states import Point, State
-from jepsen_lite.disks import copying
-from jepsen_lite.disks.model import SnapshotEntry
-from jepsen_lite.disks.mounts import Mounts
-from jepsen_lite.disks.values import Losses
+from jepsen_lite.machine.disks import copying
+from jepsen_lite.machine.disks.model import SnapshotEntry
+from jepsen_lite.machine.disks.mounts import Mounts
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.report.wording import clip
 
 _Request: TypeAlias = tuple[list[SnapshotEntry], bytes, float]

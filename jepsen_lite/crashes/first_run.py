@@ -13,9 +13,9 @@ from jepsen_lite.crashes.options import Action
 from jepsen_lite.crashes.recorder import LINGER_SECONDS, Recorder, Take, record
 from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.sandbox import Exit
-from jepsen_lite.disks import copying
-from jepsen_lite.disks.unseen import is_written_outside
-from jepsen_lite.gaps import UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.machine.disks import copying
+from jepsen_lite.machine.disks.unseen import is_written_outside
+from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan
 
 Action: TypeAlias = str | Callable[[], object]

@@ -15,10 +15,10 @@ from typing import Any, Final, NamedTuple, cast
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.crashes.recording import METHODS, PRINT, Event, StillDisk
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, read_available
-from jepsen_lite.disks.drive import Drive
-from jepsen_lite.disks.global_syncs import watch_syncs
-from jepsen_lite.disks.model import Disk
-from jepsen_lite.disks.mounts import Mounts
+from jepsen_lite.machine.disks.drive import Drive
+from jepsen_lite.machine.disks.global_syncs import watch_syncs
+from jepsen_lite.machine.disks.model import Disk
+from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.plan import InvalidPlan
 
 BYTES_MAX: Final = 1 << 30

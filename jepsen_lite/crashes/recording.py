@@ -10,9 +10,9 @@ from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
-from jepsen_lite.disks.model.trail import TracedDisk
-from jepsen_lite.disks.values import Trouble
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.disks.model.trail import TracedDisk
+from jepsen_lite.machine.disks.values import Trouble
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.values import show
 

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from jepsen_lite.crashes.causes import Cause, pattern_of
 from jepsen_lite.crashes.recording import CHANGES, CREATIONS, PRINT, SYNCS, WRITES, Recording
-from jepsen_lite.disks.values import Call
+from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
 from jepsen_lite.report.wording import count, file_name
 

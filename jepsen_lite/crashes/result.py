@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.disks.values import Call, Losses
-from jepsen_lite.gaps import Gap, GapEffect
-from jepsen_lite.outcome_text import gap_rows, verdict_line
+from jepsen_lite.machine.disks.values import Call, Losses
+from jepsen_lite.outcome.gaps import Gap, GapEffect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import gap_rows, verdict_line
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.calls import call_lines
 from jepsen_lite.report.disk_wording import list_losses
 from jepsen_lite.report.wording import count
 from jepsen_lite.support.values import printable_lines
-from jepsen_lite.verdict import Verdict
 
 _OTHER_MESSAGES_MAX: Final = 5
 

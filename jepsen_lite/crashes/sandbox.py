@@ -21,11 +21,11 @@ from pathlib import Path
 from typing import Final, Generic, NamedTuple, NoReturn, TypeVar
 
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.disks.boot import new_boot_id
-from jepsen_lite.disks.mounts import Mounts
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.namespaces.privileges import call_libc
-from jepsen_lite.proxy.server import CommandRefused
+from jepsen_lite.machine.disks.boot import new_boot_id
+from jepsen_lite.machine.disks.mounts import Mounts
+from jepsen_lite.machine.namespaces.privileges import call_libc
+from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.support.descriptors import close_all_but
 
 _STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)

@@ -14,7 +14,7 @@ from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take, record
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
 from jepsen_lite.crashes.states import Exploration, Point, rebuild
-from jepsen_lite.gaps import UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
 from jepsen_lite.report.wording import count
 
 TIMEOUTS_MAX: Final = 5

@@ -8,9 +8,9 @@ from typing import Final
 
 from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, lines_of
-from jepsen_lite.disks.model import PAGE, SnapshotEntry
-from jepsen_lite.disks.model.content import Content
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.disks.model import PAGE, SnapshotEntry
+from jepsen_lite.machine.disks.model.content import Content
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 _COMPARE: Final = "make it compare the files with the acknowledgements"
 _IGNORES_DATA: Final = Gap(

@@ -21,15 +21,15 @@ from jepsen_lite.crashes.result import CrashFailure, CrashResult, write_results
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.crashes.search import Search
 from jepsen_lite.crashes.states import key_of, rebuild
-from jepsen_lite.disks import copying
-from jepsen_lite.disks.boot import loaded_reader
-from jepsen_lite.gaps import LOSS_UNPROVEN, Gap, GapCode, GapEffect, in_order, with_effect
-from jepsen_lite.outcome_text import describe_gap, headline_of, untested_sentences
+from jepsen_lite.machine.disks import copying
+from jepsen_lite.machine.disks.boot import loaded_reader
+from jepsen_lite.machine.probe import usable_cores
+from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import describe_gap, headline_of, untested_sentences
 from jepsen_lite.plan import CrashModel, InvalidPlan
-from jepsen_lite.probe import usable_cores
 from jepsen_lite.report.wording import count
 from jepsen_lite.support import folders
-from jepsen_lite.verdict import Verdict
 
 CAUSES_MAX: Final = 10
 """How many causes are shown."""

@@ -9,8 +9,8 @@ from random import Random
 from typing import Final, NamedTuple
 
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, StillDisk
-from jepsen_lite.disks.model import Outcome, SnapshotEntry
-from jepsen_lite.disks.values import Call
+from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
+from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
 
 _LONG_TURN: Final = 31

@@ -24,9 +24,9 @@ from jepsen_lite.history import registers
 from jepsen_lite.history.event import FIELDS, NEMESIS, Event, EventType, Process
 from jepsen_lite.history.keyed import split_keyed
 from jepsen_lite.history.malformed import MalformedHistory
+from jepsen_lite.history.models import Model
 from jepsen_lite.history.operation import Operation
 from jepsen_lite.history.plain import plain_lines
-from jepsen_lite.models import Model
 from jepsen_lite.support.values import is_value, show
 
 _TYPES: Final = {kind.value: kind for kind in EventType}

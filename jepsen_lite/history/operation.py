@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import cast
 
 from jepsen_lite.history.event import MISMATCH, Event, EventType, Process
-from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import Action, Cas, Delete, Mismatch, Read, Write
 from jepsen_lite.support.values import Key, Value
 
 

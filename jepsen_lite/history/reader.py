@@ -12,10 +12,10 @@ from pathlib import Path
 
 from jepsen_lite.history.event import Event
 from jepsen_lite.history.grammar import Grammar
+from jepsen_lite.history.models import Model
 from jepsen_lite.history.operation import Operation
 from jepsen_lite.history.records import Records
 from jepsen_lite.history.text import open_text
-from jepsen_lite.models import Model
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from jepsen_lite.history.event import MISMATCH
 from jepsen_lite.history.malformed import MalformedHistory
-from jepsen_lite.models import AS_ASKED
+from jepsen_lite.history.models import AS_ASKED
 from jepsen_lite.support.values import Observed, is_value, show
 
 

@@ -1,1 +1,6 @@
-"""What a run uses of the machine that it runs on."""
+"""What a run uses of the machine that it runs on.
+
+`cluster` runs the nodes' processes. `networks` connects them through a `proxy` or in `namespaces`.
+`disks` gives them disks that can lose power, and `clocks` their own wall clocks. `cleanup` removes
+what earlier runs left behind. `probe` finds out what this machine allows.
+"""

@@ -43,7 +43,8 @@ second is written after the fault has been undone, and supersedes the first line
 
 - `nodes` lists the processes that the fault killed or paused. `links` lists the links that it cut.
 - `bit` is the measured effect, and `did_bite` says whether that effect was sufficient.
-- `fault` describes the fault fully, so that `jepsen_lite.replay` can inject it again.
+- `fault` describes the fault fully, so that `jepsen_lite.targets.huffleraft.shrink` can inject it
+  again.
 - `leader` is the node that was leader when the fault started.
 
 Journals from older versions lack `fault` and `leader`.
@@ -55,7 +56,6 @@ Suggested reading order: `faults`, `tracks`, `kinds`, `table`, `built_in`, `cata
 
 from typing import TYPE_CHECKING
 
-from jepsen_lite.former_names import former_names
 from jepsen_lite.nemeses.faults import (
     Cut,
     Delay,
@@ -76,6 +76,7 @@ from jepsen_lite.nemeses.faults import (
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord, Journal, read_faults
 from jepsen_lite.nemeses.quorum import Span, faulty_spans, has_quorum, quorum_spans
 from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.support.former_names import former_names
 from jepsen_lite.support.lazy import on_first_use
 
 if TYPE_CHECKING:

@@ -7,7 +7,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from random import Random
 from typing import Final
 
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause, isolation
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
@@ -15,6 +14,7 @@ from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track, spare
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 NAME: Final = "clock-jump"
 

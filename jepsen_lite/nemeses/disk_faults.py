@@ -11,8 +11,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
-from jepsen_lite.cluster import ClusterNotReady
-from jepsen_lite.disks.values import Trouble
+from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble, Fault, Kill, PowerLoss
 from jepsen_lite.nemeses.power_losses import disk_kind
 from jepsen_lite.nemeses.series import RECOVERY_FACTOR, Series

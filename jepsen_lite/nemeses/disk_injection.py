@@ -7,11 +7,11 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.cluster.interface import exit_code
-from jepsen_lite.cluster.process import State
-from jepsen_lite.disks.client import Disks
-from jepsen_lite.disks.values import DiskCounts, Trouble
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import exit_code
+from jepsen_lite.machine.cluster.process import State
+from jepsen_lite.machine.disks.client import Disks
+from jepsen_lite.machine.disks.values import DiskCounts, Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskFault, DiskTrouble, PowerLoss, stopped_nodes
 
 HOLD_SECONDS: Final = 0.4

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from jepsen_lite.cluster.process_events import SIGKILL
+from jepsen_lite.machine.cluster.process_events import SIGKILL
+from jepsen_lite.machine.proxy import Link, ProxyReport
 from jepsen_lite.nemeses.faults import (
     BitFlip,
     ClockJump,
@@ -23,7 +24,6 @@ from jepsen_lite.nemeses.faults import (
     PowerLoss,
 )
 from jepsen_lite.nemeses.journal import FaultEffect
-from jepsen_lite.proxy import Link, ProxyReport
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:

@@ -8,8 +8,8 @@ from typing import Final, TypeAlias, assert_never
 
 import msgspec
 
-from jepsen_lite.disks.values import Trouble
-from jepsen_lite.proxy.links import CLIENTS, Disturbance, Fate, Link
+from jepsen_lite.machine.disks.values import Trouble
+from jepsen_lite.machine.proxy.links import CLIENTS, Disturbance, Fate, Link
 
 DELAY_SECONDS: Final = (0.01, 0.05)
 """The minimum and maximum delay of a slow link. Both are well below any election timeout."""
@@ -112,7 +112,7 @@ class Transfer(msgspec.Struct, frozen=True, tag=True):
 
 
 DiskFault: TypeAlias = PowerLoss | DiskTrouble | BitFlip
-"""The faults that need the disks of `jepsen_lite.disks`."""
+"""The faults that need the disks of `jepsen_lite.machine.disks`."""
 
 LinkFault: TypeAlias = Cut | Delay | Loss | Disturb
 

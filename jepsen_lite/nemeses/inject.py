@@ -10,9 +10,11 @@ from typing import Protocol, runtime_checkable
 
 import msgspec
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.cluster.clock_changes import ClockChange
-from jepsen_lite.cluster.interface import exit_code
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.clock_changes import ClockChange
+from jepsen_lite.machine.cluster.interface import exit_code
+from jepsen_lite.machine.proxy import Fate, Link, ProxyReport
+from jepsen_lite.machine.proxy.links import Disturbance
 from jepsen_lite.nemeses.custom import CustomFault
 from jepsen_lite.nemeses.disk_injection import DiskInjector
 from jepsen_lite.nemeses.effects import (
@@ -42,8 +44,6 @@ from jepsen_lite.nemeses.faults import (
 )
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord, Journal
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.proxy import Fate, Link, ProxyReport
-from jepsen_lite.proxy.links import Disturbance
 
 
 @runtime_checkable

@@ -9,10 +9,10 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.disks.values import FlippedBit, Losses
-from jepsen_lite.gaps import Gap
+from jepsen_lite.machine.disks.values import FlippedBit, Losses
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.faults import Fault, MemberChange
-from jepsen_lite.proxy.links import Link
+from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.support.jsonl import Lines, read_lines
 
 FILE: Final = "faults.jsonl"

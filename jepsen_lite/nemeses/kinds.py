@@ -13,9 +13,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import TYPE_CHECKING, TypeAlias
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.former_names import former_arguments, former_attribute
-from jepsen_lite.gaps import Gap
+from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses.custom import Action
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
@@ -26,6 +24,8 @@ from jepsen_lite.nemeses.faults import (
     links_between,
 )
 from jepsen_lite.nemeses.tracks import Track, spare
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.support.former_names import former_arguments, former_attribute
 
 if TYPE_CHECKING:
     from jepsen_lite.nemeses.series import Series
@@ -108,7 +108,7 @@ class Kind:
     - *obstacle* returns a `Gap` if the kind cannot be used on a cluster, and otherwise None. A
       string stands for a gap with that reason and the code `out-of-reach`.
     - *series* injects faults that are timed by what the system does, instead of *aim* or *stages*.
-    - *needs_disks*: the nodes must run on the disks of `jepsen_lite.disks`.
+    - *needs_disks*: the nodes must run on the disks of `jepsen_lite.machine.disks`.
     - *alone*: no other fault may be active, whatever the policy.
     - *optional*: if it has no effect, the run can still pass in part.
     """

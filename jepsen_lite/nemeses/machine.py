@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from jepsen_lite.clocks.library import adapted_library
-from jepsen_lite.disks.client import why_unavailable
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.clocks.library import adapted_library
+from jepsen_lite.machine.disks.client import why_unavailable
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 
 def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind]) -> dict[str, Gap]:

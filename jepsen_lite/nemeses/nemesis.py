@@ -19,8 +19,8 @@ from random import Random
 from statistics import fmean
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, View
@@ -33,8 +33,8 @@ from jepsen_lite.nemeses.stages import run_stages, stages_of
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.nemeses.turns import TargetPolicy
-from jepsen_lite.outcome_text import describe_gap, merged
-from jepsen_lite.proxy import CLIENTS
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.wording import describe_gap, merged
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.activity import Activity
 

@@ -11,12 +11,12 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.cluster.open_ports import open_ports
-from jepsen_lite.cluster.returning import await_return
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.open_ports import open_ports
+from jepsen_lite.machine.cluster.returning import await_return
+from jepsen_lite.machine.proxy import CLIENTS, Link
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import Journal
-from jepsen_lite.proxy import CLIENTS, Link
 from jepsen_lite.workload.activity import Activity
 
 WRITES: Final = 5

@@ -6,13 +6,13 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, assert_never
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.cluster.clock_changes import unchangeable_clocks
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.clock_changes import unchangeable_clocks
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.inject import DisturbableNetwork, LossyNetwork
 from jepsen_lite.nemeses.kinds import Kind, fits
 from jepsen_lite.nemeses.table import Need
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 OBSTACLES: Final = (
     GapCode.NO_PEER_TRAFFIC,

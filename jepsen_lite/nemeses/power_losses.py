@@ -6,14 +6,14 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iter
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.cluster.process import LOG_LINES
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.process import LOG_LINES
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
 from jepsen_lite.nemeses.kinds import Kind, kill_several
 from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track, majority, spare
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 SYNCS_MAX: Final = 3
 """The most syncs that a disk completes before it holds the later ones, unless a write has more."""

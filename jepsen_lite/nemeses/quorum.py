@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.tracks import majority
-from jepsen_lite.proxy.links import Link
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,14 +11,14 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Final
 
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.proxy.links import CLIENTS, STALL_SECONDS_MAX, Disturbance, Link
 from jepsen_lite.nemeses.effects import messages_hit
 from jepsen_lite.nemeses.faults import DELAY_SECONDS, Cut, Delay, Disturb, Kill, links_between
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.proxy.links import CLIENTS, STALL_SECONDS_MAX, Disturbance, Link
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 LOST: Final = Disturbance(every=5, seconds=0.1, resets=True)
 """The reset comes a little late, so that other requests get between a request and its retry."""

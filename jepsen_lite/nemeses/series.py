@@ -9,8 +9,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.gaps import Gap
+from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses.custom import CustomFault
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
@@ -28,6 +27,7 @@ from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.observer import Observer, note
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import spare
+from jepsen_lite.outcome.gaps import Gap
 
 ELECTION_FACTOR: Final = 2.0
 """The shortest wait for a leader, as a multiple of the duration of a fault."""

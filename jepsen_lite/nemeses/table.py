@@ -8,7 +8,7 @@ from enum import Enum
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
     from jepsen_lite.nemeses.kinds import Kind

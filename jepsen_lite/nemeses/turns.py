@@ -10,7 +10,7 @@ from functools import partial
 from random import Random
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses import catalogue
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Aim, AimedFault, Kind, Stage, View

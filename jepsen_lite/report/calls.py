@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from jepsen_lite.disks.values import Call
+from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.markup import Child, Element, el, table
 from jepsen_lite.report.wording import count, file_name
 from jepsen_lite.support.values import printable

@@ -5,9 +5,9 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import Counter
 
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, ended_ns
 from jepsen_lite.report.wording import name_fault, seconds
-from jepsen_lite.verdict import Finding
 
 _PERIODS_MAX = 3
 

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Final
 
-from jepsen_lite.cluster.process_events import ProcessEvent
-from jepsen_lite.cluster.timed_log import TimedLog
 from jepsen_lite.history import Operation
+from jepsen_lite.machine.cluster.process_events import ProcessEvent
+from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.results import RunResults
-from jepsen_lite.verdict import Finding
 
 FINDINGS_MAX: Final = 10
 """The largest number of findings whose proofs are shown."""

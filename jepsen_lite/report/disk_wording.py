@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from jepsen_lite.disks.values import FileLoss, Losses, NameLoss, Trouble
+from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss, Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.plan import CrashModel

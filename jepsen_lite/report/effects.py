@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.disks.values import Trouble
+from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.nemeses.faults import ClockJump, DiskTrouble
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.wording import count, describe_amount, describe_exit, file_name

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from jepsen_lite.history import Operation
+from jepsen_lite.outcome.verdict import Finding, listed
 from jepsen_lite.report.close_up import close_up
 from jepsen_lite.report.coincidence import describe_coincidence
 from jepsen_lite.report.cycle import cycle_drawing
@@ -19,7 +20,6 @@ from jepsen_lite.report.wording import (
     name_fault,
     seconds,
 )
-from jepsen_lite.verdict import Finding, listed
 
 _MEANINGS: Final = {
     "lost": "A write is lost if it was acknowledged, but its effect was missing at the end.",

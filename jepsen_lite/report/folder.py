@@ -13,10 +13,11 @@ from typing import Final, cast
 import msgspec
 
 from jepsen_lite.checkers.registry import model_named
-from jepsen_lite.cluster.process_events import Phase, ProcessEvent, read_processes
-from jepsen_lite.cluster.timed_log import TimedLog
 from jepsen_lite.history import read_history
+from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, read_processes
+from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.journal import read_faults
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.plan import read_settings
 from jepsen_lite.report.data import (
     Additions,
@@ -30,7 +31,6 @@ from jepsen_lite.report.results import RunResults
 from jepsen_lite.report.wording import describe_exit
 from jepsen_lite.shipped import REPORT_ADDITIONS
 from jepsen_lite.support.jsonl import read_lines
-from jepsen_lite.verdict import Verdict
 
 _DEFAULTS: Final = {"target": "huffleraft", "model": "kv"}
 """The settings that `run.toml` may lack. Older versions could test only huffleraft's own keys."""

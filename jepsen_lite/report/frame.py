@@ -7,15 +7,15 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.gaps import Gap, GapEffect, with_effect
-from jepsen_lite.outcome_text import (
+from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import (
     LABELS,
     describe_gap,
     merged,
 )
 from jepsen_lite.report.markup import Element, el, to_text
 from jepsen_lite.support.values import printable
-from jepsen_lite.verdict import Verdict
 
 _BADGES: Final = {Verdict.TRUE: "Passed", Verdict.FALSE: "Violation", Verdict.UNKNOWN: "Unknown"}
 _LONG_HEADLINE: Final = 110

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from jepsen_lite.cluster.process_events import Phase, ProcessEvent, exit_code
-from jepsen_lite.cluster.timed_log import Line, TimedLog
+from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, exit_code
+from jepsen_lite.machine.cluster.timed_log import Line, TimedLog
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, ended_ns, node_of
 from jepsen_lite.report.results import CheckResult
 from jepsen_lite.report.wording import (
@@ -17,7 +18,6 @@ from jepsen_lite.report.wording import (
     name_fault,
     seconds,
 )
-from jepsen_lite.verdict import Finding
 
 NODES_MAX: Final = 7
 _EXIT_LINES: Final = 16

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from jepsen_lite.outcome.verdict import Finding, Verdict
 from jepsen_lite.report.data import ReportData
 from jepsen_lite.report.log_excerpts import Excerpt, Row, around_finding, first_exits, latest_output
 from jepsen_lite.report.markup import Element, el, to_text
 from jepsen_lite.report.wording import count, seconds
-from jepsen_lite.verdict import Finding, Verdict
 
 PAGE_BYTES: Final = 200_000
 """The most HTML that the rows of all excerpts add to a page."""

@@ -8,9 +8,9 @@ from typing import Any
 from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.history import Operation
 from jepsen_lite.model_table import Losses
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, is_final, outcome
 from jepsen_lite.report.wording import steps_of
-from jepsen_lite.verdict import Finding
 
 
 def losses_of(data: ReportData) -> Losses:

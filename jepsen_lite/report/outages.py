@@ -17,10 +17,10 @@ from typing import Final
 from jepsen_lite.history import Operation
 from jepsen_lite.model_table import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.data import ReportData, ended_ns, node_of, off_ns, outcome
 from jepsen_lite.report.missing_writes import losses_of, missing_writes
 from jepsen_lite.report.wording import clip, count, describe_request, duration
-from jepsen_lite.verdict import Finding
 
 _EXAMPLES_MAX: Final = 3
 

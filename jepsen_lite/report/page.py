@@ -9,7 +9,8 @@ from typing import Final
 from urllib.parse import quote
 
 from jepsen_lite.history import History
-from jepsen_lite.outcome_text import worth_reading
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
+from jepsen_lite.outcome.wording import worth_reading
 from jepsen_lite.report import tables
 from jepsen_lite.report.axis import Axis
 from jepsen_lite.report.clients import client_chart, group_by_client
@@ -32,7 +33,6 @@ from jepsen_lite.report.wording import (
     describe_subject,
     seconds,
 )
-from jepsen_lite.verdict import Check, Finding, Verdict
 
 FILE: Final = "report.html"
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 from urllib.parse import quote
 
-from jepsen_lite.disks.values import Losses
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.calls import call_table
 from jepsen_lite.report.data import ReportData, ended_ns, node_of, off_ns, outcome

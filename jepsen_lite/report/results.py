@@ -8,9 +8,9 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from jepsen_lite.gaps import Gap
-from jepsen_lite.verdict import Finding, Verdict
-from jepsen_lite.verdicts.old_endings import gap_of_sentence
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.verdict import Finding, Verdict
+from jepsen_lite.run_checks.old_endings import gap_of_sentence
 
 _MISSING: Final = "The run has not been checked."
 _PASSED: Final = "No violation was found."

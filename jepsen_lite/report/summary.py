@@ -7,9 +7,11 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.disks.values import Losses
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
-from jepsen_lite.outcome_text import closing
+from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.outcome.verdict import Finding, Verdict
+from jepsen_lite.outcome.wording import closing
 from jepsen_lite.report.calls import call_lines, fewer_calls
 from jepsen_lite.report.close_up import nearby_faults
 from jepsen_lite.report.coincidence import describe_coincidence
@@ -36,9 +38,7 @@ from jepsen_lite.report.wording import (
     file_name,
     seconds,
 )
-from jepsen_lite.schedules import SCHEDULE
 from jepsen_lite.support.values import printable
-from jepsen_lite.verdict import Finding, Verdict
 
 _NODES_MAX: Final = 3
 _FILES_MAX: Final = 4

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from jepsen_lite.disks.values import Losses
 from jepsen_lite.history import Operation
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.data import ReportData, category, is_final, outcome, took_ms
 from jepsen_lite.support.values import join_names, printable

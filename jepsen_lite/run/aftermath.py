@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.readiness import Readiness
-from jepsen_lite.verdicts.record import CatchUp
+from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload import Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.on_target import TargetWorkload

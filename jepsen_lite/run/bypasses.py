@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
-from jepsen_lite.gaps import Gap, GapCode
-from jepsen_lite.networks import NodeNetwork
-from jepsen_lite.proxy.commands import Bypass
+from jepsen_lite.machine.networks import NodeNetwork
+from jepsen_lite.machine.proxy.commands import Bypass
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.target import Node
 
 POLL_SECONDS: Final = 0.5

@@ -11,9 +11,9 @@ from typing import Final
 from jepsen_lite.checkers.registry import check_history, load_history, resolve_model
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.model_table import Checker
-from jepsen_lite.verdict import CannotCheck, Check, Verdict
-from jepsen_lite.verdicts.convergence import is_certain_violation
-from jepsen_lite.verdicts.record import CatchUp
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
+from jepsen_lite.run_checks.convergence import is_certain_violation
+from jepsen_lite.run_checks.record import CatchUp
 
 STALL_SHARE: Final = 1 / 3
 """The replicas have stalled only if they made no progress in this last share of the wait."""

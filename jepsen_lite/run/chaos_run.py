@@ -6,18 +6,18 @@ from abc import abstractmethod
 from contextlib import AbstractAsyncContextManager
 from typing import Final, Protocol
 
-from jepsen_lite.cluster import ClusterNotReady
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
+from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.playing import Replay
+from jepsen_lite.nemeses.schedules.writing import schedule_of
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT
 from jepsen_lite.run.early_stop import EarlyStop
 from jepsen_lite.run.stages import ClusterT, Run, unless_stopped
-from jepsen_lite.schedules import SCHEDULE
-from jepsen_lite.schedules.names import Names
-from jepsen_lite.schedules.playing import Replay
-from jepsen_lite.schedules.writing import schedule_of
-from jepsen_lite.verdicts.record import STOPPED
+from jepsen_lite.run_checks.record import STOPPED
 
 WARM_UP_SECONDS: Final = 1.0
 

@@ -15,20 +15,20 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from jepsen_lite.clocks.node_clocks import Clocks, open_clocks
-from jepsen_lite.clocks.self_test import why_broken
-from jepsen_lite.clocks.servers import has_loaded
-from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted, clean, left_behind
 from jepsen_lite.errors import TargetError
-from jepsen_lite.gaps import GapCode
 from jepsen_lite.history import MalformedHistory
+from jepsen_lite.machine.clocks.node_clocks import Clocks, open_clocks
+from jepsen_lite.machine.clocks.self_test import why_broken
+from jepsen_lite.machine.clocks.servers import has_loaded
+from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean, left_behind
+from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stages import Run, unless_stopped
+from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.record import STOPPED
 from jepsen_lite.support.folders import CLOCK_TRIAL
-from jepsen_lite.verdict import Check, Verdict
-from jepsen_lite.verdicts import check_run
-from jepsen_lite.verdicts.record import STOPPED
 
 TRIAL_SECONDS: Final = 2.0
 POLL_SECONDS: Final = 0.2

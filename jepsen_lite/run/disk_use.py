@@ -13,17 +13,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Self
 
-from jepsen_lite.cluster import BaseCluster
-from jepsen_lite.disks.client import why_unavailable
 from jepsen_lite.errors import FaultUnavailable
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.disks.client import why_unavailable
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.outcome.verdict import listed
 from jepsen_lite.plan import CrashModel, InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (
     added,
 )
-from jepsen_lite.verdict import listed
 
 _FLAGS: Final = re.compile(r"^flags:\s*([0-7]+)", re.MULTILINE)
 _NOT_ON_DISK: Final = (Path("/dev"), Path("/proc"), Path("/sys"))

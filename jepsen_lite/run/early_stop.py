@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from math import inf
 from typing import Any, Final, TypeVar
 
-from jepsen_lite.cluster import BaseCluster
+from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses import Journal
 from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.run_checks import early
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.verdicts import early
 
 Result = TypeVar("Result")
 

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from typing import Any
 
-from jepsen_lite.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.cluster.commands import CommandCluster
-from jepsen_lite.cluster.open_ports import closed_ports, not_reopened, open_ports
-from jepsen_lite.cluster.process_events import SIGKILL, exit_code
-from jepsen_lite.cluster.returning import await_return
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, open_ports
+from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
+from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.power_losses import PORT_IN_USE
 from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.support.clock import seconds

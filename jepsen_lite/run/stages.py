@@ -3,7 +3,7 @@
 `Run.perform` goes through the stages, and a subclass fills them in. `chaos_run.ChaosRun` injects
 the faults of every workload, and `target_run.TargetRun` adds the nodes and clients of a `Target`.
 
-This module only records; `jepsen_lite.verdicts` does the checking. Once the cluster has become
+This module only records; `jepsen_lite.run_checks` does the checking. Once the cluster has become
 ready, the run continues even if the cluster misbehaves. For example, if the cluster does not
 recover, the run records the problem and the checks report it later. A run that is stopped early
 undoes its faults and keeps what it has recorded.
@@ -22,13 +22,13 @@ from typing import Any, Generic, TypeVar
 import msgspec
 
 from jepsen_lite.checkers.invariants import Invariant
-from jepsen_lite.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.gaps import Gap, GapCode, in_order
 from jepsen_lite.history import HistoryWriter
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.nemeses import Journal, heal_all
-from jepsen_lite.outcome_text import gap_rows, untested_sentences
+from jepsen_lite.outcome.gaps import Gap, GapCode, in_order
+from jepsen_lite.outcome.wording import gap_rows, untested_sentences
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.verdicts.record import ENDING, FAULTS, HISTORY, RunEnd
+from jepsen_lite.run_checks.record import ENDING, FAULTS, HISTORY, RunEnd
 from jepsen_lite.workload import Recorder
 
 ClusterT = TypeVar("ClusterT", bound=BaseCluster)

@@ -16,16 +16,17 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers.registry import checker_named, resolve_model
-from jepsen_lite.clocks.library import adapted_library
-from jepsen_lite.clocks.node_clocks import Clocks
-from jepsen_lite.cluster import ClusterNotReady, NodeNotStarted
-from jepsen_lite.cluster.clock_changes import unchangeable_clocks
-from jepsen_lite.cluster.commands import CommandCluster
-from jepsen_lite.cluster.logs import describe_start
-from jepsen_lite.disks.client import DisksUnavailable
 from jepsen_lite.errors import StartFailed
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import HistoryWriter
+from jepsen_lite.machine.clocks.library import adapted_library
+from jepsen_lite.machine.clocks.node_clocks import Clocks
+from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted
+from jepsen_lite.machine.cluster.clock_changes import unchangeable_clocks
+from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.logs import describe_start
+from jepsen_lite.machine.disks.client import DisksUnavailable
+from jepsen_lite.machine.networks import NetworkUnavailable, NodeNetwork
+from jepsen_lite.machine.probe import blame_machine, blind_spots
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.catalogue import unselected
@@ -39,11 +40,13 @@ from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
+from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.nemeses.table import ALL, EVERYTHING
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.networks import NetworkUnavailable, NodeNetwork
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
-from jepsen_lite.probe import blame_machine, blind_spots
 from jepsen_lite.run.aftermath import Aftermath
 from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.catching_up import LagWatch
@@ -54,17 +57,14 @@ from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
 from jepsen_lite.run.stages import unless_stopped
-from jepsen_lite.schedules.names import Names
-from jepsen_lite.schedules.playing import Replay, ReplayPolicy
-from jepsen_lite.schedules.reading import read_schedule
+from jepsen_lite.run_checks.evidence import under_faults_ns
+from jepsen_lite.run_checks.record import HISTORY, STOPPED, NoRecovery, TargetEnd
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import (
     added,
 )
 from jepsen_lite.user_code.hooks import call_hook, separate_loop
 from jepsen_lite.user_code.roles import node_roles
-from jepsen_lite.verdicts.evidence import under_faults_ns
-from jepsen_lite.verdicts.record import HISTORY, STOPPED, NoRecovery, TargetEnd
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload

@@ -1,1 +1,1 @@
-"""Small helpers that the whole suite uses: time, folders, JSON lines, seeds and values."""
+"""Small helpers that the whole suite uses, such as for time, folders, seeds and former names."""

@@ -17,7 +17,7 @@ from typing import Any, Final, TypeVar, cast
 
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.errors import TargetError
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.target import Role, Target, signature_of
 from jepsen_lite.user_code.hooks import describe

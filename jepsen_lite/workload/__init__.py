@@ -9,7 +9,7 @@ Suggested reading order: `generators` (choose operations), `recorder` (writes th
 (runs it).
 """
 
-from jepsen_lite.former_names import former_names
+from jepsen_lite.support.former_names import former_names
 from jepsen_lite.workload.generators import HOT_KEYS, ONCE, Generator, Mixer, Reader, is_once
 from jepsen_lite.workload.processes import ClientProcesses, PlacedProcess, Process, RateLimit
 from jepsen_lite.workload.recorder import Recorder

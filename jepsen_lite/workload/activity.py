@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 
-from jepsen_lite.clients import Outcome, Request
+from jepsen_lite.workload.clients import Outcome, Request
 
 
 class Activity:

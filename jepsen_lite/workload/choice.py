@@ -6,11 +6,11 @@ from collections.abc import Collection
 
 from jepsen_lite.checkers.registry import bind, checker_named, resolve_model
 from jepsen_lite.errors import TargetError
+from jepsen_lite.outcome.verdict import CannotCheck
 from jepsen_lite.plan import InvalidPlan, RunPlan, is_setting
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.loading import class_named
-from jepsen_lite.verdict import CannotCheck
 from jepsen_lite.workload.catalogue import WORKLOADS, Workload
 
 

@@ -8,9 +8,6 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from jepsen_lite.clients import Outcome, Request
-from jepsen_lite.clients.request import REFUSED
-from jepsen_lite.clients.target_client import PATIENT_FACTOR, TargetClient
 from jepsen_lite.errors import Refused, TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.support.randomness import derive_rng
@@ -24,6 +21,9 @@ from jepsen_lite.user_code.hooks import describe, reporting_mistakes
 from jepsen_lite.user_code.spelling import misspelled_client_methods
 from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.catalogue.base import Call, Repeat
+from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.request import REFUSED
+from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, TargetClient
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.processes import PlacedProcess, Process
 from jepsen_lite.workload.read_back import ReadingBack, Suspects

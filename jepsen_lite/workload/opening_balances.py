@@ -11,10 +11,10 @@ import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from jepsen_lite.clients import Request
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.bank import ACCOUNTS, OPENING_BALANCE, SMALL_BALANCE, Bank
+from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 
 

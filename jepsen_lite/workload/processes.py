@@ -8,9 +8,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from jepsen_lite.clients import Client, Outcome, Request
-from jepsen_lite.former_names import former_arguments, former_attribute, renamed_method
 from jepsen_lite.history import EventType
+from jepsen_lite.support.former_names import former_arguments, former_attribute, renamed_method
+from jepsen_lite.workload.clients import Client, Outcome, Request
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.recorder import NOTHING, Recorder
 

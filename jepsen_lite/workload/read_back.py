@@ -13,12 +13,12 @@ from random import Random
 from statistics import median
 from typing import Final
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.user_code.added_names import (
     added,
 )
 from jepsen_lite.workload.catalogue import Workload
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 SLOW_FACTOR: Final = 4

@@ -15,11 +15,11 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.errors import TargetError
-from jepsen_lite.former_names import former_arguments
 from jepsen_lite.history import Event, EventType, HistoryWriter
+from jepsen_lite.support.former_names import former_arguments
 from jepsen_lite.workload.activity import Activity
+from jepsen_lite.workload.clients import Outcome, Request
 
 NOTHING: Final[Mapping[str, object]] = MappingProxyType({})
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.cluster.process_state import is_stopped
+from jepsen_lite.machine.cluster.process_state import is_stopped
 from tests.cli.nodes import ALONE, alone, ask, stop, three_with_one_leader
 from tests.cli.processes import PATIENCE, Running
 from tests.tls import certificates

@@ -10,7 +10,7 @@ import pytest
 import jepsen_lite
 from jepsen_lite import Role, Target
 from jepsen_lite.errors import TargetError
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.maelstrom import Maelstrom
 from jepsen_lite.user_code.added_names import (
     ADDED_TO_TARGET,

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.canaries import SCHEDULES, problem_with
-from jepsen_lite.canaries.__main__ import run_one
-from jepsen_lite.cluster import read_processes
+from jepsen_lite.machine.cluster import read_processes
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks import Check, Results
 from jepsen_lite.support.folders import TRACEBACK
+from jepsen_lite.targets.huffleraft.canaries import SCHEDULES, problem_with
+from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import Check, Results
 
 NAMES = ("linearizable", "once", "leaders", "alive", "agreement")
 
@@ -68,7 +68,7 @@ def test_a_fault_of_the_harness_is_a_sentence_and_its_traceback_a_file(tmp_path:
 
 @pytest.mark.long
 def test_an_unknown_canary_is_refused_by_name() -> None:
-    command = [sys.executable, "-m", "jepsen_lite.canaries", "--only", "robin"]
+    command = [sys.executable, "-m", "jepsen_lite.targets.huffleraft.canaries", "--only", "robin"]
 
     refused = subprocess.run(command, capture_output=True, text=True, check=False)
 

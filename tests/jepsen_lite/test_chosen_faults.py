@@ -8,11 +8,11 @@ import pytest
 
 from jepsen_lite import run_target
 from jepsen_lite.cli import main
-from jepsen_lite.gaps import Gap, GapCode
-from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import kinds_named, read_faults
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.replay import recorded_plan
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.huffleraft.nemeses.choice import choose_faults
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import can_cut_during_removal

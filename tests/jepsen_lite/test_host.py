@@ -9,13 +9,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from jepsen_lite.cluster import read_processes
+from jepsen_lite.machine.cluster import read_processes
 from jepsen_lite.report import write_report
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.host_speed import RATE_MIN, SLOWNESS_MAX, Host
 from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from tests.jepsen_lite.cluster.three import stand_ins
 from tests.jepsen_lite.report.runs import make_run, stale_read
 

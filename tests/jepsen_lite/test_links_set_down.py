@@ -18,17 +18,18 @@ import pytest
 
 from huffleraft.naming import parse_endpoint
 from jepsen_lite.checkers import check_linearizable
-from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.history import EventType, HistoryWriter, Operation, read_history
-from jepsen_lite.models import KV
-from jepsen_lite.shared_keys import Changes, Order
+from jepsen_lite.history.models import KV
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig, NodeProcess
 from jepsen_lite.targets.huffleraft.cluster.config import founding
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller
+from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY, shared_operations
+from jepsen_lite.targets.huffleraft.shared_keys import Changes, Order
 from jepsen_lite.targets.huffleraft.transport import Transport
-from jepsen_lite.targets.huffleraft.verdicts.run_data import SHARED_HISTORY, shared_operations
 from jepsen_lite.targets.huffleraft.workload.final import final_reads
 from jepsen_lite.targets.huffleraft.workload.places import (
     ROAMERS,
@@ -36,9 +37,8 @@ from jepsen_lite.targets.huffleraft.workload.places import (
     process_count,
     shared_count,
 )
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts.record import HISTORY
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS
 from tests.namespaces import ROOT, run_in_namespaces
 from tests.seed import SEED, seed_on_failure
 

@@ -8,15 +8,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite import Verdict, probe, run_target
-from jepsen_lite.clocks import node_clocks
-from jepsen_lite.disks import global_syncs
-from jepsen_lite.gaps import UNSEEN_SYNCS, GapCode
+from jepsen_lite import Verdict, run_target
+from jepsen_lite.machine import probe
+from jepsen_lite.machine.clocks import node_clocks
+from jepsen_lite.machine.disks import global_syncs
 from jepsen_lite.nemeses.faults import Kill, PowerLoss
+from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, GapCode
+from jepsen_lite.outcome.verdict import Check
+from jepsen_lite.run_checks.evidence import without_effect
+from jepsen_lite.run_checks.power import doubt_if_syncs_unseen
 from jepsen_lite.support.visibility import HIDDEN, is_hidden
-from jepsen_lite.verdict import Check
-from jepsen_lite.verdicts.evidence import without_effect
-from jepsen_lite.verdicts.power import doubt_if_syncs_unseen
 from tests.jepsen_lite.disks.machine import require_disks
 from tests.jepsen_lite.toy.targets import Toy
 

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import RunResult, Verdict, tester
-from jepsen_lite.cluster import left_behind
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.cluster import left_behind
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support import folders
-from jepsen_lite.verdict import Finding
 
 pytest_plugins = ["pytester"]
 
@@ -236,7 +236,8 @@ def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
 
         def test():
             ours = [name for name in sys.modules if name.startswith(("jepsen", "huffleraft"))]
-            assert sorted(ours) == ["jepsen_lite", "{PLUGIN}"]
+            paths = ["jepsen_lite.support", "jepsen_lite.support.former_paths"]
+            assert sorted(ours) == ["jepsen_lite", "{PLUGIN}", *paths]
             import huffleraft
             assert "@pytest_ar" not in vars(huffleraft)
     """)

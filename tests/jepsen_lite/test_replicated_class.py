@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
 from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
-from jepsen_lite.verdict import Check, Verdict
 from tests.jepsen_lite.targets.huffleraft.simulation.test_runs import run
 
 

@@ -18,22 +18,22 @@ from subprocess import PIPE
 import pytest
 
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
-from jepsen_lite.canaries.context import CanaryRun
 from jepsen_lite.cli import main
-from jepsen_lite.cluster import ProcessEvent, clean_all, left_behind
 from jepsen_lite.history import read_history
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
+from jepsen_lite.machine.cluster import ProcessEvent, clean_all, left_behind
 from jepsen_lite.nemeses import Kill, read_faults
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run.progress import Progress
+from jepsen_lite.run_checks import check_run
 from jepsen_lite.support.folders import START_ERROR, TRACEBACK
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
 from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import check_run
 
 pytestmark = pytest.mark.anyio
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Node, Refused, TargetError, run_target
-from jepsen_lite.doctor import try_target
-from jepsen_lite.launch import load_target, new_run
+from jepsen_lite.run.doctor import try_target
+from jepsen_lite.run.launch import load_target, new_run
 from jepsen_lite.targets import pysyncobj
 from jepsen_lite.targets.installed import version_of
 from tests.tools.targets import __main__ as program

@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.user_code.spelling import misspelled_client_methods, misspelled_members
 from jepsen_lite.workload.catalogue import Workload
 

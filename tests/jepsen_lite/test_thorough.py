@@ -8,9 +8,9 @@ import pytest
 
 from jepsen_lite import RunResult, Target, TargetError, Verdict
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.gaps import Gap, GapCode
-from jepsen_lite.thorough import Thorough
-from jepsen_lite.verdict import Check
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check
+from jepsen_lite.run.thorough import Thorough
 from jepsen_lite.workload.catalogue import Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
 
@@ -18,7 +18,7 @@ from jepsen_lite.workload.choice import workloads_for
 @pytest.fixture
 def thorough(tmp_path, monkeypatch):
     """Return a function that performs a test whose parts end as the given words say."""
-    monkeypatch.setattr("jepsen_lite.thorough.beyond_the_machine", lambda *_: {})
+    monkeypatch.setattr("jepsen_lite.run.thorough.beyond_the_machine", lambda *_: {})
 
     def thorough(endings, others=(), *, keep_going=False, **more):
         remaining = iter(endings)
@@ -124,7 +124,7 @@ def test_nothing_else_is_excused(thorough, endings):
     ],
 )
 def test_a_first_look_counts_only_against_the_system(thorough, monkeypatch, endings, verdict):
-    monkeypatch.setattr("jepsen_lite.thorough.ChaosRun", SimpleNamespace)
+    monkeypatch.setattr("jepsen_lite.run.thorough.ChaosRun", SimpleNamespace)
     assert thorough(endings).verdict.value == verdict
 
 

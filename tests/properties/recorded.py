@@ -27,9 +27,9 @@ from huffleraft.scripts.recording import RecordingCluster
 from jepsen_lite import history
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import EventType, History
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.values import Value
-from jepsen_lite.verdict import Verdict
 from jepsen_lite.workload import ONCE
 
 REGISTER = "register"

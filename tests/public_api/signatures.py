@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, get_args
 
 from huffleraft import ports
+from jepsen_lite.support.former_paths import public_path
 
 ROOT = Path(__file__).parents[2]
 RECORD = Path(__file__).with_name("signatures.json")
@@ -52,9 +53,11 @@ Description: TypeAlias = dict[str, str]
 
 
 def exporting_modules() -> list[str]:
-    """Return the modules that have an `__all__`, without importing any optional dependency."""
+    """Return the public paths of the modules that have an `__all__`, without importing them."""
     return sorted(
-        ".".join(file.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
+        public_path(
+            ".".join(file.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__")
+        )
         for package in PACKAGES
         for file in (ROOT / package).rglob("*.py")
         if b"\n__all__" in file.read_bytes()

@@ -10,7 +10,7 @@ import pytest
 
 from tests.public_api.signatures import ROOT
 
-LAZY_PACKAGES = ("huffleraft", "huffleraft.client", "jepsen_lite")
+LAZY_PACKAGES = ("huffleraft", "huffleraft.client", "jepsen_lite", "jepsen_lite.replay")
 
 
 @pytest.mark.long
@@ -23,7 +23,8 @@ def test_mypy_accepts_every_exported_name_and_rejects_a_misspelled_one(tmp_path)
     ]
     (tmp_path / "use.py").write_text("\n".join(wrong + right))
     # Check only these packages' own files. Following their imports would take many seconds.
-    files = [ROOT.joinpath(*package.split("."), "__init__.py") for package in LAZY_PACKAGES]
+    files = [import_module(package).__file__ for package in LAZY_PACKAGES]
+    files.append(ROOT / "jepsen_lite" / "replay.pyi")
     flags = ["--strict", "--follow-imports=skip", "--no-site-packages", "--no-incremental"]
 
     output = subprocess.run(

@@ -9,8 +9,8 @@ from jepsen_lite.checkers.kafka import commits, messages
 from jepsen_lite.checkers.kafka.logs import Entry, Log, read_logs
 from jepsen_lite.checkers.kafka.messages import Anomaly
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Check, Finding
 
 ANOMALIES: Final = {
     "inconsistent-offsets": "Two different messages have the same offset",

@@ -19,9 +19,9 @@ from jepsen_lite.checkers.keys import check_each_key
 from jepsen_lite.checkers.linearizability.any_search import Call, Outcome, Step, Timed, search
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.history import EventType, History, Operation
-from jepsen_lite.models import Illegal
+from jepsen_lite.history.models import Illegal
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import CannotCheck, Check, Finding, Verdict
 
 _NAME: Final = "linearizable"
 _SHOWN: Final = 3

@@ -20,8 +20,8 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final, TypeAlias
 
-from jepsen_lite.models import Illegal
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import Illegal
+from jepsen_lite.outcome.verdict import Verdict
 
 _VISITS: Final = 32
 """How many sets of used indefinite calls rule 3 remembers for one point. This bounds its cost."""

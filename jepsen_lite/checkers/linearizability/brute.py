@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import INITIAL, Illegal, step
+from jepsen_lite.history.models import INITIAL, Illegal, step
 from jepsen_lite.support.values import Value
 
 BRUTE_CALLS_MAX: Final = 12

@@ -11,7 +11,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from jepsen_lite.history import EventType, Operation
-from jepsen_lite.models import Action, Read, Write
+from jepsen_lite.history.models import Action, Read, Write
 from jepsen_lite.support.values import Key
 
 _PLAIN: Final[dict[str, Callable[[Any], Action]]] = {"read": Read, "write": Write}

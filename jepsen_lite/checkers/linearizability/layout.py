@@ -21,7 +21,7 @@ from heapq import heappop, heappush
 from typing import assert_never
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import INITIAL, Action, Cas, Delete, Mismatch, Read, Write, changes
+from jepsen_lite.history.models import INITIAL, Action, Cas, Delete, Mismatch, Read, Write, changes
 from jepsen_lite.support.values import Value
 
 

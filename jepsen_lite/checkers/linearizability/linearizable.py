@@ -14,9 +14,9 @@ from jepsen_lite.checkers.linearizability.decide import decide
 from jepsen_lite.checkers.linearizability.search import NODES_MAX, Exhausted, Found, Refuted
 from jepsen_lite.checkers.linearizability.violation import Violation, build_violation
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.models import KV, Cas, Mismatch, Model, Read
+from jepsen_lite.history.models import KV, Cas, Mismatch, Model, Read
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.values import Key, show
-from jepsen_lite.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True)

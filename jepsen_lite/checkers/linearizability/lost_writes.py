@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from math import inf
 
 from jepsen_lite.history import EventType, Operation
-from jepsen_lite.models import INITIAL
+from jepsen_lite.history.models import INITIAL
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,9 +20,9 @@ from jepsen_lite.checkers.linearizability.linearizable import KeyResult, Lineari
 from jepsen_lite.checkers.linearizability.one_key import check_key, refute_near
 from jepsen_lite.checkers.linearizability.search import NODES_MAX, Exhausted, Refuted
 from jepsen_lite.checkers.linearizability.window import Windows
-from jepsen_lite.models import INITIAL, Read, step
+from jepsen_lite.history.models import INITIAL, Read, step
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.values import Value
-from jepsen_lite.verdict import Verdict
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,9 +10,9 @@ from jepsen_lite.checkers.linearizability.any_model import calls_of, check_calls
 from jepsen_lite.checkers.linearizability.any_search import Call
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.history import History, MalformedHistory, Operation
-from jepsen_lite.models import Illegal
+from jepsen_lite.history.models import Illegal
+from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.support.values import is_value, show
-from jepsen_lite.verdict import Check, Verdict
 
 
 def check_mutex(history: History, *, budget: int = NODES_MAX) -> Check:

@@ -9,8 +9,8 @@ from jepsen_lite.checkers.linearizability.search import NODES_MAX
 from jepsen_lite.checkers.linearizability.sentence import explain_miss
 from jepsen_lite.checkers.linearizability.violation import Violation
 from jepsen_lite.history import Event, EventType, History, Operation
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 from jepsen_lite.support.values import Key, Value, is_value, show
-from jepsen_lite.verdict import CannotCheck, Check, Finding, Verdict
 
 
 def check(

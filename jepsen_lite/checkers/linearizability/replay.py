@@ -7,7 +7,7 @@ and shares no code with the search except the model and the `Call` type.
 from collections.abc import Sequence
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import INITIAL, Illegal, step
+from jepsen_lite.history.models import INITIAL, Illegal, step
 
 
 def replay(calls: Sequence[Call], order: Sequence[int]) -> str | None:

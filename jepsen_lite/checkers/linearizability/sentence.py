@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.checkers.linearizability.shrink import Core
 from jepsen_lite.history import Operation
-from jepsen_lite.models import INITIAL, Action, Cas, Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import INITIAL, Action, Cas, Delete, Mismatch, Read, Write
 from jepsen_lite.support.values import show
 
 

@@ -26,7 +26,7 @@ from collections.abc import Iterable, Sequence
 from itertools import accumulate
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write, changes
+from jepsen_lite.history.models import Action, Cas, Delete, Mismatch, Read, Write, changes
 from jepsen_lite.support.values import Observed, Value
 
 _END = float("inf")

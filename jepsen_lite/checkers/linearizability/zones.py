@@ -20,7 +20,7 @@ from operator import add
 
 from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.checkers.linearizability.search import Found
-from jepsen_lite.models import INITIAL, Action, Cas, Mismatch, Read, Write
+from jepsen_lite.history.models import INITIAL, Action, Cas, Mismatch, Read, Write
 from jepsen_lite.support.values import Value
 
 

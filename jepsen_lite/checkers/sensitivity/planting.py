@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Final, NamedTuple, TypeAlias
 
 from jepsen_lite.checkers.evidence import is_ok
 from jepsen_lite.history import EventType, Operation
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 
 BATCH: Final = 20
 

@@ -20,7 +20,7 @@ from jepsen_lite.checkers.sensitivity.planting import (
     returning,
 )
 from jepsen_lite.history import Operation
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 
 _SENDERS: Final = frozenset({"enqueue", "acknowledge"})
 

@@ -18,8 +18,8 @@ from jepsen_lite.checkers.transactions.levels import cycle_name
 from jepsen_lite.checkers.transactions.registers import Registers, WritePair
 from jepsen_lite.checkers.transactions.transaction import Transaction
 from jepsen_lite.checkers.transactions.version_order import Outcome, find_version_order
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Finding
 
 WINDOWS: Final = {Order.NONE: 2_000, Order.PROCESS: 2_000, Order.REALTIME: 10_000}
 """The number of transactions in one search.

@@ -27,9 +27,9 @@ from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
 from jepsen_lite.checkers.transactions.transaction import parse_transactions
 from jepsen_lite.checkers.transactions.version_order import Outcome
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History
-from jepsen_lite.verdict import CannotCheck, Check, Finding, Verdict
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
 
 BUDGET: Final = 1_000_000
 """The number of edges that the search for each kind of cycle may follow, by default."""

@@ -18,10 +18,10 @@ from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
 from jepsen_lite.checkers.transactions.transaction import Transaction
 from jepsen_lite.errors import Refused
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import History, Operation
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Finding
 
 _NO_WRITE_SEEN: Final = Gap(
     GapCode.PARTLY_CHECKED,

@@ -7,8 +7,8 @@ from jepsen_lite.checkers.transactions.cycles import Cycle, kind_of
 from jepsen_lite.checkers.transactions.graph import PROCESS, REALTIME, Edge
 from jepsen_lite.checkers.transactions.levels import cycle_name
 from jepsen_lite.checkers.transactions.transaction import Transaction
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Finding
 
 ANOMALIES: Final = {
     "unexpected-element": "A read returned a value that no transaction wrote",

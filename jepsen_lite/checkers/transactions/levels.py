@@ -8,7 +8,7 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from jepsen_lite.checkers.transactions.graph import Order, Shape
-from jepsen_lite.verdict import CannotCheck
+from jepsen_lite.outcome.verdict import CannotCheck
 
 DEFAULT_LEVEL: Final = "strict-serializable"
 

@@ -6,7 +6,7 @@ from jepsen_lite.checkers.transactions.graph import Order, Shape
 from jepsen_lite.checkers.transactions.levels import LEVELS, mildest_cycle
 from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.registers import Registers
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 
 
 def limits_of(evidence: Lists | Registers, levels: Sequence[str]) -> Iterator[Gap]:

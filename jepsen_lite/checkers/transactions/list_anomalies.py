@@ -5,8 +5,8 @@ from collections.abc import Hashable, Iterator
 from jepsen_lite.checkers.transactions.findings import anomaly, show_list
 from jepsen_lite.checkers.transactions.lists import Elements, ListHistory, Lists
 from jepsen_lite.checkers.transactions.transaction import Transaction
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Finding
 
 
 def list_anomalies(lists: Lists) -> Iterator[Finding]:

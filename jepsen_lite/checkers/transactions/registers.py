@@ -20,8 +20,8 @@ from jepsen_lite.checkers.transactions.findings import Reason, anomaly
 from jepsen_lite.checkers.transactions.graph import RW, WR, WW, Edge, Graph, Kind, Order
 from jepsen_lite.checkers.transactions.transaction import Transaction, Write, index_writes
 from jepsen_lite.history import Process
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.support.values import show
-from jepsen_lite.verdict import Finding
 
 _RW_BY_PROCESS: Final = RW._replace(order=Order.PROCESS)
 _RW_BY_REALTIME: Final = RW._replace(order=Order.REALTIME)

@@ -36,8 +36,8 @@ from huffleraft.runtime.peers.handshake import Member
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
 from huffleraft.tls.stream import TlsStream
-from jepsen_lite.cluster import NodeNotStarted
-from jepsen_lite.cluster.process_events import PROCESSES_FILE
+from jepsen_lite.machine.cluster import NodeNotStarted
+from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest

@@ -20,13 +20,13 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.clients import Request
-from jepsen_lite.clients.request import DEADLINE_SECONDS
 from jepsen_lite.history import EventType
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, forget
 from jepsen_lite.targets.huffleraft.host_speed import Host
+from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS
 
 READY_SECONDS: Final = 30.0
 LEADER_SECONDS: Final = 5.0

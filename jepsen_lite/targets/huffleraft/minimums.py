@@ -8,7 +8,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal, faulty_spans
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.workload import Recorder
 
 

@@ -17,8 +17,8 @@ from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY
 from jepsen_lite.targets.huffleraft.host_speed import Host
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, FaultChoice, choose_faults
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.targets.huffleraft.verdicts.progress import TIMEOUTS_MAX
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.progress import TIMEOUTS_MAX
 
 WORKLOAD: Final = "mixed"
 """The name of huffleraft's own workload."""

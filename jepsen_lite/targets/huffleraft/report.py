@@ -16,7 +16,7 @@ from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.cluster.status import StatusSample, read_statuses
 from jepsen_lite.targets.huffleraft.host_speed import Host, explain_adaptation
-from jepsen_lite.targets.huffleraft.verdicts.run_data import shared_operations
+from jepsen_lite.targets.huffleraft.run_checks.run_data import shared_operations
 
 
 def read_additions(run_folder: Path, settings: Mapping[str, object]) -> Additions:

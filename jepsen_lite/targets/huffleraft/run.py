@@ -18,17 +18,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
-from jepsen_lite.clients.request import DEADLINE_SECONDS, Outcome, Request
-from jepsen_lite.cluster.leftovers import HARNESS, recorded
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.history import EventType, HistoryWriter
+from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
 from jepsen_lite.nemeses import NemesisOutcome
 from jepsen_lite.nemeses.nemesis import MOST
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun, Clients
 from jepsen_lite.run.disk_use import age_disks, unmodelled
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.schedules.names import Names
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
@@ -43,13 +42,14 @@ from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay, names_of
 from jepsen_lite.targets.huffleraft.nemeses.running import RaftNemesis
 from jepsen_lite.targets.huffleraft.plan import WORKLOAD, Plan, command, write_plan
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import NONE
+from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY, Ending
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
-from jepsen_lite.targets.huffleraft.verdicts.run_data import SHARED_HISTORY, Ending
 from jepsen_lite.targets.huffleraft.workload.final import final_reads, final_watches
 from jepsen_lite.targets.huffleraft.workload.places import place_processes, process_count
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder, is_once
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.choice import workloads_for
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, Outcome, Request
 
 UNRECOVERED_SECONDS: Final = 3.0
 """The limit on each of the last stages if a power loss has left a node unable to start."""

@@ -16,8 +16,8 @@ from typing import Any
 
 from huffleraft import __version__
 from huffleraft.client import Client, OperationFailed, Patience
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run import Run
 from jepsen_lite.run.target_run import TargetRun

@@ -12,13 +12,13 @@ from typing import Final, Self
 
 import msgspec
 
-from jepsen_lite.cluster.command_process import CommandProcess
-from jepsen_lite.cluster.interface import BaseCluster
-from jepsen_lite.cluster.leftovers import HARNESS, recorded
-from jepsen_lite.cluster.process_events import UnexpectedEnd
-from jepsen_lite.disks.client import open_disks, watching_syncs
-from jepsen_lite.disks.values import Losses
 from jepsen_lite.errors import TargetError
+from jepsen_lite.machine.cluster.command_process import CommandProcess
+from jepsen_lite.machine.cluster.interface import BaseCluster
+from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
+from jepsen_lite.machine.cluster.process_events import UnexpectedEnd
+from jepsen_lite.machine.disks.client import open_disks, watching_syncs
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.randomness import derive_rng

@@ -10,11 +10,11 @@ from random import Random
 from typing import Any, Final
 
 from jepsen_lite.checkers.kafka.logs import is_messages, is_offsets
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.targets.maelstrom.base import MaelstromWorkload
 from jepsen_lite.targets.maelstrom.client import Result
 from jepsen_lite.workload.catalogue.base import Call, is_integer, ok
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 SEND: Final = "send"

@@ -15,7 +15,7 @@ from itertools import count
 from random import Random
 from typing import TypeAlias
 
-from jepsen_lite.proxy.links import Fate, Link, LinkReport, ProxyReport
+from jepsen_lite.machine.proxy.links import Fate, Link, LinkReport, ProxyReport
 from jepsen_lite.targets.maelstrom.protocol import Message, new_message
 from jepsen_lite.targets.maelstrom.services import Service
 

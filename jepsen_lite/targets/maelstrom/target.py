@@ -15,15 +15,16 @@ import msgspec
 from jepsen_lite.checkers.availability import parse_availability
 from jepsen_lite.checkers.registry import load_history
 from jepsen_lite.checkers.transactions.levels import forbids_stale_reads
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses import NemesisOutcome, kinds_named
 from jepsen_lite.nemeses.catalogue import BRIDGE, HALVES, ISOLATE_IN_TURN, bridges
 from jepsen_lite.nemeses.kinds import Stage, View
 from jepsen_lite.nemeses.tracks import Track, spare
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.run.target_run import NO_LEADER, TargetRun
+from jepsen_lite.run_checks.record import HISTORY, TargetEnd
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.maelstrom.arrivals import RandomArrivals
@@ -33,7 +34,6 @@ from jepsen_lite.targets.maelstrom.figures import figures_of
 from jepsen_lite.targets.maelstrom.mistakes import find_program
 from jepsen_lite.targets.maelstrom.options import Options, Sizes
 from jepsen_lite.targets.maelstrom.workloads import WORKLOADS, Broadcast, Echo, GSet, LinKv
-from jepsen_lite.verdicts.record import HISTORY, TargetEnd
 from jepsen_lite.workload import RateLimit
 
 _NO_PEER_TRAFFIC: Final = "no node sent a message to another node"

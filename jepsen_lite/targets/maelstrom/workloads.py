@@ -9,7 +9,6 @@ from random import Random
 from typing import Any, ClassVar, Final
 
 from jepsen_lite.checkers.echo import ERROR_RESPONSE
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import MISMATCH, EventType
 from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES
 from jepsen_lite.targets.maelstrom.base import MaelstromWorkload
@@ -19,6 +18,7 @@ from jepsen_lite.targets.maelstrom.protocol import Code
 from jepsen_lite.workload.catalogue.base import Call, Cautious, Repeat, fail, is_integer, ok
 from jepsen_lite.workload.catalogue.list_append import ListAppend, completes
 from jepsen_lite.workload.catalogue.rotation import Rotation
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ: Final = Request("read", None)

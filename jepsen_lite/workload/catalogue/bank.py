@@ -5,7 +5,6 @@ from itertools import pairwise
 from random import Random
 from typing import ClassVar, Final, cast
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.workload.catalogue.base import (
     Call,
     Cautious,
@@ -16,6 +15,7 @@ from jepsen_lite.workload.catalogue.base import (
     succeeded,
     wrong_result,
 )
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 ACCOUNTS: Final = 8

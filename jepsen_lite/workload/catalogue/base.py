@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from random import Random
 from typing import Any, ClassVar, Final, TypeAlias
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import EventType
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 Call: TypeAlias = Callable[..., Awaitable[Any]]

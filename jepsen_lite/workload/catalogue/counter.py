@@ -4,7 +4,6 @@ from collections.abc import Iterable, Sequence
 from random import Random
 from typing import ClassVar, Final
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.workload.catalogue.base import (
     Call,
     Cautious,
@@ -14,6 +13,7 @@ from jepsen_lite.workload.catalogue.base import (
     ok,
     wrong_result,
 )
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ = Request("read", None)

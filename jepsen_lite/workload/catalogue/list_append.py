@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterable
 from random import Random
 from typing import Any, Final, cast
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue.base import Call, Repeat, Workload, is_integer, ok, wrong_result
 from jepsen_lite.workload.catalogue.rotation import Rotation
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 ACTIVE_KEYS: Final = 5

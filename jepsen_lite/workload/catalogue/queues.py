@@ -12,7 +12,6 @@ from random import Random
 from typing import ClassVar, Final
 
 from jepsen_lite.checkers.registry import checker_named
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.errors import Refused
 from jepsen_lite.history import EventType
 from jepsen_lite.user_code.added_names import (
@@ -27,6 +26,7 @@ from jepsen_lite.workload.catalogue.base import (
     ok,
     wrong_result,
 )
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 PROBE: Final = -1

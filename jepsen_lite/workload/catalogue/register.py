@@ -4,7 +4,6 @@ import itertools
 from collections.abc import Collection, Iterable
 from random import Random
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import MISMATCH
 from jepsen_lite.workload.catalogue.base import (
     Call,
@@ -15,6 +14,7 @@ from jepsen_lite.workload.catalogue.base import (
     succeeded,
     wrong_result,
 )
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import HOT_KEYS, ONCE, Generator, Mixer
 
 

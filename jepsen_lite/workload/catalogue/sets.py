@@ -5,8 +5,8 @@ from collections.abc import Collection, Iterable, Mapping
 from random import Random
 from typing import ClassVar
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.workload.catalogue.base import Call, Repeat, Workload, is_integer, ok, wrong_result
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
 _READ = Request("read", None)

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from random import Random
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.workload.catalogue.base import Call, Workload, is_integer, ok, wrong_result
+from jepsen_lite.workload.clients import Outcome, Request
 
 _GENERATE = Request("generate", None)
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.campaign import FILE, FinishedRun, plan_for_seed, summary
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.jsonl import read_lines
 from jepsen_lite.targets.huffleraft.plan import command
 from jepsen_lite.targets.huffleraft.simulation.figures import Figures
 from jepsen_lite.targets.huffleraft.simulation.rare_events import EXPECTED_HOURS, TRUNCATION
-from jepsen_lite.verdict import Verdict
 
 ALL = dict.fromkeys(EXPECTED_HOURS, 1)
 

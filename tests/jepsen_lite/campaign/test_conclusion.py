@@ -8,8 +8,8 @@ import pytest
 
 from jepsen_lite.campaign import FinishedRun, summary
 from jepsen_lite.campaign.target_summary import target_summary
-from jepsen_lite.gaps import Gap, GapCode, GapEffect
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect
+from jepsen_lite.outcome.verdict import Verdict
 
 pytestmark = pytest.mark.parametrize(
     "summarize", [summary, partial(target_summary, folder=Path("missing"))]

@@ -11,7 +11,7 @@ import pytest
 
 from jepsen_lite.campaign import Campaign, plan_for_seed, version
 from jepsen_lite.cli.campaign import _connect
-from jepsen_lite.cli.exits import UsageError
+from jepsen_lite.support.exits import UsageError
 from tests.jepsen_lite.campaign import processes
 from tests.jepsen_lite.campaign.processes import ENDLESS, PLANT, SHORT, campaign, runs_of
 

@@ -20,10 +20,10 @@ from jepsen_lite.campaign.target_plans import TargetPlan, plans_for
 from jepsen_lite.campaign.target_summary import target_summary
 from jepsen_lite.campaign.target_worker import read_result
 from jepsen_lite.cli import app, main
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps
+from jepsen_lite.run_checks.results import Results
 from jepsen_lite.support.folders import START_ERROR
-from jepsen_lite.verdict import Check, Finding, Verdict, check_with_gaps
-from jepsen_lite.verdicts.results import Results
 from tests.jepsen_lite.campaign.test_coordinator import VERSION, Scripted, only_the_request
 
 NOT_STARTED = "jepsen-lite: error in the target: the cluster did not start: n1 exited\nits log"

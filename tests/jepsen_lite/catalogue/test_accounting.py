@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from jepsen_lite.history import MalformedHistory
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.workload.catalogue import Bank
 from tests.jepsen_lite.catalogue.histories import Op, final, in_sequence, judge, overlapping
 from tests.jepsen_lite.catalogue.test_definitions import having, ok_reads, subsets

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from jepsen_lite.checkers.registry import check_history
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.catalogue.histories import (
     Op,
     history_of,

@@ -4,7 +4,7 @@ import pytest
 
 from jepsen_lite.checkers.counter import SUMS_WORK_MAX
 from jepsen_lite.history import MalformedHistory
-from jepsen_lite.verdict import CannotCheck, Verdict
+from jepsen_lite.outcome.verdict import CannotCheck, Verdict
 from tests.jepsen_lite.catalogue.histories import Op, final, in_sequence, judge
 
 

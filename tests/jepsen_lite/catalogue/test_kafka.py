@@ -11,7 +11,7 @@ import pytest
 from jepsen_lite.checkers import check_history, load_history
 from jepsen_lite.checkers.kafka.check import ANOMALIES
 from jepsen_lite.history import MalformedHistory
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.catalogue.histories import (
     Op,
     history_of,

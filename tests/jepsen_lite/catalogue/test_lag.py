@@ -5,11 +5,11 @@ import asyncio
 import pytest
 
 from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
-from jepsen_lite.gaps import GapCode
 from jepsen_lite.history import History
+from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.run.catching_up import LagWatch
-from jepsen_lite.verdict import Check, Finding, Verdict
-from jepsen_lite.verdicts.convergence import allow_for_lag, is_certain_violation
+from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
 from tests.jepsen_lite.catalogue.histories import Op, final, in_sequence, judge
 from tests.jepsen_lite.catalogue.servers import METHODS, Correct
 from tests.jepsen_lite.catalogue.test_broken_servers import KINDS

@@ -15,10 +15,10 @@ from jepsen_lite.checkers.sensitivity.score import (
     measure_sensitivity,
     sites,
 )
+from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.plan import write_settings
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.verdict import Check, Verdict
-from jepsen_lite.verdicts import check_run
+from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.catalogue.servers import METHODS, Correct
 from tests.jepsen_lite.catalogue.test_broken_servers import KINDS
 from tests.jepsen_lite.catalogue.virtual_runs import LOSSY, RELIABLE, history_of_run

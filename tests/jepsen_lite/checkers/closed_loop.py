@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from random import Random
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import Action, Cas, Delete, Mismatch, Read, Write
 from jepsen_lite.support.values import Observed, Value
 
 

@@ -12,7 +12,7 @@ from random import Random
 from typing import Final
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import Action, Cas, Delete, Mismatch, Read, Write
 from jepsen_lite.support.values import Observed
 
 DEFINITE: Final[tuple[Action, ...]] = (

@@ -9,8 +9,8 @@ from jepsen_lite.checkers import Call, CannotCheck, Illegal, check_history, chec
 from jepsen_lite.checkers.linearizability.any_search import Timed, search
 from jepsen_lite.history import History
 from jepsen_lite.history.grammar import Grammar
-from jepsen_lite.models import FREE_FORM
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import FREE_FORM
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import did, fail, info, invoke, ok
 
 

@@ -10,8 +10,8 @@ from jepsen_lite.checkers.linearizability.calls import calls_by_key
 from jepsen_lite.checkers.linearizability.lost_writes import find_misses
 from jepsen_lite.history import History
 from jepsen_lite.history.grammar import Grammar
-from jepsen_lite.models import KV
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import KV
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import did, fail, info, invoke, line
 
 

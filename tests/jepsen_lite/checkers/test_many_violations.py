@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 
 
 def function_calls(keys):

@@ -6,7 +6,7 @@ from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.checkers.linearizability.one_key import check_key
 from jepsen_lite.checkers.linearizability.replay import replay
 from jepsen_lite.checkers.linearizability.search import Found
-from jepsen_lite.models import Read, Write
+from jepsen_lite.history.models import Read, Write
 
 CALLS = (
     Call(Write(1), 1, 2),

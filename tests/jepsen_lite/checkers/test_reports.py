@@ -13,7 +13,7 @@ import pytest
 from jepsen_lite.checkers import check_history, check_model
 from jepsen_lite.checkers.availability import check_availability, with_availability
 from jepsen_lite.history import MalformedHistory
-from jepsen_lite.verdict import CannotCheck
+from jepsen_lite.outcome.verdict import CannotCheck
 from tests.jepsen_lite.catalogue.histories import Op, final, history_of, in_sequence, judge
 from tests.jepsen_lite.catalogue.test_findings import ANOMALIES, add, dequeue, enqueue, lock, read
 from tests.jepsen_lite.checkers.test_any_model import history, queue

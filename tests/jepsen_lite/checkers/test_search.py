@@ -10,7 +10,7 @@ from jepsen_lite.checkers.linearizability.calls import Call
 from jepsen_lite.checkers.linearizability.one_key import check_key
 from jepsen_lite.checkers.linearizability.replay import replay
 from jepsen_lite.checkers.linearizability.search import Exhausted, Found, Refuted, search
-from jepsen_lite.models import Mismatch, Read, Write
+from jepsen_lite.history.models import Mismatch, Read, Write
 from jepsen_lite.support.values import Observed
 from tests.jepsen_lite.checkers import exhaustive
 from tests.jepsen_lite.checkers.agreement import compare, disagreement

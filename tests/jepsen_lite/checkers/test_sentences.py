@@ -11,7 +11,7 @@ from jepsen_lite.checkers import LinearizableResult, check_linearizable
 from jepsen_lite.checkers.linearizability.calls import calls_by_key
 from jepsen_lite.checkers.linearizability.sentence import explain_violation
 from jepsen_lite.checkers.linearizability.shrink import Core
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import Line, history_of, invoke, line, text_of
 
 MS: Final = 1_000_000

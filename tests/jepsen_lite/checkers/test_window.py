@@ -10,7 +10,7 @@ from jepsen_lite.checkers.linearizability.one_key import check_key
 from jepsen_lite.checkers.linearizability.search import Refuted
 from jepsen_lite.checkers.linearizability.shrink import shrink
 from jepsen_lite.checkers.linearizability.window import Windows, prefix
-from jepsen_lite.models import Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import Delete, Mismatch, Read, Write
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 from tests.jepsen_lite.checkers.small_histories import random_history
 

@@ -13,7 +13,7 @@ from jepsen_lite.checkers.linearizability.replay import replay
 from jepsen_lite.checkers.linearizability.search import NODES_MAX, Found, Refuted
 from jepsen_lite.checkers.linearizability.shrink import shrink
 from jepsen_lite.checkers.linearizability.zones import check_zones
-from jepsen_lite.models import Cas, Read, Write
+from jepsen_lite.history.models import Cas, Read, Write
 from tests.jepsen_lite.checkers.closed_loop import Load, closed_loop, with_stale_read
 from tests.jepsen_lite.checkers.small_histories import random_history
 

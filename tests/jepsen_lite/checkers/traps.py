@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from jepsen_lite.checkers.linearizability.calls import Call
-from jepsen_lite.models import Action, Cas, Delete, Mismatch, Read, Write
+from jepsen_lite.history.models import Action, Cas, Delete, Mismatch, Read, Write
 
 
 @dataclass(frozen=True, slots=True)

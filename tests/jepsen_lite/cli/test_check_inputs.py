@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from jepsen_lite.cli import main
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from tests.jepsen_lite.cli.test_check_run import told
 from tests.jepsen_lite.verdicts import test_evidence
 

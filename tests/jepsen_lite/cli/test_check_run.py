@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.cli import main
-from jepsen_lite.verdicts.record import ENDING, HISTORY
+from jepsen_lite.run_checks.record import ENDING, HISTORY
 from tests.jepsen_lite.report.runs import stale_read
 from tests.jepsen_lite.verdicts.test_checks import SOUND, judged
 

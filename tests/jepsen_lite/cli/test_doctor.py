@@ -6,9 +6,11 @@ import sys
 
 import pytest
 
-from jepsen_lite import Target, TargetError, doctor, probe
+from jepsen_lite import Target, TargetError
 from jepsen_lite.cli import main
-from jepsen_lite.networks import NodeNetwork
+from jepsen_lite.machine import probe
+from jepsen_lite.machine.networks import NodeNetwork
+from jepsen_lite.run import doctor
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 
@@ -28,7 +30,7 @@ class Missing(Target):
 def test_doctor_tries_faults_and_targets(monkeypatch, capsys):
     shipped = {"missing": f"{__name__}:Missing", "installed": f"{__name__}:Installed"}
     monkeypatch.setattr("jepsen_lite.shipped.SHIPPED", shipped)
-    monkeypatch.setattr("jepsen_lite.launch.SHIPPED", shipped)
+    monkeypatch.setattr("jepsen_lite.run.launch.SHIPPED", shipped)
     monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "/nonexistent")
     monkeypatch.setattr("gc.set_threshold", lambda _: None)
     with pytest.raises(SystemExit) as ending:

@@ -6,9 +6,9 @@ import pytest
 
 from jepsen_lite.cli import main
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.launch import new_run, run_target
 from jepsen_lite.nemeses import machine
 from jepsen_lite.run import disk_use
+from jepsen_lite.run.launch import new_run, run_target
 from jepsen_lite.targets.maelstrom import Maelstrom
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]

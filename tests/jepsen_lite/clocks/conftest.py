@@ -3,8 +3,8 @@ import os
 import pytest
 
 from jepsen_lite import TargetError
-from jepsen_lite.clocks.library import find_library
-from jepsen_lite.clocks.node_clocks import open_clocks
+from jepsen_lite.machine.clocks.library import find_library
+from jepsen_lite.machine.clocks.node_clocks import open_clocks
 
 
 @pytest.fixture

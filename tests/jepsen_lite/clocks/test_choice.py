@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import TargetError, run_target
-from jepsen_lite.clocks import library
-from jepsen_lite.clocks.elf import sections
-from jepsen_lite.clocks.self_test import why_unavailable
+from jepsen_lite.machine.clocks import library
+from jepsen_lite.machine.clocks.elf import sections
+from jepsen_lite.machine.clocks.self_test import why_unavailable
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from tests.jepsen_lite.clocks.targets import Lock

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.clocks import library
-from jepsen_lite.clocks.node_clocks import NOT_READ, open_clocks
-from jepsen_lite.clocks.self_test import why_unavailable
-from jepsen_lite.cluster.family import find_processes
-from jepsen_lite.cluster.process_state import birth_of
+from jepsen_lite.machine.clocks import library
+from jepsen_lite.machine.clocks.node_clocks import NOT_READ, open_clocks
+from jepsen_lite.machine.clocks.self_test import why_unavailable
+from jepsen_lite.machine.cluster.family import find_processes
+from jepsen_lite.machine.cluster.process_state import birth_of
 
 pytestmark = pytest.mark.long
 
@@ -175,14 +175,14 @@ def test_a_target_that_uses_libfaketime_itself_is_left_alone(clocks):
 
 def test_the_self_test_notices_a_library_that_moves_the_monotonic_clock(libfaketime, monkeypatch):
     assert why_unavailable() is None
-    monkeypatch.setattr("jepsen_lite.clocks.self_test.SECONDS", 0.5)
+    monkeypatch.setattr("jepsen_lite.machine.clocks.self_test.SECONDS", 0.5)
     monkeypatch.setitem(library.SETTINGS, "FAKETIME_DONT_FAKE_MONOTONIC", "0")
     assert "try another build" in why_unavailable()
 
 
 def test_the_files_of_a_killed_run_are_removed_but_not_those_of_a_living_one(clocks):
     killed = (
-        "import os; from jepsen_lite.clocks.node_clocks import open_clocks\n"
+        "import os; from jepsen_lite.machine.clocks.node_clocks import open_clocks\n"
         "with open_clocks() as clocks: print(clocks.library.parent, flush=True); os._exit(0)"
     )
     left = Path(subprocess.check_output([sys.executable, "-c", killed], text=True).strip())

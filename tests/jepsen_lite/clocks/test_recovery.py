@@ -8,8 +8,8 @@ from jepsen_lite.nemeses import FaultRecord, Journal
 from jepsen_lite.nemeses.faults import ClockJump, PowerLoss
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run.stages import write_ending
-from jepsen_lite.verdicts import check_run
-from jepsen_lite.verdicts.record import FAULTS, HISTORY, STOPPED, NoRecovery, TargetEnd
+from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.record import FAULTS, HISTORY, STOPPED, NoRecovery, TargetEnd
 
 SECOND = 10**9
 HINT = "a clock jump may be the cause"

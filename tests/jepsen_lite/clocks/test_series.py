@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite.clocks.node_clocks import NOT_READ
+from jepsen_lite.machine.clocks.node_clocks import NOT_READ
 from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause
 from tests.jepsen_lite.nemeses.fakes import FakeProcess

@@ -10,8 +10,8 @@ from contextlib import contextmanager
 import pytest
 
 from jepsen_lite.cli.clean import clean as clean_command
-from jepsen_lite.cluster import clean, clean_all, left_behind, read_processes
-from jepsen_lite.cluster.family import TAG_FILE, Family
+from jepsen_lite.machine.cluster import clean, clean_all, left_behind, read_processes
+from jepsen_lite.machine.cluster.family import TAG_FILE, Family
 from tests.jepsen_lite.cluster.forking import PROCESSES, eventually, pids, states
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")

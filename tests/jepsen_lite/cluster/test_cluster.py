@@ -15,7 +15,7 @@ import httpx2
 import pytest
 
 from jepsen_lite.cli.clean import clean as clean_command
-from jepsen_lite.cluster import (
+from jepsen_lite.machine.cluster import (
     ClusterNotReady,
     NodeNotStarted,
     Phase,
@@ -23,9 +23,9 @@ from jepsen_lite.cluster import (
     left_behind,
     read_processes,
 )
-from jepsen_lite.cluster.process_state import birth_of, by_ps, is_gone, is_stopped
+from jepsen_lite.machine.cluster.process_state import birth_of, by_ps, is_gone, is_stopped
+from jepsen_lite.machine.proxy import Fate
 from jepsen_lite.nemeses.faults import isolation, links_between
-from jepsen_lite.proxy import Fate
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, read_statuses
 from jepsen_lite.targets.huffleraft.cluster.config import founding
 from tests.jepsen_lite.cluster.three import PATIENCE, all_agree, stand_ins

@@ -10,8 +10,14 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from jepsen_lite.cluster import ClusterNotReady, CommandCluster, State, left_behind, read_processes
 from jepsen_lite.errors import TargetError
+from jepsen_lite.machine.cluster import (
+    ClusterNotReady,
+    CommandCluster,
+    State,
+    left_behind,
+    read_processes,
+)
 from jepsen_lite.nemeses import heal_all
 from jepsen_lite.target import Target
 from tests.jepsen_lite.cluster.forking import PROCESSES, Forking, eventually, pids, states
@@ -28,7 +34,7 @@ def run(tmp_path, monkeypatch):
     async def open_network(*_):
         yield FakeNetwork()
 
-    monkeypatch.setattr("jepsen_lite.cluster.commands.open_network", open_network)
+    monkeypatch.setattr("jepsen_lite.machine.cluster.commands.open_network", open_network)
 
     async def main(target, count, scenario):
         async with CommandCluster.start(target, count, tmp_path) as cluster:
@@ -96,7 +102,7 @@ def test_a_node_that_exits_is_recorded_and_restarted_by_the_healing(run, tmp_pat
 
 
 def test_a_node_that_ignores_sigterm_is_killed_at_the_end(run, tmp_path, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.cluster.commands.STOP_SECONDS", 0.01)
+    monkeypatch.setattr("jepsen_lite.machine.cluster.commands.STOP_SECONDS", 0.01)
     target = Sleeping(
         commands=lambda *_: [["sh", "-c", "trap '' TERM; touch up; exec sleep 600"]],
         ready=lambda node: (node.dir / "up").exists(),

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.cluster import Phase, State, read_processes
-from jepsen_lite.cluster.process_state import is_gone
-from jepsen_lite.proxy.ports import first_ephemeral_port
+from jepsen_lite.machine.cluster import Phase, State, read_processes
+from jepsen_lite.machine.cluster.process_state import is_gone
+from jepsen_lite.machine.proxy.ports import first_ephemeral_port
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.process import LEFT
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers

@@ -4,9 +4,9 @@ import asyncio
 import itertools
 from types import SimpleNamespace
 
-from jepsen_lite.cluster.command_process import CommandProcess
-from jepsen_lite.cluster.returning import await_return
-from jepsen_lite.cluster.timed_log import TimedLog
+from jepsen_lite.machine.cluster.command_process import CommandProcess
+from jepsen_lite.machine.cluster.returning import await_return
+from jepsen_lite.machine.cluster.timed_log import TimedLog
 from tests.jepsen_lite.cluster.forking import eventually
 
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.cluster import clean_all
-from jepsen_lite.cluster.logs import describe_log
-from jepsen_lite.cluster.short_paths import data_directories
 from jepsen_lite.errors import TargetError
+from jepsen_lite.machine.cluster import clean_all
+from jepsen_lite.machine.cluster.logs import describe_log
+from jepsen_lite.machine.cluster.short_paths import data_directories
 from tests.jepsen_lite.cluster.test_commands import Sleeping, become_ready, pytestmark, run
 
 __all__ = ["pytestmark", "run"]
@@ -109,7 +109,7 @@ def test_a_socket_fits_and_the_data_moves_to_a_deep_run_folder(deep, monkeypatch
 def test_cleaning_removes_the_temporary_directory_of_a_killed_run(deep, is_listed):
     script = f"""
 import os, pathlib
-from jepsen_lite.cluster.short_paths import data_directories
+from jepsen_lite.machine.cluster.short_paths import data_directories
 with data_directories(pathlib.Path({str(deep)!r}), ["n1"]) as directories:
     (directories["n1"] / "file").touch()
     os.write(1, bytes(directories["n1"].parents[2]))

@@ -11,8 +11,8 @@ import pytest
 from jepsen_lite import Verdict
 from jepsen_lite.crashes import stages
 from jepsen_lite.crashes.sandbox import Exit
-from jepsen_lite.disks import global_syncs, seccomp
-from jepsen_lite.gaps import GapCode, GapEffect
+from jepsen_lite.machine.disks import global_syncs, seccomp
+from jepsen_lite.outcome.gaps import GapCode, GapEffect
 from tests.jepsen_lite.crashes.programs import is_saved, old, save
 
 pytestmark = pytest.mark.long

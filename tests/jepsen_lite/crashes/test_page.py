@@ -2,10 +2,10 @@
 
 from jepsen_lite.crashes.page import COLUMNS_MAX, write_page
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, PointTally
-from jepsen_lite.disks.values import Call, FileLoss, Losses
-from jepsen_lite.gaps import Gap, GapCode
+from jepsen_lite.machine.disks.values import Call, FileLoss, Losses
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.plan import CrashModel
-from jepsen_lite.verdict import Verdict
 from tests.jepsen_lite.report.reading import one, parse, text
 
 

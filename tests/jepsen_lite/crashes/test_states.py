@@ -12,8 +12,8 @@ from jepsen_lite.crashes import recorder
 from jepsen_lite.crashes.recorder import Recorder
 from jepsen_lite.crashes.recording import METHODS, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.states import Exploration
-from jepsen_lite.disks import drive, operations
-from jepsen_lite.disks.model import ROOT
+from jepsen_lite.machine.disks import drive, operations
+from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.plan import CrashModel
 
 VERSION_1 = Path(__file__).with_name("recording-1")

@@ -10,11 +10,11 @@ import threading
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from jepsen_lite.cluster.family import Family
-from jepsen_lite.cluster.leftovers import HARNESS, recorded
-from jepsen_lite.cluster.short_paths import data_directories
-from jepsen_lite.disks.client import open_disks, watching_syncs
-from jepsen_lite.networks import open_network
+from jepsen_lite.machine.cluster.family import Family
+from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
+from jepsen_lite.machine.cluster.short_paths import data_directories
+from jepsen_lite.machine.disks.client import open_disks, watching_syncs
+from jepsen_lite.machine.networks import open_network
 from jepsen_lite.plan import CrashModel
 
 NODE = """

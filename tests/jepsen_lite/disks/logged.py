@@ -11,10 +11,10 @@ import sys
 import traceback
 from pathlib import Path
 
-from jepsen_lite.disks.drive import Drive
-from jepsen_lite.disks.global_syncs import watch_syncs
-from jepsen_lite.disks.model import Disk
-from jepsen_lite.disks.mounts import Mounts
+from jepsen_lite.machine.disks.drive import Drive
+from jepsen_lite.machine.disks.global_syncs import watch_syncs
+from jepsen_lite.machine.disks.model import Disk
+from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.plan import CrashModel
 
 SET_CHILD_SUBREAPER = 36

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from jepsen_lite.disks.client import open_disks, watching_syncs, why_unavailable
+from jepsen_lite.machine.disks.client import open_disks, watching_syncs, why_unavailable
 from jepsen_lite.plan import CrashModel
 
 TIMEOUT = 60.0

@@ -11,10 +11,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite.disks import protocol as fuse
-from jepsen_lite.disks.drive import STALL_SECONDS_MAX, Drive
-from jepsen_lite.disks.model import ROOT, Disk
-from jepsen_lite.disks.values import Trouble
+from jepsen_lite.machine.disks import protocol as fuse
+from jepsen_lite.machine.disks.drive import STALL_SECONDS_MAX, Drive
+from jepsen_lite.machine.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.plan import CrashModel
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs epoll")
@@ -54,7 +54,7 @@ class Kernel:
 def kernel(monkeypatch):
     with select.epoll() as poller, closing((kernel := Kernel(poller)).socket):
         clock = SimpleNamespace(monotonic=lambda: kernel.now, time_ns=int)
-        monkeypatch.setattr("jepsen_lite.disks.drive.time", clock)
+        monkeypatch.setattr("jepsen_lite.machine.disks.drive.time", clock)
         yield kernel
         kernel.drive.abort()
 

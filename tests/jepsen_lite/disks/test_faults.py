@@ -9,10 +9,10 @@ from uuid import UUID
 
 import pytest
 
-from jepsen_lite.cluster.process_state import read_stat
-from jepsen_lite.disks.boot import BOOT_ID
-from jepsen_lite.disks.client import DisksFailed
-from jepsen_lite.disks.values import Trouble
+from jepsen_lite.machine.cluster.process_state import read_stat
+from jepsen_lite.machine.disks.boot import BOOT_ID
+from jepsen_lite.machine.disks.client import DisksFailed
+from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.support.folders import remove_data
 from tests.jepsen_lite.disks.machine import TIMEOUT, machine_in, next_line
 from tests.jepsen_lite.networks.toys import until

@@ -12,9 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.cluster import clean, clean_all
-from jepsen_lite.disks import drive
-from jepsen_lite.disks.client import DisksFailed, DisksUnavailable, open_disks, why_unavailable
+from jepsen_lite.machine.cluster import clean, clean_all
+from jepsen_lite.machine.disks import drive
+from jepsen_lite.machine.disks.client import (
+    DisksFailed,
+    DisksUnavailable,
+    open_disks,
+    why_unavailable,
+)
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.cluster.forking import eventually, states
 from tests.jepsen_lite.disks.machine import machine_in, require_disks

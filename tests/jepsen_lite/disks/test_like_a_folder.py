@@ -8,7 +8,7 @@ from collections import defaultdict
 
 import pytest
 
-from jepsen_lite.disks.client import open_disks
+from jepsen_lite.machine.disks.client import open_disks
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.machine import machine_in, require_disks
 from tests.jepsen_lite.disks.operations import Player, contents

@@ -10,8 +10,8 @@ from typing import Any, TypeAlias
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import History, MalformedHistory, read_history
-from jepsen_lite.models import MODELS
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import MODELS
+from jepsen_lite.outcome.verdict import Verdict
 
 Line: TypeAlias = dict[str, Any]
 

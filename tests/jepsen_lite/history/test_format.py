@@ -10,8 +10,8 @@ import pytest
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.models import REGISTER
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import REGISTER
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import (
     Line,
     did,

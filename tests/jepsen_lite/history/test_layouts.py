@@ -10,7 +10,7 @@ import pytest
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history.records import RECORD_MAX
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import Line, did, history_of, invoke, ok, refusal_of, text_of
 
 SOUND: Final = (*did(0, "write", "café"), *did("p", "read", "café"), *did(0, "cas", ["café", 2]))

@@ -12,8 +12,8 @@ from jepsen_lite.history import History, MalformedHistory, read_history, records
 from jepsen_lite.history.edn import decode_edn, decode_edn_lines
 from jepsen_lite.history.export import edn_lines
 from jepsen_lite.history.grammar import Grammar
-from jepsen_lite.models import FREE_FORM, KV
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import FREE_FORM, KV
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.history.lines import did, fail, info, invoke, ok, text_of
 
 PUBLIC = Path(os.environ.get("PUBLIC_HISTORIES", Path(__file__).parents[4] / "shared/histories"))

@@ -8,8 +8,8 @@ import pytest
 
 from jepsen_lite.history import Event, EventType, History, MalformedHistory
 from jepsen_lite.history.decoding import DIGITS_MAX
+from jepsen_lite.history.models import REGISTER
 from jepsen_lite.history.records import NESTING_MAX, RECORD_MAX
-from jepsen_lite.models import REGISTER
 from tests.jepsen_lite.history.lines import (
     Line,
     did,

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
 from jepsen_lite.support.values import Observed
 
 

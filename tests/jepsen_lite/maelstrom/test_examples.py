@@ -13,13 +13,13 @@ import pytest
 
 from jepsen_lite import TargetError
 from jepsen_lite.checkers.registry import check_history, load_history
-from jepsen_lite.clients import Request
-from jepsen_lite.clients.request import REFUSED
 from jepsen_lite.history import EventType
-from jepsen_lite.proxy import Fate, Link
+from jepsen_lite.machine.proxy import Fate, Link
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.targets.maelstrom.target import MaelstromRun
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts.record import HISTORY
+from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.request import REFUSED
 
 pytestmark = pytest.mark.deep
 

@@ -8,7 +8,7 @@ import pytest
 
 from jepsen_lite import TargetError
 from jepsen_lite.history import Event, EventType, Operation
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.maelstrom.figures import figures_of, visibility
 from jepsen_lite.targets.maelstrom.options import DISTRIBUTIONS, neighbors
 

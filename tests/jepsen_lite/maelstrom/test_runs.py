@@ -11,9 +11,9 @@ import pytest
 from jepsen_lite import TargetError
 from jepsen_lite.checkers import load_history
 from jepsen_lite.checkers.evidence import is_final
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks.record import FAULTS, HISTORY
 from jepsen_lite.targets.maelstrom.connection import Connection
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts.record import FAULTS, HISTORY
 from tests.jepsen_lite.maelstrom.conftest import NEVER
 
 pytestmark = pytest.mark.deep

@@ -7,6 +7,7 @@ from signal import SIGABRT, SIGKILL
 import pytest
 from msgspec.structs import replace
 
+from jepsen_lite.machine.proxy import Link, LinkReport, ProxyReport
 from jepsen_lite.nemeses import (
     Cut,
     Delay,
@@ -20,7 +21,6 @@ from jepsen_lite.nemeses import (
     Replace,
 )
 from jepsen_lite.nemeses.effects import bytes_held
-from jepsen_lite.proxy import Link, LinkReport, ProxyReport
 from jepsen_lite.targets.huffleraft.cluster import StatusSample
 from jepsen_lite.targets.huffleraft.nemeses.effects import (
     had_effect,

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.gaps import Gap, GapCode
-from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import NemesisOutcome, machine
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run import target_run
+from jepsen_lite.run.launch import new_run
 
 HUFFLERAFT = {"target": "huffleraft", "workload": "set"}
 MAELSTROM = {"target": "maelstrom", "workload": "echo", "options": {"bin": sys.executable}}

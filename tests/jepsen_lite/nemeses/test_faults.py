@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
+from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
 from jepsen_lite.nemeses.faults import (
     Cut,
     Delay,
@@ -20,7 +21,6 @@ from jepsen_lite.nemeses.faults import (
     outbound_links,
     stopped_nodes,
 )
-from jepsen_lite.proxy import CLIENTS, Fate, Link
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 

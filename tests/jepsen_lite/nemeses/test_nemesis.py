@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.cluster import Phase, read_processes
+from jepsen_lite.machine.cluster import Phase, read_processes
 from jepsen_lite.nemeses import (
     Cut,
     Delay,

@@ -7,14 +7,14 @@ from random import Random
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.disks.values import Trouble
+from jepsen_lite.machine.disks.values import Trouble
+from jepsen_lite.machine.proxy import CLIENTS, Link
 from jepsen_lite.nemeses import FaultRecord, faults
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.playing import Replay
+from jepsen_lite.nemeses.schedules.reading import read_schedule
+from jepsen_lite.nemeses.schedules.writing import schedule_of
 from jepsen_lite.plan import InvalidPlan
-from jepsen_lite.proxy import CLIENTS, Link
-from jepsen_lite.schedules.names import Names
-from jepsen_lite.schedules.playing import Replay
-from jepsen_lite.schedules.reading import read_schedule
-from jepsen_lite.schedules.writing import schedule_of
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 
 NODES = ("n1", "n2", "n3")

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.disks.values import DiskCounts, Losses
+from jepsen_lite.machine.disks.values import DiskCounts, Losses
 from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_POWER_LOSSES
 from jepsen_lite.workload.activity import Activity

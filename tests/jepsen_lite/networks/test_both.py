@@ -7,9 +7,9 @@ from functools import partial
 
 import pytest
 
-from jepsen_lite.networks import NETWORKS
-from jepsen_lite.proxy import CLIENTS, Fate, Link
-from jepsen_lite.proxy.links import Disturbance
+from jepsen_lite.machine.networks import NETWORKS
+from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy.links import Disturbance
 from tests.jepsen_lite.networks.toys import toys_in, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.namespaces.obstacles import why_forbidden
-from jepsen_lite.proxy import CLIENTS, Fate, Link
+from jepsen_lite.machine.namespaces.obstacles import why_forbidden
+from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
 from tests.jepsen_lite.networks.toys import TIMEOUT, toys_in, until
 
 pytestmark = pytest.mark.anyio

@@ -11,12 +11,12 @@ from functools import partial
 
 import pytest
 
-from jepsen_lite.networks import NetworkUnavailable, open_network
-from jepsen_lite.proxy import CLIENTS, Fate, Link, node_server
-from jepsen_lite.proxy.callers import GONE, Arrival, Caller
-from jepsen_lite.proxy.commands import Running
-from jepsen_lite.proxy.connection import _Socket
-from jepsen_lite.proxy.owners import Owners
+from jepsen_lite.machine.networks import NetworkUnavailable, open_network
+from jepsen_lite.machine.proxy import CLIENTS, Fate, Link, node_server
+from jepsen_lite.machine.proxy.callers import GONE, Arrival, Caller
+from jepsen_lite.machine.proxy.commands import Running
+from jepsen_lite.machine.proxy.connection import _Socket
+from jepsen_lite.machine.proxy.owners import Owners
 from tests.jepsen_lite.networks.toys import toys_in, until
 
 pytestmark = pytest.mark.anyio
@@ -121,7 +121,7 @@ async def test_another_run_cannot_take_the_port_of_a_node_that_is_down(tmp_path)
     async with open_network("proxy", ["n1"], ["peer"], tmp_path) as network:
         port = network.listen("n1")["peer"]
         program = (
-            "from jepsen_lite.proxy import ports; "
+            "from jepsen_lite.machine.proxy import ports; "
             f"ports.LOWEST = {port}; ports.os.getpid = lambda: 0; print(*ports.claim_ports(1))"
         )
         other = await asyncio.create_subprocess_exec(

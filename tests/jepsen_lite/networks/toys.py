@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.networks import NetworkUnavailable, open_network
+from jepsen_lite.machine.networks import NetworkUnavailable, open_network
 
 TIMEOUT = 60.0
 TOY = Path(__file__).with_name("toy_node.py").read_text()

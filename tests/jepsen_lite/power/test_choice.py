@@ -3,12 +3,12 @@
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import kinds_named
-from jepsen_lite.verdict import Check, Finding
-from jepsen_lite.verdicts.power import doubt_if_unmodelled
-from jepsen_lite.verdicts.record import RunEnd
-from jepsen_lite.verdicts.results import Results
+from jepsen_lite.outcome.verdict import Check, Finding
+from jepsen_lite.run.launch import new_run
+from jepsen_lite.run_checks.power import doubt_if_unmodelled
+from jepsen_lite.run_checks.record import RunEnd
+from jepsen_lite.run_checks.results import Results
 from tests.jepsen_lite.toy.targets import Toy
 
 

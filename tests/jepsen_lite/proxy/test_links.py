@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from jepsen_lite.proxy import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
 from tests.jepsen_lite.proxy.network import Line, Network, hello, network
 
 pytestmark = pytest.mark.anyio

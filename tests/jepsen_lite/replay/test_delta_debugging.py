@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from jepsen_lite.replay.delta_debugging import minimize
+from jepsen_lite.targets.huffleraft.shrink.delta_debugging import minimize
 
 pytestmark = pytest.mark.anyio
 

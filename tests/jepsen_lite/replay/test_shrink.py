@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.canaries import run_canary
 from jepsen_lite.cli import main
 from jepsen_lite.nemeses import Cut, isolation
 from jepsen_lite.replay import Plan, TimedFault, TimedOperation, Verdict, replay
+from jepsen_lite.targets.huffleraft.canaries import run_canary
 from tests.jepsen_lite.verdicts.test_checks import SOUND, judged
 
 PLAN = Plan(seed=3, nodes=3, plant="stale-reads", simulated=True)

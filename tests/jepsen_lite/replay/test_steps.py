@@ -8,7 +8,7 @@ import pytest
 
 from jepsen_lite.nemeses import Kill
 from jepsen_lite.replay import TimedFault, TimedOperation, recorded_plan, recorded_steps
-from jepsen_lite.replay.steps import shorten_gaps
+from jepsen_lite.targets.huffleraft.shrink.steps import shorten_gaps
 from tests.jepsen_lite.report.runs import make_run, stale_read
 
 KILLED = TimedFault(10.0, 3.0, "kill-one", Kill(("n2",)), ("n2",))

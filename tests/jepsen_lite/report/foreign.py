@@ -10,7 +10,7 @@ import msgspec
 
 from jepsen_lite.nemeses.faults import PowerLoss, stopped_nodes
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
-from jepsen_lite.verdict import Check, Finding, Verdict
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 
 SECOND = 1_000_000_000
 

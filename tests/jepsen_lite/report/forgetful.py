@@ -6,7 +6,7 @@ from pathlib import Path
 from random import Random
 
 from jepsen_lite.checkers.registry import check_history, load_history
-from jepsen_lite.disks.values import FileLoss, Losses
+from jepsen_lite.machine.disks.values import FileLoss, Losses
 from tests.jepsen_lite.report.foreign import Run
 
 MODELS = ("set", "kv", "counter", "list-append", "bank", "queue")

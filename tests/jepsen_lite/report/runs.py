@@ -7,7 +7,7 @@ from pathlib import Path
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.support.jsonl import Lines
 from tests.jepsen_lite.polls import polled

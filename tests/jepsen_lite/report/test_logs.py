@@ -6,12 +6,12 @@ from random import Random
 import msgspec
 import pytest
 
-from jepsen_lite.cluster.timed_log import TIMES_FILE, LogTimer
+from jepsen_lite.machine.cluster.timed_log import TIMES_FILE, LogTimer
 from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.plan import write_settings
 from jepsen_lite.report import write_report
 from jepsen_lite.report.log_section import PAGE_BYTES
-from jepsen_lite.verdict import Finding
 from tests.jepsen_lite.history.lines import invoke, ok
 from tests.jepsen_lite.report.reading import parse, text
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from jepsen_lite.disks.values import Call, FileLoss, FlippedBit, Losses, NameLoss, Trouble
+from jepsen_lite.machine.disks.values import Call, FileLoss, FlippedBit, Losses, NameLoss, Trouble
 from jepsen_lite.nemeses.faults import BitFlip, ClockJump, DiskTrouble
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.verdict import Check, Finding, Verdict
 from tests.jepsen_lite.report.foreign import Run, failed
 from tests.jepsen_lite.report.forgetful import MODELS, POWER_LOSSES, checked, forgetful
 from tests.jepsen_lite.report.reading import extent, one, parse, rows, text

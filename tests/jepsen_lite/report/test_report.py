@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.canaries.run import build_schedule, canary_plan
 from jepsen_lite.report import write_report
+from jepsen_lite.targets.huffleraft.canaries.run import build_schedule, canary_plan
 from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
 from tests.browser import browse
 from tests.jepsen_lite.report.reading import one, parse, rows, text

@@ -10,7 +10,7 @@ import msgspec
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.transactions import Done, Transaction
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.models import SHARED_KEYS
+from jepsen_lite.history.models import SHARED_KEYS
 
 Log = Mapping[int, tuple[KeyValue, ...]]
 """What the entries of the log changed, by their index."""

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from huffleraft.kv.changes import KeyValue
 from huffleraft.kv.transactions import Add, Compare, Done, End, Get, Put, Transaction
 from jepsen_lite.history import EventType
-from jepsen_lite.shared_keys import Changes, Leases, Order
+from jepsen_lite.targets.huffleraft.shared_keys import Changes, Leases, Order
 from tests.jepsen_lite.shared_keys.stories import Asked, Log, operations_of, ran, watched
 
 ONE, TWO, SUM = "shared/1", "shared/2", "shared/sum"

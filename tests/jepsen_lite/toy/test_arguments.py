@@ -8,8 +8,8 @@ import pytest
 
 from jepsen_lite import Target, TargetError, run_target
 from jepsen_lite.cli import main
-from jepsen_lite.launch import new_run
 from jepsen_lite.plan import read_settings, write_settings
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.target import options_of
 from jepsen_lite.user_code.loading import construct
 from tests.jepsen_lite.toy.targets import LookUp, Toy

@@ -10,9 +10,9 @@ from dataclasses import replace
 import pytest
 
 from jepsen_lite import Verdict, run_target
-from jepsen_lite.proxy.bypass import find_bypasses
-from jepsen_lite.proxy.commands import Bypass
-from jepsen_lite.proxy.sock_diag import SocketTable
+from jepsen_lite.machine.proxy.bypass import find_bypasses
+from jepsen_lite.machine.proxy.commands import Bypass
+from jepsen_lite.machine.proxy.sock_diag import SocketTable
 from tests.jepsen_lite.toy import targets
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs sock_diag")

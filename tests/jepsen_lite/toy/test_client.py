@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Node, Refused, Request, Target, TargetError
-from jepsen_lite.clients.target_client import BLOCKED_MAX, REFUSALS_MAX, TargetClient
 from jepsen_lite.history import EventType
 from jepsen_lite.user_code.async_mistakes import LoopWatch
 from jepsen_lite.user_code.hooks import call_hook, raise_if_loop_is_blocked, separate_loop
 from jepsen_lite.workload.catalogue import Set
+from jepsen_lite.workload.clients.target_client import BLOCKED_MAX, REFUSALS_MAX, TargetClient
 
 pytestmark = pytest.mark.anyio
 
@@ -115,7 +115,7 @@ async def test_connecting_has_its_own_timeout_and_that_of_a_final_read_doubles()
 
 @pytest.mark.parametrize("error, opened", [(OSError(), 2 * REFUSALS_MAX), (Refused(), 2)])
 async def test_a_client_is_closed_and_replaced_after_errors(error, opened, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.clients.target_client.CLOSE_SECONDS", 60)
+    monkeypatch.setattr("jepsen_lite.workload.clients.target_client.CLOSE_SECONDS", 60)
     target = Scripted(raising(error)[0])
     client = client_of(target)
 

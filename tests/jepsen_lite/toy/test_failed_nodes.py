@@ -6,7 +6,7 @@ import pytest
 
 from jepsen_lite import Refused, TargetError, Verdict, run_target
 from jepsen_lite.nemeses import read_faults
-from jepsen_lite.verdicts import check_run
+from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.toy.targets import Client, Toy
 
 pytestmark = pytest.mark.deep

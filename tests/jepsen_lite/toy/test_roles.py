@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Role, TargetError, Verdict, run_target
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from tests.jepsen_lite.toy.targets import Client, Toy
 
 APP = Path(__file__).with_name("app_server.py")

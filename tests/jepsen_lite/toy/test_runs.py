@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import TargetError, Verdict, run_target
-from jepsen_lite.cluster import left_behind
+from jepsen_lite.machine.cluster import left_behind
 from jepsen_lite.replay import recorded_plan
-from jepsen_lite.verdicts import check_run
+from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.toy import targets
 
 pytestmark = pytest.mark.deep

@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.launch import new_run
+from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stages import write_ending
-from jepsen_lite.verdicts import check_run
+from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.toy.targets import LateReplica
 
 pytestmark = pytest.mark.deep

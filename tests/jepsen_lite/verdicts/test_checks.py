@@ -12,15 +12,15 @@ import pytest
 from huffleraft.codec.peer_messages import HashRequest
 from huffleraft.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
-from jepsen_lite.proxy import PeerConnection, ProxyReport
+from jepsen_lite.machine.proxy import PeerConnection, ProxyReport
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run.stages import write_ending
+from jepsen_lite.run_checks import Results, check_run
+from jepsen_lite.run_checks.record import NoRecovery
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.targets.huffleraft.verdicts.run_data import QUICK_SECONDS, Ending
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import Results, check_run
-from jepsen_lite.verdicts.record import NoRecovery
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.run_data import QUICK_SECONDS, Ending
 from tests.jepsen_lite.polls import polled
 from tests.jepsen_lite.report.runs import SECOND, event, make_run, stale_read
 

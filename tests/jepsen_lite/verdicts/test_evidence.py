@@ -6,12 +6,12 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run.stages import write_ending
-from jepsen_lite.verdicts import check_run
-from jepsen_lite.verdicts.record import FAULTS, HISTORY, TargetEnd
+from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.record import FAULTS, HISTORY, TargetEnd
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok
 
 

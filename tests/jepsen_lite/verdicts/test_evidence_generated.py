@@ -9,13 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from jepsen_lite import Verdict
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import Event, EventType, Operation
 from jepsen_lite.nemeses import ActiveFault, FaultEffect, FaultRecord
 from jepsen_lite.nemeses.observer import Observer
-from jepsen_lite.verdicts import evidence
-from jepsen_lite.verdicts.record import TargetEnd
+from jepsen_lite.run_checks import evidence
+from jepsen_lite.run_checks.record import TargetEnd
 from jepsen_lite.workload.activity import Activity
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.recovery import await_writes, count_writers
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.virtual_time import InstantLoop

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from jepsen_lite import Verdict
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.report.effects import describe_effect
-from jepsen_lite.verdicts.evidence import check_faults, check_load, check_recovery
-from jepsen_lite.verdicts.record import TargetEnd
+from jepsen_lite.run_checks.evidence import check_faults, check_load, check_recovery
+from jepsen_lite.run_checks.record import TargetEnd
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 
 SECOND = 10**9

@@ -8,8 +8,8 @@ import pytest
 from jepsen_lite import Gap, GapCode, GapEffect, Verdict
 from jepsen_lite.plan import write_settings
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.verdicts import Check, Results, check_run
-from jepsen_lite.verdicts.record import ENDING
+from jepsen_lite.run_checks import Check, Results, check_run
+from jepsen_lite.run_checks.record import ENDING
 from tests.jepsen_lite.verdicts.test_evidence import check
 
 NO_DISKS = Gap(GapCode.MACHINE_CANNOT, "power-loss")

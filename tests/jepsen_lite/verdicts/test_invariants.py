@@ -7,7 +7,7 @@ import pytest
 
 from jepsen_lite import TargetError, Verdict, run_target
 from jepsen_lite.checkers import CannotCheck, Illegal
-from jepsen_lite.verdicts import check_run
+from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.cli.test_check_run import told
 from tests.jepsen_lite.toy.targets import Toy
 from tests.jepsen_lite.verdicts.test_checks import SOUND, judged

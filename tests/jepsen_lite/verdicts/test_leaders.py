@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from jepsen_lite.targets.huffleraft.cluster import StatusSample
-from jepsen_lite.targets.huffleraft.verdicts.leaders import decreases
+from jepsen_lite.targets.huffleraft.run_checks.leaders import decreases
 from tests.jepsen_lite.polls import polled
 
 

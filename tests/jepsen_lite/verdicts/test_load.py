@@ -10,12 +10,12 @@ import msgspec
 import pytest
 
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
 from jepsen_lite.nemeses import FaultEffect, FaultRecord
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.targets.huffleraft.verdicts.load import check_load
-from jepsen_lite.targets.huffleraft.verdicts.run_data import Ending, RunData
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.load import check_load
+from jepsen_lite.targets.huffleraft.run_checks.run_data import Ending, RunData
 from tests.jepsen_lite.polls import polled
 
 SECOND = 1_000_000_000

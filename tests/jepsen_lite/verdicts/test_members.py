@@ -8,17 +8,17 @@ from typing import Any
 import pytest
 
 from jepsen_lite.history import History
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
 from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks import Check
 from jepsen_lite.targets.huffleraft.cluster import StatusSample
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
-from jepsen_lite.targets.huffleraft.verdicts.agreement import check_agreement
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.targets.huffleraft.verdicts.load import check_load, figures_of
-from jepsen_lite.targets.huffleraft.verdicts.members import check_members
-from jepsen_lite.targets.huffleraft.verdicts.run_data import Ending, RunData
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import Check
+from jepsen_lite.targets.huffleraft.run_checks.agreement import check_agreement
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.load import check_load, figures_of
+from jepsen_lite.targets.huffleraft.run_checks.members import check_members
+from jepsen_lite.targets.huffleraft.run_checks.run_data import Ending, RunData
 from tests.jepsen_lite.polls import polled
 
 SECOND = 1_000_000_000

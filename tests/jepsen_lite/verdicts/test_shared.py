@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from jepsen_lite.history import HistoryWriter
-from jepsen_lite.targets.huffleraft.verdicts.demands import Demands
-from jepsen_lite.targets.huffleraft.verdicts.run_data import SHARED_HISTORY
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY
 from tests.jepsen_lite.shared_keys.stories import events_of, watched
 from tests.jepsen_lite.shared_keys.test_shared_keys import GOOD, LOG
 from tests.jepsen_lite.verdicts.test_checks import ENDING, SOUND, judged, verdicts

@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.clients import Client, Outcome, Request
 from jepsen_lite.history import EventType, HistoryWriter, read_history
-from jepsen_lite.models import KV
+from jepsen_lite.history.models import KV
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.streaming import StreamingClient
 from jepsen_lite.targets.huffleraft.workload.places import (
@@ -22,6 +21,7 @@ from jepsen_lite.targets.huffleraft.workload.places import (
     process_count,
 )
 from jepsen_lite.workload import ClientProcesses, PlacedProcess, RateLimit, Reader, Recorder
+from jepsen_lite.workload.clients import Client, Outcome, Request
 
 pytestmark = pytest.mark.anyio
 

@@ -4,9 +4,9 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.workload.catalogue import Register
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import is_once
 from jepsen_lite.workload.read_back import Suspects
 from tests.jepsen_lite.catalogue.servers import Correct

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from contextvars import Context
 from enum import IntEnum
 
-from jepsen_lite.proxy.links import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from jepsen_lite.targets.huffleraft.simulation.disk import SimulatedDisk
 
 SETTLE = 3.0

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, History
-from jepsen_lite.models import KV
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.history.models import KV
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.workload import is_once
 
 LINEARIZABLE, ONCE = "history: linearizable", "history: once"

@@ -11,7 +11,7 @@ import sys
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
-from jepsen_lite.disks.client import why_unavailable
+from jepsen_lite.machine.disks.client import why_unavailable
 from tests.tools.crash_defects.cases import CASES, DEFECTS, perform
 
 CPU_SECONDS_MAX = 10

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from jepsen_lite.disks.values import Call
+from jepsen_lite.machine.disks.values import Call
 from tests.tools.crash_defects.cases import DEFECTS, problems
 
 CAUSES = DEFECTS["tantivy_commit"]

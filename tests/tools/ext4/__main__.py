@@ -9,9 +9,9 @@ from collections import Counter
 from itertools import groupby
 from unittest import mock
 
-from jepsen_lite.disks.model import Disk
-from jepsen_lite.disks.model.inodes import NOW, File
-from jepsen_lite.disks.model.survival import Unsynced
+from jepsen_lite.machine.disks.model import Disk
+from jepsen_lite.machine.disks.model.inodes import NOW, File
+from jepsen_lite.machine.disks.model.survival import Unsynced
 from tests.tools.ext4.image import NotOurImageError, mounted_image, shut_down
 from tests.tools.ext4.model import Model, can_leave
 from tests.tools.ext4.real import left_by_ext4

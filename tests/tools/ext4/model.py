@@ -1,8 +1,8 @@
 """The calls of a sequence on the model, and the search for an outcome that leaves given files."""
 
-from jepsen_lite.disks.model import PAGE, Outcome
-from jepsen_lite.disks.model.inodes import NOW
-from jepsen_lite.disks.model.survival import FileOutcome, Span
+from jepsen_lite.machine.disks.model import PAGE, Outcome
+from jepsen_lite.machine.disks.model.inodes import NOW
+from jepsen_lite.machine.disks.model.survival import FileOutcome, Span
 from tests.jepsen_lite.disks.model.folder import Folder, files_of
 
 

@@ -76,7 +76,7 @@ PARTS = {
     ),
     "evidence": Part(
         "The evidence rules",
-        sources=("jepsen_lite/verdicts/*evidence*", "jepsen_lite/workload/recovery*"),
+        sources=("jepsen_lite/run_checks/*evidence*", "jepsen_lite/workload/recovery*"),
         tests=("tests/jepsen_lite/verdicts/test_evidence*.py",),
     ),
 }

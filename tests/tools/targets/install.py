@@ -7,8 +7,8 @@ import sys
 from importlib.util import find_spec
 
 from jepsen_lite import TargetError
-from jepsen_lite.doctor import try_target
-from jepsen_lite.launch import load_target
+from jepsen_lite.run.doctor import try_target
+from jepsen_lite.run.launch import load_target
 from tests.tools.targets.cases import LIBRARIES
 
 
@@ -55,7 +55,7 @@ def obstacle(case):
 
 def why_no_power_loss():
     """Return why this machine cannot simulate a power loss, or None."""
-    from jepsen_lite.disks.client import why_unavailable  # noqa: PLC0415
+    from jepsen_lite.machine.disks.client import why_unavailable  # noqa: PLC0415
 
     return why_unavailable()
 

@@ -10,7 +10,6 @@ including its earlier attempts.
 
 from __future__ import annotations
 
-from jepsen_lite.clients.request import Outcome, Request
 from jepsen_lite.history import MISMATCH, EventType
 from jepsen_lite.support.values import Observed
 from jepsen_lite.targets.huffleraft.clients.http_api import (
@@ -22,6 +21,7 @@ from jepsen_lite.targets.huffleraft.clients.http_api import (
     Refused,
     Unclear,
 )
+from jepsen_lite.workload.clients.request import Outcome, Request
 
 
 class Attempts:

@@ -8,8 +8,8 @@ from typing import Any, ParamSpec, TypeVar
 
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.kv.transactions import Add, Compare, Delete, Get, Put
-from jepsen_lite.clients.request import NODE_SHARE
 from jepsen_lite.errors import Refused
+from jepsen_lite.workload.clients.request import NODE_SHARE
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")

@@ -14,9 +14,9 @@ from urllib.parse import quote, urlsplit
 
 import msgspec
 
-from jepsen_lite.clients.request import Request
-from jepsen_lite.models import AS_ASKED
+from jepsen_lite.history.models import AS_ASKED
 from jepsen_lite.support.values import Value
+from jepsen_lite.workload.clients.request import Request
 
 _MISMATCH: Final = "cas-mismatch"
 _NO_KEY: Final = "key-not-found"

@@ -10,15 +10,7 @@ import asyncio
 from collections.abc import Mapping
 from random import Random
 
-from jepsen_lite.clients.request import (
-    BACKOFF_SHARE,
-    DEADLINE_SECONDS,
-    NODE_SHARE,
-    REDIRECTS_MAX,
-    Outcome,
-    Request,
-)
-from jepsen_lite.former_names import former_arguments
+from jepsen_lite.support.former_names import former_arguments
 from jepsen_lite.targets.huffleraft.clients.attempts import Attempts
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connections, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import (
@@ -31,6 +23,14 @@ from jepsen_lite.targets.huffleraft.clients.http_api import (
     http_request,
 )
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
+from jepsen_lite.workload.clients.request import (
+    BACKOFF_SHARE,
+    DEADLINE_SECONDS,
+    NODE_SHARE,
+    REDIRECTS_MAX,
+    Outcome,
+    Request,
+)
 
 
 class PinnedClient:

@@ -16,7 +16,12 @@ import msgspec
 from huffleraft.client import Attempt, Client, Mismatch, OperationFailed, Patience
 from huffleraft.errors import TransactionRefused
 from huffleraft.kv.transactions import Transaction
-from jepsen_lite.clients.request import (
+from jepsen_lite.history import MISMATCH, EventType
+from jepsen_lite.support.former_names import former_arguments
+from jepsen_lite.support.values import Observed
+from jepsen_lite.targets.huffleraft.clients.http_api import decode_value
+from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
+from jepsen_lite.workload.clients.request import (
     BACKOFF_SHARE,
     DEADLINE_SECONDS,
     NODE_SHARE,
@@ -24,11 +29,6 @@ from jepsen_lite.clients.request import (
     Outcome,
     Request,
 )
-from jepsen_lite.former_names import former_arguments
-from jepsen_lite.history import MISMATCH, EventType
-from jepsen_lite.support.values import Observed
-from jepsen_lite.targets.huffleraft.clients.http_api import decode_value
-from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
 
 
 class RoamingClient:

@@ -9,11 +9,11 @@ from typing import Any
 
 import msgspec
 
-from jepsen_lite.clients.request import DEADLINE_SECONDS, Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, Outcome, Request
 
 
 class StreamingClient:

@@ -31,7 +31,8 @@ Inspecting the cluster:
 
 Injecting faults and changing the membership:
 
-- `proxy` is the `jepsen_lite.proxy.Proxy`, which cuts, heals and delays links and reports traffic.
+- `proxy` is the `jepsen_lite.machine.proxy.Proxy`, which cuts, heals and delays links and reports
+  traffic.
 - `kill(ids)`, `restart(ids)`, `pause(ids)` and `resume(ids)` act on all the given nodes at once.
 - `add()` starts a new node with the next ID and its own proxy address. The node asks to join.
 - `let_leave(id)` declares that a node is about to be removed, so that its exit with code 19 is

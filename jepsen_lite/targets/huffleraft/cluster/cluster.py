@@ -10,14 +10,20 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import IO, Final, Self
 
-from jepsen_lite.clocks.node_clocks import Clocks, open_clocks
-from jepsen_lite.clocks.self_test import why_broken
-from jepsen_lite.cluster.interface import PROXY_REPORT, BaseCluster, ClusterNotReady, exit_code
-from jepsen_lite.cluster.leftovers import HARNESS, recorded
-from jepsen_lite.cluster.process import LOG_LINES, State
-from jepsen_lite.cluster.process_events import PROCESSES_FILE, SIGKILL, UnexpectedEnd
-from jepsen_lite.disks.client import DISKS_LOG, Disks, open_disks
-from jepsen_lite.proxy.network import Network
+from jepsen_lite.machine.clocks.node_clocks import Clocks, open_clocks
+from jepsen_lite.machine.clocks.self_test import why_broken
+from jepsen_lite.machine.cluster.interface import (
+    PROXY_REPORT,
+    BaseCluster,
+    ClusterNotReady,
+    exit_code,
+)
+from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
+from jepsen_lite.machine.cluster.process import LOG_LINES, State
+from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, SIGKILL, UnexpectedEnd
+from jepsen_lite.machine.disks.client import DISKS_LOG, Disks, open_disks
+from jepsen_lite.machine.proxy.network import Network
+from jepsen_lite.run_checks.record import NoRecovery
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.config import TRACE, ClusterConfig, founding, joining
@@ -32,7 +38,6 @@ from jepsen_lite.targets.huffleraft.cluster.process import (
 from jepsen_lite.targets.huffleraft.cluster.status import STATUSES_FILE, Configuration, StatusSample
 from jepsen_lite.targets.huffleraft.proxy import Proxy
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
-from jepsen_lite.verdicts.record import NoRecovery
 
 PROXY_LOG: Final = "proxy.log"
 

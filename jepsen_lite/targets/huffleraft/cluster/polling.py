@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from jepsen_lite.cluster.process import State
+from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connections, NoConnection
 from jepsen_lite.targets.huffleraft.cluster.status import Status, StatusSample
 from jepsen_lite.targets.huffleraft.transport import Transport

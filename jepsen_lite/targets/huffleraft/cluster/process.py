@@ -10,9 +10,9 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, ClassVar, Final, Self
 
-from jepsen_lite.cluster.process import BaseProcess, NodeNotStarted, State
-from jepsen_lite.cluster.process_events import Phase, ProcessEvent, UnexpectedEnd
-from jepsen_lite.cluster.process_state import birth_of
+from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
+from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, UnexpectedEnd
+from jepsen_lite.machine.cluster.process_state import birth_of
 from jepsen_lite.targets.huffleraft.clients.connection import Connections
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse
 

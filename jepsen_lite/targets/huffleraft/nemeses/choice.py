@@ -6,12 +6,12 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from jepsen_lite.gaps import Gap, GapCode
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.machine import beyond_the_machine, why_refused
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.table import ALL, EVERYTHING, Need, Nodes, Row, not_selected
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS, DEFAULT_POWER_LOSSES
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 

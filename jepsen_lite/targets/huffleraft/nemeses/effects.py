@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import assert_never
 
-from jepsen_lite.cluster.process_events import SIGKILL
+from jepsen_lite.machine.cluster.process_events import SIGKILL
 from jepsen_lite.nemeses.effects import had_direct_effect
 from jepsen_lite.nemeses.faults import (
     BreakDisk,

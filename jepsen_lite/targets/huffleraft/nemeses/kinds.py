@@ -7,6 +7,7 @@ from dataclasses import replace
 from random import Random
 from typing import Final
 
+from jepsen_lite.machine.proxy import Link
 from jepsen_lite.nemeses import catalogue, power_losses
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import (
@@ -30,7 +31,6 @@ from jepsen_lite.nemeses.kinds import (
     kill_several,
 )
 from jepsen_lite.nemeses.tracks import Track, majority, spare
-from jepsen_lite.proxy import Link
 
 LAG_SECONDS: Final = (0.1, 0.25)
 """The delays of `slow-followers`, which are about as long as they can be without an election."""

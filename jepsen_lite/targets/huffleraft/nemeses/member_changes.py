@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Final, assert_never
 
 import msgspec
 
+from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.nemeses.faults import Join, MemberChange, RemoveLeader, Replace, describe_steps
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.nemeses.kinds import Kind, fits, may_overlap
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.proxy import CLIENTS
 from jepsen_lite.targets.huffleraft.nemeses.effects import leader_change, was_carried_out
 from jepsen_lite.targets.huffleraft.nemeses.kinds import REPLACE_MEMBER
 

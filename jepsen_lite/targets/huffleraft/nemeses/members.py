@@ -11,7 +11,7 @@ import asyncio
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.cluster import State
+from jepsen_lite.machine.cluster import State
 from jepsen_lite.targets.huffleraft.nemeses.node_api import remove_member
 
 if TYPE_CHECKING:

@@ -8,15 +8,15 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Final
 
-from jepsen_lite.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.policy import ATTEMPTS
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.playing import Replay
+from jepsen_lite.nemeses.schedules.reading import JOINING_MAX, read_schedule
+from jepsen_lite.nemeses.schedules.steps import WAITS, Step
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.proxy.links import CLIENTS
-from jepsen_lite.schedules.names import Names
-from jepsen_lite.schedules.playing import Replay
-from jepsen_lite.schedules.reading import JOINING_MAX, read_schedule
-from jepsen_lite.schedules.steps import WAITS, Step
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import CHANGE_SECONDS, change_members
 from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers

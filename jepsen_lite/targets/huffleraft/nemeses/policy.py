@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from jepsen_lite.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.journal import FaultRecord, Journal

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from jepsen_lite.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.kinds import Kind

@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from typing import IO, Self
 
-from jepsen_lite.proxy.proxy import ProxyProcess
+from jepsen_lite.machine.proxy.proxy import ProxyProcess
 
 
 class Proxy(ProxyProcess):

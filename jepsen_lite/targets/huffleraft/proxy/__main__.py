@@ -2,8 +2,8 @@
 
 import sys
 
-from jepsen_lite.proxy.serve import serve
-from jepsen_lite.proxy.server import ProxyServer
+from jepsen_lite.machine.proxy.serve import serve
+from jepsen_lite.machine.proxy.server import ProxyServer
 from jepsen_lite.targets.huffleraft.proxy.caller import identify_caller
 
 if __name__ == "__main__":

@@ -12,8 +12,8 @@ from huffleraft.errors import FrameInvalid
 from huffleraft.runtime.peers.frames import MAGIC, FrameReader
 from huffleraft.runtime.peers.handshake import HELLO_BYTES_MAX, decode_hello
 from huffleraft.tls.stream import HANDSHAKE
-from jepsen_lite.proxy.callers import STRANGER, Caller
-from jepsen_lite.proxy.links import CLIENTS
+from jepsen_lite.machine.proxy.callers import STRANGER, Caller
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.targets.huffleraft.proxy.client_hello import parse_server_name
 
 OPENING_BYTES_MAX: Final = 2 * HELLO_BYTES_MAX

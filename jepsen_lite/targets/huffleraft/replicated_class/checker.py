@@ -24,6 +24,7 @@ from huffleraft.machine.commands import Register
 from huffleraft.machine.format import encode
 from huffleraft.store.identity import Founding
 from huffleraft.store.memory import open_memory
+from jepsen_lite.outcome.verdict import Check, Verdict, listed
 from jepsen_lite.targets.huffleraft.replicated_class.observed import (
     FILE,
     OBSERVED,
@@ -31,7 +32,6 @@ from jepsen_lite.targets.huffleraft.replicated_class.observed import (
     Response,
     observed,
 )
-from jepsen_lite.verdict import Check, Verdict, listed
 
 NAME: Final = "calls"
 _RESPONSES_MIN: Final = 50

@@ -9,7 +9,14 @@ from contextvars import copy_context
 from math import ceil
 from typing import Final
 
-from jepsen_lite.proxy.links import CLIENTS, Fate, Link, LinkReport, PeerConnection, ProxyReport
+from jepsen_lite.machine.proxy.links import (
+    CLIENTS,
+    Fate,
+    Link,
+    LinkReport,
+    PeerConnection,
+    ProxyReport,
+)
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.sockets import END, SimulatedLink, SimulatedSocket
@@ -29,7 +36,7 @@ would cost about 50% more CPU.
 
 
 class SimulatedNetwork:
-    """Implements `jepsen_lite.proxy.network.Network`, and the `Kernel` that sockets use."""
+    """Implements `jepsen_lite.machine.proxy.network.Network`, and the `Kernel` that sockets use."""
 
     def __init__(self, loop: SimulatedLoop, seed: int) -> None:
         self.loop = loop

@@ -15,7 +15,6 @@ from huffleraft.classes.loading import class_named
 from huffleraft.classes.methods import Method, methods_of
 from huffleraft.client import Client, OperationFailed, Patience
 from huffleraft.errors import BadRequest, MethodRaised
-from jepsen_lite.clients.request import DEADLINE_SECONDS, NODE_SHARE, Outcome, Request
 from jepsen_lite.history import EventType
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.support.randomness import derive_rng
@@ -27,6 +26,7 @@ from jepsen_lite.targets.huffleraft.replicated_class.observed import (
     Response,
 )
 from jepsen_lite.workload.activity import Activity
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS, NODE_SHARE, Outcome, Request
 from jepsen_lite.workload.processes import RateLimit
 
 CALLERS: Final = 12

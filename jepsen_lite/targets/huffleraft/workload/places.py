@@ -13,15 +13,15 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, Final
 
-from jepsen_lite.clients import Client
-from jepsen_lite.clients.request import DEADLINE_SECONDS
-from jepsen_lite.former_names import former_attribute
+from jepsen_lite.support.former_names import former_attribute
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.clients.roaming import RoamingClient
 from jepsen_lite.targets.huffleraft.clients.streaming import StreamingClient
 from jepsen_lite.targets.huffleraft.transport import PLAIN, Transport
 from jepsen_lite.targets.huffleraft.workload.shared_keys import SharedKeys, Transactor, Watcher
+from jepsen_lite.workload.clients import Client
+from jepsen_lite.workload.clients.request import DEADLINE_SECONDS
 from jepsen_lite.workload.generators import Mixer, Reader
 from jepsen_lite.workload.processes import PlacedProcess
 

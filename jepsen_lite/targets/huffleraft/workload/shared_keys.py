@@ -14,10 +14,10 @@ from typing import Any, Final, cast
 import msgspec
 
 from huffleraft.kv.transactions import Add, Compare, Delete, End, Get, Put, Step, Transaction
-from jepsen_lite.clients import Outcome, Request
 from jepsen_lite.history import EventType
-from jepsen_lite.shared_keys.leases import LOCK
 from jepsen_lite.support.values import Value
+from jepsen_lite.targets.huffleraft.shared_keys.leases import LOCK
+from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.recorder import SHARED
 

@@ -16,7 +16,7 @@ from jepsen_lite.checkers.transactions.levels import LEVELS
 from jepsen_lite.checkers.transactions.lists import Lists
 from jepsen_lite.checkers.transactions.transaction import parse_transactions
 from jepsen_lite.history import History
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.checkers.transactions import database, phenomena, reference
 from tests.jepsen_lite.checkers.transactions.generated import (
     blind_writes,

@@ -9,7 +9,7 @@ from jepsen_lite.checkers.transactions.graph import RW, WR, Graph, Order, Shape
 from jepsen_lite.checkers.transactions.levels import LEVELS, levels_named
 from jepsen_lite.checkers.transactions.transaction import parse_transactions
 from jepsen_lite.history import Event, EventType, History, MalformedHistory
-from jepsen_lite.verdict import CannotCheck, Verdict
+from jepsen_lite.outcome.verdict import CannotCheck, Verdict
 from tests.jepsen_lite.checkers.transactions.notation import check, history_of
 from tests.jepsen_lite.checkers.transactions.reference import verify_cycle
 

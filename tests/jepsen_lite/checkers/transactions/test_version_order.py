@@ -10,7 +10,7 @@ from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.checkers.transactions import cases, version_order
 from jepsen_lite.checkers.transactions.graph import Order
 from jepsen_lite.history import History
-from jepsen_lite.verdict import Verdict
+from jepsen_lite.outcome.verdict import Verdict
 from tests.jepsen_lite.checkers.transactions import reference
 from tests.jepsen_lite.checkers.transactions.generated import serial_with_delays
 from tests.jepsen_lite.checkers.transactions.notation import check, history_of

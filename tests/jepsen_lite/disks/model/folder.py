@@ -2,7 +2,7 @@
 
 import stat
 
-from jepsen_lite.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.model import ROOT, Disk
 from jepsen_lite.plan import CrashModel
 
 SECOND = 10**9

@@ -8,7 +8,7 @@ import stat
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from jepsen_lite.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.model import ROOT, Disk
 
 SECOND = 10**9
 

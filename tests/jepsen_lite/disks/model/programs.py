@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from hypothesis import strategies as st
 
-from jepsen_lite.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.model import ROOT, Disk
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.oracle import SECOND, Oracle, State
 

@@ -4,7 +4,7 @@ import stat
 
 import pytest
 
-from jepsen_lite.disks.model import ROOT
+from jepsen_lite.machine.disks.model import ROOT
 from tests.jepsen_lite.disks.model.folder import SECOND, Folder
 
 FILE, DIRECTORY = 2, 3

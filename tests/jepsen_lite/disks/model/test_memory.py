@@ -5,7 +5,7 @@ import tracemalloc
 
 import pytest
 
-from jepsen_lite.disks.model import ROOT, volume
+from jepsen_lite.machine.disks.model import ROOT, volume
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 

@@ -5,8 +5,8 @@ from itertools import permutations
 
 import pytest
 
-from jepsen_lite.disks.model import ROOT, Disk, disk, survival
-from jepsen_lite.disks.model.changes import Flush
+from jepsen_lite.machine.disks.model import ROOT, Disk, disk, survival
+from jepsen_lite.machine.disks.model.changes import Flush
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 from tests.jepsen_lite.disks.model.oracle import State

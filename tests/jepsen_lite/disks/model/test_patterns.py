@@ -2,7 +2,7 @@
 
 import pytest
 
-from jepsen_lite.disks.values import FileLoss, Losses, NameLoss
+from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.disk_wording import list_losses
 from tests.jepsen_lite.disks.model.folder import Folder

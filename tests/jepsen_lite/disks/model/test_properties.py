@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from jepsen_lite.disks.model.extents import Extents
-from jepsen_lite.disks.values import Losses
+from jepsen_lite.machine.disks.model.extents import Extents
+from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.oracle import State
 from tests.jepsen_lite.disks.model.programs import Run, programs, seeded_program

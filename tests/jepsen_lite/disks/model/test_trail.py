@@ -6,9 +6,9 @@ from random import Random
 
 import pytest
 
-from jepsen_lite.disks.model import PAGE, ROOT, fates, trail
-from jepsen_lite.disks.model.disk import KEEP_SIZE, PUNCH_HOLE
-from jepsen_lite.disks.values import Call, Trouble
+from jepsen_lite.machine.disks.model import PAGE, ROOT, fates, trail
+from jepsen_lite.machine.disks.model.disk import KEEP_SIZE, PUNCH_HOLE
+from jepsen_lite.machine.disks.values import Call, Trouble
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.calls import call_text
 from tests.jepsen_lite.disks.model.folder import Folder

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from jepsen_lite.disks.values import DiskCounts, Trouble
+from jepsen_lite.machine.disks.values import DiskCounts, Trouble
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.disks.model.folder import Folder
 

@@ -5,18 +5,18 @@ import shlex
 import msgspec
 import pytest
 
-from jepsen_lite.canaries.__main__ import run_one
-from jepsen_lite.canaries.run import why_skipped
-from jepsen_lite.launch import new_run
 from jepsen_lite.nemeses import Kill, machine, read_faults
 from jepsen_lite.nemeses.faults import PowerLoss
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps
+from jepsen_lite.run.launch import new_run
+from jepsen_lite.run_checks import check_run
 from jepsen_lite.support.jsonl import Lines
+from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
+from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import check_run
 from tests.jepsen_lite.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
 

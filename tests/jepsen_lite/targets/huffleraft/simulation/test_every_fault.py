@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite.campaign import plan_for_seed
-from jepsen_lite.cluster.process_events import UnexpectedEnd, read_processes
+from jepsen_lite.machine.cluster.process_events import UnexpectedEnd, read_processes
 from jepsen_lite.nemeses import FaultEffect, fault_names, machine, read_faults
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.kinds import View

@@ -14,6 +14,8 @@ import pytest
 
 from jepsen_lite.nemeses.journal import FILE as FAULTS
 from jepsen_lite.nemeses.journal import read_faults
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run_checks import check_run
 from jepsen_lite.targets.huffleraft.cluster.process import DISK_FAILED
 from jepsen_lite.targets.huffleraft.nemeses import run_nemesis
 from jepsen_lite.targets.huffleraft.nemeses.kinds import BREAK_DISK
@@ -26,8 +28,6 @@ from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     simulate_in_subprocess,
 )
 from jepsen_lite.targets.huffleraft.workload.places import process_count
-from jepsen_lite.verdict import Verdict
-from jepsen_lite.verdicts import check_run
 
 
 def run(*options: str, runs: Path) -> subprocess.CompletedProcess[str]:

@@ -13,7 +13,7 @@ import anyio
 import pytest
 from anyio.abc import ByteStream, SocketAttribute, SocketListener
 
-from jepsen_lite.proxy.links import CLIENTS, Fate, Link
+from jepsen_lite.machine.proxy.links import CLIENTS, Fate, Link
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
 from jepsen_lite.targets.huffleraft.simulation.loop import SimulatedLoop
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock

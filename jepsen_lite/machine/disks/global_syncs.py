@@ -1,0 +1,135 @@
+"""Pass `sync`, `syncfs` and `sync_file_range` on to a disk, which FUSE does not do.
+
+A seccomp filter stops these calls, and a helper repeats each as an ioctl of the disk. The helper is
+a process in a crash test, and a thread of the harness in a cluster run.
+
+*on_missed* is called if the machine forbids the filter, or does not let us inspect a caller.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+import os
+import socket
+import stat
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from jepsen_lite.machine.disks import protocol as fuse
+from jepsen_lite.machine.disks.seccomp import StoppedCall, install_filter, resume, stopped_calls
+from jepsen_lite.machine.disks.unseen import flush_mappings, flush_pages
+from jepsen_lite.machine.namespaces.privileges import call_libc
+from jepsen_lite.support.descriptors import close_all_but
+from jepsen_lite.support.visibility import is_hidden
+
+
+def watch_syncs(directory: Path, on_missed: Callable[[], object] = lambda: None) -> int | None:
+    """Make the syncs of this process and its descendants reach the disk at *directory*.
+
+    Return the pid of the helper, or None if the machine does not allow it. The helper is an orphan
+    that holds none of our descriptors. It exits once all the watched processes have been reaped.
+    """
+    ours, theirs = socket.socketpair()
+    with ours:
+        with theirs:
+            if (child := os.fork()) == 0:
+                try:
+                    if os.fork() == 0:  # the program may wait for all of its children
+                        _run_helper(theirs, directory, on_missed)
+                finally:
+                    os._exit(0)
+        os.waitpid(child, 0)
+        helper = ours.recv(32)
+        if helper and _send_listener(ours):
+            return int(helper)
+    on_missed()
+    return None
+
+
+@contextmanager
+def watching_children(
+    directory: Path, on_missed: Callable[[], object]
+) -> Iterator[Callable[[], object]]:
+    """Yield a `preexec_fn` that makes the syncs of a child reach the disk at *directory*.
+
+    They are served from the end of the block, until the child and its descendants have exited.
+    """
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        try:
+            yield lambda: _send_listener(theirs)
+        finally:
+            theirs.shutdown(socket.SHUT_WR)
+            for listener in _listeners(ours, on_missed):
+                arguments = listener, directory, on_missed
+                threading.Thread(target=_serve, args=arguments, daemon=True).start()
+
+
+def _send_listener(channel: socket.socket) -> bool:
+    if (listener := install_filter()) is None:
+        channel.send(b".")
+        return False
+    # `socket.send_fds` imports a module, which is unsafe after a process with threads has forked.
+    channel.sendmsg([b"."], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, ctypes.c_int(listener))])
+    os.close(listener)
+    return True
+
+
+def _listeners(channel: socket.socket, on_missed: Callable[[], object]) -> Iterator[int]:
+    """Yield the listeners that arrive. A message without one means that the filter was refused."""
+    while (message := socket.recv_fds(channel, 1, 1))[0]:
+        if not message[1]:
+            on_missed()
+        for listener in message[1]:
+            os.set_inheritable(listener, False)
+            yield listener
+
+
+def _run_helper(channel: socket.socket, directory: Path, on_missed: Callable[[], object]) -> None:
+    gc.disable()  # an inherited object could close a descriptor whose number we have reused
+    os.setsid()
+    close_all_but(channel.fileno())
+    channel.send(b"%d" % os.getpid())
+    if (listener := next(_listeners(channel, on_missed), None)) is not None:
+        _serve(listener, directory, on_missed)
+
+
+def _serve(listener: int, directory: Path, on_missed: Callable[[], object]) -> None:
+    try:
+        for call in stopped_calls(listener):
+            if is_hidden(call.thread):
+                on_missed()
+            is_done = call.name == "sync"  # the host's own disks are of no interest
+            with suppress(OSError):  # the kernel reports bad arguments and a dead disk itself
+                is_done = _pass_on(call, directory)
+            resume(listener, call, is_done=is_done)
+    finally:
+        os.close(listener)
+
+
+def _pass_on(call: StoppedCall, directory: Path) -> bool:
+    """Repeat *call* for the disk, or return False if it concerns another file system."""
+    descriptor, offset, length = call.arguments[:3]
+    file = directory if call.name == "sync" else Path(f"/proc/{call.thread}/fd/{descriptor}")
+    root = os.open(directory, os.O_RDONLY)  # first, so that no call outlives a power loss
+    try:
+        status = file.stat()
+        if status.st_dev != os.fstat(root).st_dev:
+            return False
+        if call.name != "sync_file_range":
+            flush_mappings([directory])
+            call_libc("ioctl", root, fuse.SYNC_DISK, None)
+            return True
+        if not stat.S_ISREG(status.st_mode) or min(offset, length) < 0:
+            return False
+        with suppress(PermissionError):
+            flush_pages(file, offset, length)
+        end = min(offset + length, status.st_size) if length else status.st_size
+        if offset < end:
+            call_libc("ioctl", root, fuse.WRITE_RANGE, fuse.RANGE.pack(status.st_ino, offset, end))
+        return True
+    finally:
+        os.close(root)

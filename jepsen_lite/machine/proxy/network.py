@@ -1,0 +1,45 @@
+"""The interface through which a cluster controls its network, whether proxied or simulated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Protocol
+
+from jepsen_lite.machine.proxy.links import Fate, Link, ProxyReport
+
+
+class Network(Protocol):
+    """A network whose links can be cut and delayed. The package describes the semantics."""
+
+    addresses: dict[str, str]
+
+    async def add(self, node: str) -> str:
+        """Reserve an advertised address for the new *node*, and return it."""
+        ...
+
+    async def point(self, node: str, port: int) -> None:
+        """Route connections for *node* to *port*, on which it now listens."""
+        ...
+
+    async def withdraw(self, node: str) -> None:
+        """Refuse new connections to *node*, which is down."""
+        ...
+
+    async def cut(self, links: Iterable[Link]) -> ProxyReport:
+        """Cut *links*. All data sent over them is held back until they are healed."""
+        ...
+
+    async def heal(self, fates: Mapping[Link, Fate]) -> ProxyReport:
+        """Heal the cut links in *fates*.
+
+        Each link's `Fate` says whether it delivers the data that it held or resets its connections.
+        """
+        ...
+
+    async def delay(self, seconds: Mapping[Link, float]) -> ProxyReport:
+        """Add latency to links. *seconds* maps each link to its delay, or to 0 for no delay."""
+        ...
+
+    async def report(self) -> ProxyReport:
+        """Return the traffic statistics since the start of the run."""
+        ...

@@ -1,9 +1,0 @@
-"""The process that holds the namespaces: `python -m jepsen_lite.namespaces PORT_COUNT NODE...`."""
-
-import sys
-
-from jepsen_lite.namespaces.server import NamespaceServer
-from jepsen_lite.proxy.serve import serve
-
-if __name__ == "__main__":
-    raise SystemExit(serve(lambda: NamespaceServer(int(sys.argv[1])), sys.argv[2:]))

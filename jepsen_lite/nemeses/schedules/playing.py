@@ -1,0 +1,199 @@
+"""Inject the faults of a schedule. To the nemesis, the whole schedule is one kind of fault."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AsyncExitStack, nullcontext
+from typing import Final
+
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.proxy.links import CLIENTS
+from jepsen_lite.nemeses.catalogue import kinds_named
+from jepsen_lite.nemeses.custom import CustomFault
+from jepsen_lite.nemeses.disk_faults import bring_back
+from jepsen_lite.nemeses.faults import Custom, MemberChange, Replace, stopped_nodes
+from jepsen_lite.nemeses.inject import ActiveFault
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.kinds import AimedFault, Kind
+from jepsen_lite.nemeses.policy import Policy
+from jepsen_lite.nemeses.power_losses import outage
+from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ON_DISKS, WAITS, Step
+from jepsen_lite.nemeses.series import Series
+from jepsen_lite.nemeses.stages import replace_member
+from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.plan import REPLAY, REPLAY_ONCE
+from jepsen_lite.target import Target
+
+_MAY_BE_IMPOSSIBLE: Final = {
+    "loss",
+    "lost-response",
+    "late-request",
+    "clock-jump",
+    "replace-member",
+}
+
+
+class ReplayPolicy(Policy):
+    """Does not repeat a schedule for the sake of a fault that had no effect."""
+
+    def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:  # noqa: ARG002
+        """Owe only the first turn."""
+        return not attempts
+
+
+class Replay:
+    """Plays *steps* on the nodes of *target*, which have the given *names*."""
+
+    def __init__(self, steps: Sequence[Step], names: Names, target: Target) -> None:
+        self._steps, self._names, self._target = steps, names, target
+        self._down: set[str] = set()
+        """The nodes that a finished fault has left down."""
+        self.seconds = sum((step.at or 0) + step.seconds for step in steps)
+        """The most that the schedule takes, without its waits for the system."""
+        self.verbs = {step.verb for step in steps} - {*WAITS}
+        partitions = any(one.verb == "cut" and CLIENTS not in one.subject for one in steps)
+        self.kind = Kind(
+            REPLAY,
+            Track.NETWORK if partitions else Track.PROCESSES,
+            aim=lambda _view, _rng: None,
+            takes=lambda size: size,
+            obstacle=self._obstacle,
+            series=self._play,
+            needs_disks=not self.verbs.isdisjoint(ON_DISKS),
+        )
+
+    def without_effect(self, records: Iterable[FaultRecord]) -> tuple[str, ...]:
+        """Return the sorts of fault in the schedule that had no effect in any of *records*."""
+        wanted = {_kind_of(step) for step in self._steps if step.verb not in WAITS}
+        return tuple(sorted(wanted - {one.kind for one in records if one.did_bite}))
+
+    def _obstacle(self, cluster: BaseCluster) -> Gap | str | None:
+        kinds = kinds_named(self.verbs & _MAY_BE_IMPOSSIBLE, Target())
+        return next(filter(None, (one.obstacle(cluster) for one in kinds if one.obstacle)), None)
+
+    async def _play(self, series: Series) -> None:
+        cluster, ended_ns = series.cluster, series.cluster.now()
+        for part in _split(self._steps, lambda step: step.verb == "recover"):
+            if part[0].verb == "recover":
+                await asyncio.sleep(part.pop(0).seconds - (cluster.now() - ended_ns) / 1e9)
+            verbs = {step.verb for step in part}
+            async with outage(series) if "power-loss" in verbs else nullcontext():
+                await series.await_leader()
+                await series.acknowledgement()
+                try:
+                    for group in _split(part, lambda step: step.at is None):
+                        await self.play_group(group, series)
+                finally:
+                    await cluster.restart(sorted(self._down))
+                    self._down.clear()
+                ended_ns = cluster.now()
+                for node in sorted(cluster.damaged):
+                    await bring_back(series, node)
+            await series.recovery()
+        await asyncio.sleep(REPLAY_ONCE)  # Clients read what the last fault has left.
+
+    async def play_group(self, group: Sequence[Step], series: Series) -> None:
+        """Play a step, and those that start `at` some time after it."""
+        now = asyncio.get_running_loop().time
+        origin = now()
+        waits: dict[int, asyncio.Task[object] | None] = {}
+        async with AsyncExitStack() as everything:
+            stacks = [await everything.enter_async_context(AsyncExitStack()) for _ in group]
+            for time, index in _events(group):
+                if (left := origin + time - now()) > 0:
+                    await asyncio.sleep(left)
+                if index not in waits:
+                    waits[index] = await self.begin(group[index], series, stacks[index])
+                    continue
+                if (waiting := waits[index]) is not None:
+                    await waiting
+                    origin = now() - time
+                await stacks[index].aclose()
+
+    async def aim(self, step: Step, series: Series) -> tuple[AimedFault, tuple[str, ...]]:
+        """Return the fault that *step* stands for now, and the nodes that it keeps down."""
+        cluster, names = series.cluster, self._names
+        names.follow(cluster.leader())
+        is_unknown = names.lacks_leader_for(step.subject)
+        if is_unknown and not await cluster.has_leader(self._target.recovery_seconds):
+            raise ClusterNotReady(f"leader() named no node, so {step.subject} is unknown")
+        names.set_members(cluster.targets())
+        names.follow(cluster.leader())
+        try:
+            return step.aim(names, series.rng), step.kept_down(names)
+        except ValueError as error:
+            raise ClusterNotReady(
+                f"{step.verb} does not suit the present leader: {error}"
+            ) from None
+
+    async def change_members(self, step: Step, series: Series) -> None:
+        """Perform the membership change *step*."""
+        change = (await self.aim(step, series))[0].fault
+        assert isinstance(change, Replace), "a target has no other change"
+        await replace_member(change, step.verb, series)
+
+    async def begin(
+        self, step: Step, series: Series, stack: AsyncExitStack
+    ) -> asyncio.Task[object] | None:
+        """Keep a fault active until *stack* is closed. Return the wait for its `until`, if any."""
+        if step.verb == "wait":
+            return None
+        if step.verb in MEMBER_CHANGES:
+            await self.change_members(step, series)
+            return None
+        aimed, kept = await self.aim(step, series)
+        cluster, fault, custom = series.cluster, aimed.fault, None
+        assert not isinstance(fault, MemberChange), "those steps were handled above"
+        if isinstance(fault, Custom):
+            action, nodes = self._target.extra_faults()[fault.name], cluster.members
+            custom = CustomFault(action, nodes[fault.node], tuple(nodes.values()))
+        down = self._down.difference(cluster.running()).intersection(stopped_nodes(fault))
+        self._down.update(kept)
+        active = await stack.enter_async_context(
+            series.fault(
+                _kind_of(step), fault, aimed.target, still_down=down, keep_down=kept, custom=custom
+            )
+        )
+        if (until := step.options.get("until")) is None:
+            return None
+        waiting = asyncio.create_task(_await_event(until, active, series))
+        stack.callback(waiting.cancel)
+        return waiting
+
+
+async def _await_event(until: str, active: ActiveFault, series: Series) -> None:
+    if until == "failover":
+        await series.failover(active, must_serve=True)
+    elif active.record.nodes and not series.observer.can_spare(active.record.nodes):
+        await series.observer.service(series.seconds)
+    else:
+        await series.service()
+
+
+def _kind_of(step: Step) -> str:
+    return step.options.get("name", step.verb)
+
+
+def _split(steps: Iterable[Step], starts_part: Callable[[Step], bool]) -> list[list[Step]]:
+    parts: list[list[Step]] = []
+    for step in steps:
+        if not parts or starts_part(step):
+            parts.append([])
+        parts[-1].append(step)
+    return parts
+
+
+def _events(group: Sequence[Step]) -> list[tuple[float, int]]:
+    """Return the time and the step's index for each start and each end, in order.
+
+    At equal times, earlier faults end first, from the innermost one.
+    """
+    events = []
+    for index, step in enumerate(group):
+        begin = round(step.at or 0, 6)
+        end = round(begin + step.seconds, 6)
+        events += [(begin, index, index), (end, -1 - index if end > begin else index, index)]
+    return [(time, index) for time, _, index in sorted(events)]

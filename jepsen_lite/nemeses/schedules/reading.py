@@ -1,0 +1,104 @@
+"""Read a schedule, and find its mistakes before any node starts."""
+
+from __future__ import annotations
+
+import codecs
+import shlex
+from pathlib import Path
+from random import Random
+from typing import Final
+
+from jepsen_lite.nemeses.faults import Custom, Cut
+from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.nemeses.schedules.names import Names, unknown
+from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ONLY_MIXED, WAITS, Step
+from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import (
+    added,
+)
+
+BYTES_MAX: Final = 4 << 20
+
+JOINING_MAX: Final = 2
+"""By how many nodes a cluster can exceed its initial size while its members change."""
+
+_MOMENTARY: Final = ("kill", "power-loss", "bit-flip", "custom", "transfer-leader", *MEMBER_CHANGES)
+"""The faults that test something even if they end at once."""
+
+
+def read_schedule(
+    path: str, names: Names, target: Target, *, is_mixed: bool = False
+) -> tuple[Step, ...]:
+    """Return the steps in the file *path*. Raise `InvalidPlan` unless they suit *target*."""
+    steps: list[Step] = []
+    for number, line in enumerate(_text_of(path).splitlines(), 1):
+        try:
+            if words := shlex.split(" ".join(line.split()), comments=True):
+                step = Step.parse(words)
+                if step.verb in ONLY_MIXED and not is_mixed:
+                    raise ValueError(f"{step.verb} needs huffleraft's workload mixed")  # noqa: TRY301
+                if is_mixed and step.verb in MEMBER_CHANGES and not names.size_max:
+                    names.size_max = len(names.roles) + JOINING_MAX
+                    names.set_members(f"n{number + 1}" for number in range(names.size_max))
+                if step.verb not in WAITS:
+                    _check(step, steps, names, target)
+                steps.append(step)
+        except ValueError as error:
+            raise InvalidPlan(f"{path}, line {number}: {error}") from None
+    if all(step.verb in WAITS for step in steps):
+        raise InvalidPlan(f"{path} has no faults; add a line such as: kill all for=1")
+    return tuple(steps)
+
+
+def _text_of(path: str) -> str:
+    try:
+        with Path(path).open("rb") as file:
+            data = file.read(BYTES_MAX + 1)
+    except OSError as error:
+        raise InvalidPlan(
+            f"cannot read the schedule {path!a}: {error.strerror}; name a run's {SCHEDULE}"
+        ) from None
+    if len(data) > BYTES_MAX:
+        raise InvalidPlan(f"{path} is larger than {BYTES_MAX >> 20} MiB, so it is not a schedule")
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    # A comment may be in any encoding.
+    return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
+
+
+def _check(step: Step, earlier: list[Step], names: Names, target: Target) -> None:
+    if step.at is not None and (not earlier or earlier[-1].verb in WAITS):
+        raise ValueError("at must follow a fault; remove it and its time")
+    errors = []
+    for leader in names.roles:  # A link such as `leader>app.1` exists only under some leaders.
+        names.follow(leader)
+        try:
+            _check_fault(step, names, target)
+        except ValueError as error:
+            errors.append(error)
+        else:
+            return
+    raise errors[0]
+
+
+def _check_fault(step: Step, names: Names, target: Target) -> None:
+    aimed = step.aim(names, Random(0))
+    fault = aimed.fault
+    if not aimed.target:
+        raise ValueError(f"{step.subject} is not a link between two different ends")
+    if step.verb not in _MOMENTARY and not step.options.keys() & {"for", "until"}:
+        raise ValueError(f"{step.verb} needs a length, such as for=2")
+    if not set(step.kept_down(names)) <= set(aimed.target):
+        raise ValueError("keep must name only nodes that this line kills")
+    if step.options.get("until") == "failover" and len(aimed.target) == len(names.roles):
+        raise ValueError("until=failover needs a fault that spares some node; use until=writes")
+    if step.options.get("until") == "failover" and not added(target).failover:
+        raise ValueError("until=failover needs a target whose failover is true")
+    if isinstance(fault, Cut) and fault.resets and set(fault.resets).isdisjoint(fault.links):
+        raise ValueError("reset names none of the links that this line cuts")
+    if isinstance(fault, Custom) and fault.name not in (own := target.extra_faults()):
+        raise (
+            unknown("name", fault.name, own)
+            if own
+            else ValueError("the target has no extra_faults()")
+        )

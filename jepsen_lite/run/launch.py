@@ -1,0 +1,392 @@
+"""Turn a user's arguments into a run, execute it, and check it. The command line uses this too."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import os
+import secrets
+import threading
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Future, wait
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from jepsen_lite.errors import StartFailed, TargetError
+from jepsen_lite.history import MalformedHistory
+from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean, clean_all
+from jepsen_lite.machine.networks import NETWORKS
+from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import (
+    closing,
+)
+from jepsen_lite.plan import (
+    REPLAY,
+    InvalidPlan,
+    RunPlan,
+    crash_model_named,
+    fault_names,
+    read_settings,
+)
+from jepsen_lite.report.summary import summarize_run
+from jepsen_lite.run import Run
+from jepsen_lite.run.chaos_run import ChaosRun
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.thorough import Thorough
+from jepsen_lite.run_checks import check_run
+from jepsen_lite.shipped import SHIPPED
+from jepsen_lite.support import folders
+from jepsen_lite.support.platforms import refuse_on_windows
+from jepsen_lite.target import Target, defines, options_of
+from jepsen_lite.user_code.added_names import (
+    added,
+    gaps_of_ignored,
+    ignored_members,
+    invariants_of,
+    uncover_mixins,
+)
+from jepsen_lite.user_code.hooks import is_raised_by_target, mistake
+from jepsen_lite.user_code.loading import class_named, construct, name_of_class
+from jepsen_lite.user_code.roles import node_count
+from jepsen_lite.user_code.spelling import misspelled_members
+from jepsen_lite.workload.catalogue import Workload
+
+TIME_LIMIT_MAX: Final = 3600
+
+
+def run_target(
+    target: Target | type[Target] | str,
+    *,
+    workload: str | type[Workload] | None = None,
+    faults: str | Sequence[str] | None = None,
+    nodes: int | None = None,
+    time_limit: float = 60.0,
+    seed: int | None = None,
+    options: Mapping[str, object] | None = None,
+    network: str | None = None,
+    consistency: str | None = None,
+    crash_model: str | None = None,
+    rate: float | None = None,
+    runs: str | os.PathLike[str] = "runs",
+    keep: bool = False,
+    thorough: bool = False,
+    keep_going: bool = False,
+    replay: str | os.PathLike[str] | None = None,
+    fail_on_gaps: bool = False,
+) -> RunResult:
+    """Test *target* as `jepsen-lite run` does, and return the result. This prints nothing.
+
+    The arguments are the options of that command, and None means the target's default. The call
+    blocks, and is safe in any thread and in several processes at once.
+
+    Raise `ValueError` for an invalid argument. Raise `TargetError` if the target has a mistake or
+    its cluster does not start.
+    """
+    create = partial(
+        new_run,
+        target,
+        workload=workload,
+        faults=faults,
+        nodes=nodes,
+        time_limit=time_limit,
+        seed=seed,
+        options=options,
+        network=network,
+        consistency=consistency,
+        crash_model=crash_model,
+        rate=rate,
+        thorough=thorough,
+        keep_going=keep_going,
+        replay=replay,
+        fail_on_gaps=fail_on_gaps,
+    )
+    first, perform = create(), partial(_test, runs=Path(runs), keep=keep)
+    if not thorough or replay is not None:
+        return perform(first)
+    return Thorough(load_target(target, options or {})[1], create, perform).run(first)
+
+
+def _test(run: Run[Any], *, runs: Path, keep: bool) -> RunResult:
+    for left in clean_all([*folders.run_folders(runs), *folders.temporary_folders()]):
+        folders.remove_data(left)
+    folder = folders.new_run_folder(runs.absolute(), run.seed)
+    with folders.in_use(folder):
+        try:
+            with supervised(folder):
+                _perform_in_thread(run, folder)
+        except (ClusterNotReady, NodeNotStarted) as failure:
+            raise StartFailed(f"the cluster did not start: {failure}") from None
+        except TargetError as error:  # a misspelled hook may be the cause
+            for warning in run.warnings:
+                error.add_note(f"warning: {warning}")
+            raise
+        return conclude(run, folder, keep=keep)
+
+
+def new_run(
+    target: Target | type[Target] | str,
+    *,
+    workload: str | type[Workload] | None = None,
+    faults: str | Sequence[str] | None = None,
+    nodes: int | None = None,
+    time_limit: float = 60.0,
+    seed: int | None = None,
+    options: Mapping[str, object] | None = None,
+    network: str | None = None,
+    consistency: str | None = None,
+    crash_model: str | None = None,
+    rate: float | None = None,
+    simulated: bool = False,
+    values: bool = False,
+    thorough: bool = False,
+    keep_going: bool = False,
+    replay: str | os.PathLike[str] | None = None,
+    fail_on_gaps: bool = False,
+) -> Run[Any]:
+    """Return the run for the arguments of `run_target`. Raise `InvalidPlan` or `TargetError`.
+
+    A run uses every argument or refuses it. Only the command line performs a *simulated* run.
+    """
+    refuse_on_windows("starting a run")
+    if replay is not None:
+        if faults is not None:
+            raise InvalidPlan("--replay takes the place of --faults; leave out one of them")
+        faults = REPLAY
+    given = {"workload": workload, "faults": faults, "rate": rate}
+    with _attributing_errors():
+        name, instance = load_target(target, options or {})
+        chosen = instance.workload if workload is None else workload
+        plan = RunPlan(
+            target=name,
+            options=options_of(instance),
+            workload=chosen if isinstance(chosen, str) else _name_of_workload(chosen),
+            faults=fault_names(instance.faults if faults is None else faults),
+            nodes=node_count(instance, nodes),
+            time_limit=time_limit,
+            seed=secrets.randbits(32) if seed is None else seed,
+            network=instance.network if network is None else network,
+            rate=instance.rate if rate is None else rate,
+            consistency=consistency,
+            crash_model=crash_model,
+            simulated=simulated,
+            values=values,
+            thorough=thorough,
+            keep_going=keep_going,
+            replay=None if replay is None else os.fspath(replay),
+            fail_on_gaps=fail_on_gaps,
+            workload_class=None if isinstance(chosen, str) else chosen,
+            given=frozenset(name for name, value in given.items() if value is not None),
+        )
+        _check_plan(plan, instance.rate_max)
+        plan = _fit_to_machine(plan, instance)
+        own: Run[Any] | None = instance.own_run(plan)
+        if simulated and (own is None or not own.is_simulated):
+            raise InvalidPlan("--simulated works only for huffleraft, with its own workload")
+        if replay is not None and not isinstance(own, ChaosRun | None):
+            raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
+        if own is not None:
+            _read_members(own, instance)
+            if not isinstance(own, ChaosRun):  # It may not know about these parts of the plan.
+                own.gaps += plan.gaps
+                own.fail_on_gaps = fail_on_gaps
+            return own
+        _check_target(instance)
+        run = TargetRun(instance, plan)
+        _read_members(run, instance)
+        run.warnings += misspelled_members(run.kind, Workload)
+        return run
+
+
+def load_target(
+    target: Target | type[Target] | str, options: Mapping[str, object]
+) -> tuple[str, Target]:
+    """Return the name for `--target`, and an instance. Raise `InvalidPlan` or `TargetError`."""
+    if isinstance(target, str):
+        if target not in SHIPPED and ":" not in target:
+            raise InvalidPlan(
+                f"there is no target {target!a}; choose from {', '.join(SHIPPED)}, "
+                "or name your own as module:Class or path.py:Class"
+            )
+        return target, construct(class_named(SHIPPED.get(target, target), Target), options)
+    if inspect.isclass(target) and issubclass(target, Target):
+        target = construct(target, options)
+    elif not isinstance(target, Target):
+        raise InvalidPlan(f"{target!r} is not a Target, a subclass of Target or the name of one")
+    elif options:
+        raise InvalidPlan("options need a target's class or name, not an instance")
+    uncover_mixins(type(target))
+    name = name_of_class(type(target))
+    return next((short for short, full in SHIPPED.items() if full == name), name), target
+
+
+def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
+    """Leave out the skippable faults that the machine cannot inject, unless no fault would remain.
+
+    Nothing is left out if the user chose the faults or a crash model.
+    """
+    if "faults" in plan.given or plan.crash_model is not None:
+        return plan
+    skipped = {}
+    for name in plan.faults:
+        kinds = kinds_named([name], target) if name in added(target).skippable_faults else ()
+        for gap in beyond_the_machine(kinds, kinds).values():
+            skipped[name] = replace(gap, subject=name)
+    rest = tuple(name for name in plan.faults if name not in skipped)
+    return replace(plan, faults=rest, gaps=tuple(skipped.values())) if rest else plan
+
+
+def _read_members(run: Run[Any], target: Target) -> None:
+    """Give *run* the invariants of *target*, and the warnings about members that are ignored."""
+    run.invariants, warnings = invariants_of(target)
+    run.gaps += gaps_of_ignored(target, has_odd_invariants=bool(warnings))
+    run.warnings += misspelled_members(target, Target) + ignored_members(target) + warnings
+
+
+def _name_of_workload(kind: object) -> str:
+    if not (inspect.isclass(kind) and issubclass(kind, Workload)):
+        raise InvalidPlan(f"{kind!r} is not a subclass of Workload or the name of one")
+    return name_of_class(kind)
+
+
+def _check_plan(plan: RunPlan, rate_max: float) -> None:
+    for name, number in (("number of nodes", plan.nodes), ("seed", plan.seed)):
+        if type(number) is not int:
+            raise InvalidPlan(f"the {name} must be an integer, not {number!r}")
+    if plan.values and not plan.simulated:
+        raise InvalidPlan("--values requires --simulated: real nodes must serialize messages")
+    if plan.thorough and plan.simulated:
+        raise InvalidPlan("--thorough needs real nodes; with --simulated, run a campaign")
+    if plan.consistency == "":
+        raise InvalidPlan("the isolation level is empty; name one, or leave out --consistency")
+    if plan.nodes < 1:
+        raise InvalidPlan(f"the number of nodes must be at least 1, not {plan.nodes!r}")
+    if not 0 < plan.time_limit <= TIME_LIMIT_MAX:
+        raise InvalidPlan(f"the time limit must be above 0 and at most {TIME_LIMIT_MAX} seconds")
+    if not 0 < plan.rate <= rate_max:
+        raise InvalidPlan(f"the rate must be above 0 and at most {rate_max:g} per second")
+    if plan.crash_model is not None:
+        crash_model_named(plan.crash_model)
+    if plan.network not in NETWORKS:
+        raise InvalidPlan(f"the network must be {' or '.join(NETWORKS)}, not {plan.network!a}")
+
+
+def _check_target(target: Target) -> None:
+    """Raise `TargetError` if *target* lacks a method or has an attribute of the wrong type."""
+    name = type(target).__name__
+    if missing := [f"{one}()" for one in ("commands", "client") if not defines(target, one)]:
+        raise TargetError(f"{name} must define {' and '.join(missing)}")
+    ports: object = target.ports
+    if not isinstance(ports, tuple | list) or not all(isinstance(one, str) for one in ports):
+        raise TargetError(f'{name}.ports must be a tuple of names, such as ("client",)')
+    clients: object = target.clients_per_node
+    if not (isinstance(clients, int) and clients >= 1):
+        raise TargetError(f"{name}.clients_per_node must be at least 1")
+    for attribute in ("operation", "start", "recovery", "settle", "fault"):
+        seconds = getattr(target, f"{attribute}_seconds")
+        if not (isinstance(seconds, int | float) and seconds >= 0):
+            raise TargetError(f"{name}.{attribute}_seconds must be a number of seconds")
+
+
+@contextmanager
+def supervised(folder: Path) -> Iterator[None]:
+    """Leave no process of the run in *folder* behind, however the `with` block ends."""
+    try:
+        with _attributing_errors():
+            yield
+    finally:
+        clean(folder)
+        folders.remove_certificates(folder)
+
+
+@contextmanager
+def _attributing_errors() -> Iterator[None]:
+    """Raise the first error of a group, as a `TargetError` if the user's code raised it."""
+    try:
+        yield
+    except Exception as raised:
+        error = raised
+        while isinstance(error, ExceptionGroup):
+            error = error.exceptions[0]
+        if not isinstance(error, TargetError | InvalidPlan) and is_raised_by_target(error):
+            raise mistake("the target or its workload raised an exception", error) from error
+        if error is raised:
+            raise
+        raise error from error.__cause__
+
+
+def _perform_in_thread(run: Run[Any], folder: Path) -> None:
+    """Perform *run* in a new thread, because the caller's thread may have an event loop.
+
+    If the caller is interrupted, abort the run and wait for its nodes to stop.
+    """
+    started: Future[asyncio.Task[None]] = Future()
+    finished: Future[None] = Future()
+
+    async def perform() -> None:
+        if started.set_running_or_notify_cancel():
+            task = asyncio.create_task(run.perform(folder, Progress()))
+            started.set_result(task)
+            await task
+
+    def work() -> None:
+        try:
+            finished.set_result(asyncio.run(perform()))
+        except BaseException as error:  # noqa: BLE001  # the caller gets it
+            finished.set_exception(error)
+
+    try:
+        threading.Thread(target=work, name="jepsen-lite", daemon=True).start()
+        _wait_interruptibly(finished)
+        finished.result()
+    finally:
+        if not (finished.done() or started.cancel()):
+            task = started.result()
+            with suppress(RuntimeError):  # the loop may have closed in the meantime
+                task.get_loop().call_soon_threadsafe(task.cancel)
+            _wait_interruptibly(finished)
+
+
+def _wait_interruptibly(future: Future[None]) -> None:
+    """Wait for *future*, but wake up regularly so that Python can run signal handlers.
+
+    Only the main thread runs them, and a signal that another thread receives does not wake it.
+    """
+    while not future.done():
+        wait([future], timeout=0.2)
+
+
+def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
+    """Check the run in *folder* and write its report. If it passed, delete the nodes' data."""
+    try:
+        with _attributing_errors():
+            results = check_run(folder, invariants=run.invariants, fail_on_gaps=run.fail_on_gaps)
+    except MalformedHistory as error:
+        if not isinstance(run, TargetRun):
+            raise
+        raise TargetError(f"the workload's history does not fit its model: {error}") from None
+    last_lines = closing(results.valid, results.gaps)
+    summary = f"{results.headline}\nNo report: out of memory.\n{last_lines}"
+    with suppress(MemoryError):
+        summary = summarize_run(folder, run.warnings)
+    if results.valid is Verdict.TRUE and not keep:
+        folders.remove_data(folder)
+    return RunResult(
+        verdict=results.valid,
+        headline=results.headline,
+        checks=results.checks,
+        findings=results.findings,
+        seed=run.seed,
+        folder=folder,
+        repeat=read_settings(folder)["repeat"],
+        summary=summary,
+        untested=results.untested,
+        gaps=results.gaps,
+        warnings=tuple(run.warnings),
+    )

@@ -1,0 +1,64 @@
+"""Decide whether the writes that a run found missing are lost, or may only be late."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from jepsen_lite.model_table import Checker
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict, doubted
+from jepsen_lite.run_checks.record import CatchUp
+from jepsen_lite.support.values import join_names
+
+
+def may_be_lag(finding: Finding, model: Checker) -> bool:
+    """Return whether a replica that is still catching up can have caused *finding*."""
+    return finding.kind in model.lag_explains and not finding.rules_out_lag
+
+
+def is_certain_violation(check: Check, model: Checker) -> bool:
+    """Return whether *check* has failed in a way that no later read can change."""
+    is_lag = bool(check.findings) and all(may_be_lag(found, model) for found in check.findings)
+    return check.valid is Verdict.FALSE and not is_lag
+
+
+def allow_for_lag(
+    check: Check, model: Checker, catch_up: CatchUp | None, *, was_aborted: bool = False
+) -> Check:
+    """Return *check* as unknown if late replicas may explain it. Otherwise, name the wait."""
+    late = [found for found in check.findings if may_be_lag(found, model)]
+    certain = [found for found in check.findings if not may_be_lag(found, model)]
+    if late and not certain and (gap := _doubt(catch_up, was_aborted=was_aborted)):
+        return doubted(check, gap)
+    if not late or catch_up is None:
+        return check
+    if certain:
+        note = "The missing writes may only be late: another violation ended the wait for them."
+    else:
+        note = (
+            f"The final reads were repeated for {_duration(catch_up)}; if the replicas can lag for "
+            "longer, raise the target's recovery_seconds or settle_seconds."
+        )
+    late = [replace(found, explanation=(*found.explanation, note)) for found in late]
+    return replace(check, message=f"{check.message} {note}", findings=(*certain, *late))
+
+
+def _doubt(catch_up: CatchUp | None, *, was_aborted: bool) -> Gap | None:
+    """Return the reason why the missing writes may still arrive, if there is one."""
+    if was_aborted:
+        reason = "the run was aborted, and the replicas may still have been catching up"
+        remedy = GapCode.STOPPED.remedy
+    elif catch_up and catch_up.not_working:
+        nodes = join_names(catch_up.not_working, "and")
+        reason = f"writes were missing, but {nodes} did not work at the end and may still have them"
+        remedy = GapCode.NO_RECOVERY.remedy
+    elif catch_up and catch_up.is_shrinking:
+        reason = f"the replicas were still catching up after {_duration(catch_up)} of final reads"
+        remedy = GapCode.STILL_CONVERGING.remedy
+    else:
+        return None
+    return Gap(GapCode.STILL_CONVERGING, "the final state", reason, remedy)
+
+
+def _duration(catch_up: CatchUp) -> str:
+    return f"{round(catch_up.waited_seconds, 1):g} s"

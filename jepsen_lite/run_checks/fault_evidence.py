@@ -1,0 +1,65 @@
+"""The evidence in a run's journal of how the system reacted to its faults.
+
+Journals of earlier releases lack these measurements, and yield nothing here.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.support.clock import seconds
+
+
+def missed_servers(faults: Sequence[FaultRecord]) -> Gap | None:
+    """Return a gap if some nodes kept answering while they were killed or paused."""
+    nodes = ", ".join(sorted({node for fault in faults for node in fault.bit.kept_answering or ()}))
+    reason = f"a kill or pause had no effect, because {nodes} kept answering"
+    return Gap(GapCode.SERVER_MISSED, nodes, reason) if nodes else None
+
+
+def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> Gap | None:
+    """Return a gap if some faults waited for a failover and never saw one.
+
+    Each kind needs its own, because a system may notice a dead leader but not an isolated one. If
+    the leader is unknown, the faults hit each node in turn, and each node needs its own.
+    """
+    waited = [one for one in faults if one.did_bite and one.bit.failover is not None]
+    proven = {_name(one) for one in waited if one.bit.failover}
+    unproven = [one for one in waited if _name(one) not in proven]
+    if not unproven:
+        return None
+    longest = max(seconds((one.end_ns or 0) - one.begin_ns) for one in unproven)
+    names = ", ".join(dict.fromkeys(map(_name, unproven)))
+    problem = f"no other node took over during {names}, within {longest:.0f} s"
+    if ending.unexpected_ends or ending.missing:
+        problem += ", perhaps because a node had crashed or had not rejoined"
+        return Gap(GapCode.NO_TAKEOVER, "failover", problem, "read the nodes' logs")
+    last_ns = max(fault.begin_ns for fault in unproven)
+    for fault in waited:
+        if fault.bit.failover and fault.target == (fault.leader,) and fault.begin_ns < last_ns:
+            return Gap(
+                GapCode.NO_TAKEOVER,
+                "failover",
+                f"{problem}, although one did during an earlier {fault.kind}",
+                "check in the logs whether every node rejoined, and whether the system notices "
+                "this kind of fault",
+            )
+    return Gap(GapCode.NO_TAKEOVER, "failover", problem)
+
+
+def outages(faults: Sequence[FaultRecord]) -> str:
+    """Name the faults that left a majority connected and still stopped all writes, or return ""."""
+    stopped = Counter(one.kind for one in faults if one.bit.served is False)
+    if not stopped:
+        return ""
+    kinds = ", ".join(f"{count} {kind}" for kind, count in sorted(stopped.items()))
+    return f"these faults left a majority connected, but stopped all writes: {kinds}"
+
+
+def _name(fault: FaultRecord) -> str:
+    is_leader = fault.target == (fault.leader,)
+    return fault.kind if is_leader else f"{fault.kind} of {', '.join(fault.target)}"

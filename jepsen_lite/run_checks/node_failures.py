@@ -1,0 +1,42 @@
+"""The verdicts on nodes that crashed by themselves or never rejoined.
+
+The cause may be a bug in the system or a mistake in the target, so they are findings only in a
+thorough run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, listed
+from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.support.values import join_names
+
+
+def check_crashes(ending: TargetEnd) -> Check:
+    """Return the check `alive` of a run in which a node exited unexpectedly."""
+    exits = listed(ending.unexpected_ends, 2)
+    if "crash" in ending.expected_failures:
+        return Check("alive", Verdict.TRUE, f"the target expects crashes: {exits}")
+    if ending.thorough and ending.crash:
+        summary, *log = ending.crash.splitlines()
+        return _failed("alive", "crash", f"A node crashed: {summary}.", log)
+    remedy = "read the logs in the run's folder, in nodes"
+    return check_with_gaps("alive", [Gap(GapCode.NODE_EXITED, "nodes", exits, remedy)])
+
+
+def check_missing(ending: TargetEnd) -> Check:
+    """Return the check `recovery` of a run in which some nodes never rejoined."""
+    summary, *log = (ending.unready or ending.unwritten).splitlines()
+    message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
+    has_other_cause = ending.unexpected_ends and not ending.crash
+    if ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause:
+        return _failed("recovery", "no-rejoin", f"{message}.", log)
+    remedy = f"see nodes/{ending.missing[0]}/log in the run's folder"
+    return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
+
+
+def _failed(name: str, kind: str, message: str, log: Sequence[str]) -> Check:
+    advice = f'If the system does this by design, add "{kind}" to the target\'s expected_failures.'
+    return Check(name, Verdict.FALSE, message, {}, (Finding(kind, message, (), (*log, advice)),))

@@ -1,0 +1,46 @@
+"""The verdicts that only runs with power losses or disk faults have."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from jepsen_lite.nemeses.faults import DiskFault
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode
+from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
+from jepsen_lite.run_checks.record import RunEnd
+
+
+def check_return(ending: RunEnd) -> Check | None:
+    """Return the failed check `recovery` if the system did not come back after a power loss."""
+    if (failure := ending.no_recovery) is None:
+        return None
+    summary, *log = failure.problem.splitlines()
+    message = f"The system did not come back after a power loss: {summary}."
+    finding = Finding("no-recovery", message, (), tuple(log))
+    return Check("recovery", Verdict.FALSE, message, {"fault": failure.fault}, (finding,))
+
+
+def doubt_if_unmodelled(checks: Sequence[Check], ending: RunEnd) -> tuple[Check, ...]:
+    """Return *checks*, or make the run unknown if a node did what its disk cannot model.
+
+    A violation may then be the disk's mistake, so it is not reported as a finding.
+    """
+    if not ending.unmodelled:
+        return tuple(checks)
+    reason = f"the disks cannot model what a node did: {listed(ending.unmodelled)}"
+    gap = Gap(GapCode.UNMODELLED, "disks", reason)
+    revised = (doubted(check, gap) if check.valid is Verdict.FALSE else check for check in checks)
+    return (*revised, check_with_gaps("disks", [gap]))
+
+
+def doubt_if_syncs_unseen(
+    checks: Sequence[Check], ending: RunEnd, faults: Sequence[FaultRecord]
+) -> Sequence[Check]:
+    """Make failed *checks* unknown if a disk may have lost data that its node had synced."""
+    is_blind = any(gap.code is GapCode.SYNCS_UNSEEN for gap in ending.gaps)
+    if not (is_blind and any(isinstance(record.fault, DiskFault) for record in faults)):
+        return checks
+    return [
+        doubted(check, LOSS_UNPROVEN) if check.valid is Verdict.FALSE else check for check in checks
+    ]

@@ -1,0 +1,132 @@
+"""The files of a run folder that every run has."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run_checks.old_endings import with_gaps
+
+ENDING: Final = "ending.json"
+FAULTS: Final = "faults.jsonl"
+HISTORY: Final = "history.jsonl"
+
+STOPPED: Final = "the run was stopped"
+BROKEN_OFF: Final = Gap(GapCode.STOPPED, "run", "the test harness stopped before the run finished")
+
+
+class NoRecovery(msgspec.Struct, frozen=True):
+    """The system was healthy before the power loss with the ID *fault*, and did not come back."""
+
+    fault: int
+    problem: str
+    """One line on what is wrong. The last lines of a node's log may follow."""
+
+
+class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
+    """What a run saw while it repeated its final reads for the sake of late replicas."""
+
+    waited_seconds: float
+    """The time from the first round of final reads to the last."""
+    missing: tuple[int, ...]
+    """`Check.missing` after each round."""
+    progress_seconds: tuple[float, ...]
+    """The times of the rounds in which a replica had advanced."""
+    is_shrinking: bool
+    """Whether the missing part still seemed to be shrinking at the end."""
+    not_working: tuple[str, ...]
+    """The nodes that were down or unreadable at the end, and may have what is missing."""
+
+
+class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
+    """The part of `ending.json` that all runs have. It holds what only the harness knows.
+
+    Fields that end in `_ns` are in nanoseconds on the run's clock.
+    """
+
+    seed: int
+    nodes: tuple[str, ...]
+    """The members at the end of the run."""
+    faults_seconds: float
+    """The planned duration of fault injection."""
+    faults_begin_ns: int
+    healed_ns: int | None = None
+    """When all faults were healed, or None if the harness stopped before the run finished."""
+    settled_ns: int | None = None
+    """How long the cluster took to recover after the healing, or None if it never did."""
+    unbitten: tuple[str, ...] = ()
+    """The kinds of fault that never had an effect."""
+    cut_short: str = ""
+    """The reason why fault injection stopped early, or an empty string if it did not.
+
+    Injection stops early if the run is interrupted or the cluster fails to recover.
+    """
+    unexpected_ends: tuple[str, ...] = ()
+    no_recovery: NoRecovery | None = None
+    unmodelled: tuple[str, ...] = ()
+    """The nodes' actions that their disks cannot model."""
+    gaps: tuple[Gap, ...] = ()
+    """What the run itself noticed that it did not reach or see. The checks may find more."""
+    untested: tuple[str, ...] = ()
+    """A description of `gaps`, for programs that were written before there were any."""
+
+
+class TargetEnd(RunEnd, frozen=True, kw_only=True):
+    """The contents of `ending.json` for a run of a workload from the catalogue."""
+
+    responses_min: int
+    """How many requests the system must handle during the faults for the run to pass."""
+    wants_faults: bool
+    """Whether the run was asked to inject any faults."""
+    immune: str = ""
+    """Why the chosen faults cannot affect this system, if they cannot. The run may still pass."""
+    refusals: tuple[str, ...] = ()
+    """The nodes that stopped after their disks had misbehaved, which is correct."""
+    unready: str = ""
+    """Which nodes did not recover after the healing, and why."""
+    unread: dict[str, str] = {}
+    """The nodes whose final reads did not all succeed, each with its last error."""
+    catch_up: CatchUp | None = None
+    """None if the model allows no lag, or if the replicas had a fixed time to converge."""
+    stuck: str = ""
+    """Why the system made no progress after the healing. See `Workload.confirm_progress`."""
+    unwritten: str = ""
+    """Which requests succeeded before the faults, but no longer did after the healing."""
+    crash: str = ""
+    """The first exit of a node that the harness cannot have caused, and its last log lines."""
+    missing: tuple[str, ...] = ()
+    """The nodes that served before the faults, and never rejoined."""
+    thorough: bool = False
+    expected_failures: tuple[str, ...] = ()
+    interventions: int = 0
+    """How often the target's `intervene` was called."""
+    writers: int = 0
+    """How many nodes accepted writes before the faults, or 0 if that is not known."""
+    with_clients: tuple[str, ...] = ()
+    """The nodes that had clients. In older runs this is empty, and all nodes had them."""
+    responders: tuple[str, ...] = ()
+    """The nodes that the network saw responding to clients during the final reads."""
+    availability: float | None = None
+    """The share of the requests that must succeed, if the run requires one."""
+    figures: dict[str, int | float] = {}
+    """Measurements to show in the report, by their labels."""
+
+
+End = TypeVar("End", bound=RunEnd)
+
+
+def read_ending(folder: Path, kind: type[End]) -> End:
+    """Return the ending of the run in *folder*. Raise OSError or ValueError if that fails."""
+    stored = msgspec.json.decode((folder / ENDING).read_bytes(), type=dict)
+    ending = msgspec.convert(stored, kind)
+    return ending if "gaps" in stored else msgspec.convert(with_gaps(stored), kind)
+
+
+def interruption(ending: RunEnd) -> Gap | None:
+    """Return the gap of a run whose faults did not last as planned, or None if they did."""
+    if ending.cut_short:
+        return Gap(GapCode.STOPPED, "run", ending.cut_short)
+    return BROKEN_OFF if ending.healed_ns is None else None

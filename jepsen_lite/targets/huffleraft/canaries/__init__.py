@@ -1,0 +1,18 @@
+"""A canary is a test run with a deliberately planted bug. It proves that the checks catch the bug.
+
+    python -m jepsen_lite.targets.huffleraft.canaries [--only NAME] [--seed N] [--simulated]
+
+Each canary has a short schedule that is designed to trigger its bug every time. The bug's
+`PlantedBug` record names the check that should catch it. The canary passes only if that check
+fails; the failure of a different check does not count. The canary `none` is the control and has no
+bug. It runs through the same scenarios, and must pass every check.
+"""
+
+from jepsen_lite.support.former_names import former_names
+from jepsen_lite.targets.huffleraft.canaries.run import problem_with, run_canary
+from jepsen_lite.targets.huffleraft.canaries.run import sing as sing
+from jepsen_lite.targets.huffleraft.canaries.schedules import SCHEDULES
+
+__all__ = ["SCHEDULES", "problem_with", "run_canary"]
+
+__getattr__ = former_names(__name__, {"fault_of": "problem_with"})
