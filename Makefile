@@ -30,32 +30,36 @@ SEQUENCES ?= 2000
 FRAMES ?= 100000
 INSTALL ?=
 ONLY ?=
-SEARCH = $(BIN)/python -m tests.tools.search --jobs $(CORES) $(if $(SEED),--seed $(SEED))
+SEARCH = $(BIN)/python -m tests.verification.search --jobs $(CORES) $(if $(SEED),--seed $(SEED))
 QUICK_STATES := 20000
 DESCRIBE := awk -F ':.*\#\# ' '/^[a-z0-9-]+:.*\#\# / { printf "  make %-13s %s\n", $$1, $$2 }'
 
 # `make quick` runs these tests, except for those that are marked `slow`, `long` or `deep`.
-IN_MEMORY := $(addprefix tests/,client codec core driver http kv runtime) \
-	$(addprefix tests/jepsen_lite/,catalogue checkers history)
+IN_MEMORY := $(addprefix tests/huffleraft/,client codec core driver http kv runtime) \
+	$(addprefix tests/jepsen_lite/,checkers history workload/catalogue)
 
 # `make properties` runs the deep tests in these paths. They must not depend on real time.
-COMPUTING := $(addprefix tests/,codec core detection driver kv lab/test_stages.py proof properties scripts site spec tools) \
-	$(addprefix tests/jepsen_lite/,catalogue checkers history replay targets/huffleraft/simulation test_canaries.py) \
-	$(wildcard tests/machine/test_generated_*.py) tests/store/test_damage.py \
-	$(addprefix tests/playground/test_,api.py lessons.py moves.py safety.py stories.py)
+COMPUTING := tests/lab/test_stages.py tests/project/site tests/verification \
+	$(addprefix tests/bugs/,detection known_bugs mutmut) \
+	$(addprefix tests/end_to_end/,crash_defects ext4) \
+	$(addprefix tests/huffleraft/,codec core driver kv scripts store/test_damage.py) \
+	$(addprefix tests/huffleraft/playground/test_,api.py lessons.py moves.py safety.py stories.py) \
+	$(addprefix tests/jepsen_lite/,checkers history workload/catalogue) \
+	$(addprefix tests/jepsen_lite/targets/huffleraft/,shrink simulation test_canaries.py) \
+	$(wildcard tests/huffleraft/machine/test_generated_*.py)
 
 # The deep tests in these paths have a target of their own. `make realtime` runs all the others.
-HOSTILE := tests/http/test_hostile.py tests/runtime/test_hostile_frames.py tests/tls/test_hostile_callers.py
-NAMESPACES := tests/jepsen_lite/test_links_set_down.py tests/test_production.py
-PATRONI := tests/test_patroni.py
-BROWSER_TESTS := tests/playground/test_browser.py
+HOSTILE := $(addprefix tests/huffleraft/,http/test_hostile.py runtime/test_hostile_frames.py tls/test_hostile_callers.py)
+NAMESPACES := tests/jepsen_lite/targets/huffleraft/test_links_set_down.py tests/end_to_end/test_production.py
+PATRONI := tests/end_to_end/test_patroni.py
+BROWSER_TESTS := tests/huffleraft/playground/test_browser.py
 DASK := tests/jepsen_lite/campaign/test_dask.py
-EMBEDDINGS := tests/embeddings tests/conformance
+EMBEDDINGS := tests/end_to_end/embeddings tests/huffleraft/conformance
 LABS := tests/lab/languages
 OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
 
 # `make examples` runs the `repeat` tests of this file, one at a time.
-EXAMPLES := tests/test_example_commands.py
+EXAMPLES := tests/project/test_example_commands.py
 
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
@@ -107,11 +111,11 @@ contracts: with-test ## check the import rules in pyproject.toml
 
 pytest: with-test ## run all tests that are not marked `deep`, in JOBS= processes
 	@# Compile the tests once, so that each worker need not. The real run reports any errors.
-	@[ -d tests/core/__pycache__ ] || $(BIN)/python -m pytest --collect-only -qq $(ARGS) >/dev/null || true
+	@[ -d tests/huffleraft/core/__pycache__ ] || $(BIN)/python -m pytest --collect-only -qq $(ARGS) >/dev/null || true
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
 quick: with-test ## run the tests that need no process and no port, in under half a minute
-	$(BIN)/python -m pytest -q -p tests.quick -n $(CORES) --dist worksteal -m 'not (slow or long or deep)' $(IN_MEMORY) $(ARGS)
+	$(BIN)/python -m pytest -q -p tests.support.quick -n $(CORES) --dist worksteal -m 'not (slow or long or deep)' $(IN_MEMORY) $(ARGS)
 
 test: with-test ## run all required checks: formatting, lint, types, import rules and tests
 	@$(MAKE) --no-print-directory -j 2 lint types contracts pytest ARGS="-m 'not (long or deep)' $(ARGS)"
@@ -141,7 +145,7 @@ powerloss: with-test ## check that a power loss never loses an acknowledged writ
 	$(SEARCH) power-loss --images $(IMAGES) $(ARGS)
 
 ext4: with-test ## check that the crash model can produce every state that real ext4 leaves; needs root; not part of CI (SEED=, SEQUENCES=)
-	unshare --mount $(BIN)/python -m tests.tools.ext4 --sequences $(SEQUENCES) $(if $(SEED),--seed $(SEED))
+	unshare --mount $(BIN)/python -m tests.end_to_end.ext4 --sequences $(SEQUENCES) $(if $(SEED),--seed $(SEED))
 
 checker: with-test ## check that the linearizability checker agrees with brute force on every small history
 	$(BIN)/python -m tests.jepsen_lite.checkers.exhaustive
@@ -159,15 +163,15 @@ examples: with-targets ## run the slow examples of the README and of --help, and
 	$(BIN)/python -m pytest -v -m repeat $(EXAMPLES) $(ARGS)
 
 coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone
-	HYPOTHESIS_PROFILE=brief $(BIN)/python -m coverage run -m pytest -q tests/core \
-		--ignore tests/core/test_every_message.py --ignore tests/core/test_patches.py $(ARGS)
+	HYPOTHESIS_PROFILE=brief $(BIN)/python -m coverage run -m pytest -q tests/huffleraft/core \
+		--ignore tests/huffleraft/core/test_every_message.py --ignore tests/huffleraft/core/test_patches.py $(ARGS)
 	$(BIN)/python -m coverage report
 
 mutation: with-mutation ## check that the tests catch at least 90% of small mutations (PART=core|driver|checkers|evidence, SEED=, COUNT=)
-	$(BIN)/python -m tests.tools.mutmut --part $(PART) --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS)
+	$(BIN)/python -m tests.bugs.mutmut --part $(PART) --count $(COUNT) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 schedules: with-test ## test the core on random event schedules, with a new seed or with many examples (PROFILE=fresh|long)
-	HYPOTHESIS_PROFILE=$(PROFILE) $(BIN)/python -m pytest -n 2 -m "" tests/properties/test_any_schedule.py $(ARGS)
+	HYPOTHESIS_PROFILE=$(PROFILE) $(BIN)/python -m pytest -n 2 -m "" tests/verification/properties/test_any_schedule.py $(ARGS)
 
 search: with-spec ## run all simulators and searches with fresh seeds; print totals, and how to repeat each failure (FOR=, CORES=, ONLY=, SEED=, BUG=)
 	$(SEARCH) $(ONLY) --for $(FOR) $(addprefix --bug ,$(filter-out all,$(BUG))) --keep-going $(ARGS)
@@ -180,7 +184,7 @@ progress: with-test ## check that a connected quorum makes progress while all ot
 	$(SEARCH) $(addprefix progress-,$(SIMULATORS)) --count $(COUNT) --keep-going --counts $(ARGS)
 
 worlds: with-test ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)
-	$(BIN)/python -m tests.tools.state_explorer --world $(WORLD) --bound $(BOUND) $(ARGS)
+	$(BIN)/python -m tests.verification.state_explorer --world $(WORLD) --bound $(BOUND) $(ARGS)
 
 spec: with-spec ## model-check the TLA+ specification, and check that removing a rule makes it fail (QUICK=1)
 	$(BIN)/huffleraft spec check --jobs 2 $(if $(QUICK),--most $(QUICK_STATES)) $(ARGS)
@@ -196,7 +200,7 @@ proof: with-proof ## check the proof that the protocol is safe for any number of
 traces: core-traces node-traces ## check both kinds of trace against the TLA+ specification
 
 core-traces: with-spec ## check traces of simulated cores against the TLA+ specification (TRACES=)
-	$(BIN)/python -m tests.tools.trace_check --count $(TRACES) --jobs 2 --each-action $$(($(TRACES) / 20)) \
+	$(BIN)/python -m tests.verification.trace_check --count $(TRACES) --jobs 2 --each-action $$(($(TRACES) / 20)) \
 		--each-rare $$(($(TRACES) / 10))
 
 node-traces: with-spec ## check traces of real nodes against the TLA+ specification
@@ -204,10 +208,10 @@ node-traces: with-spec ## check traces of real nodes against the TLA+ specificat
 	$(BIN)/huffleraft spec trace runs/traced/latest/nodes --most 100 --at-least 50 --jobs 2
 
 mutants: with-test ## check that the tests catch known bugs of Raft implementations and accept harmless changes (BUG=, LAYER=, TIER=1)
-	$(BIN)/python -m tests.tools.known_bugs --bug $(BUG) --layer $(LAYER) --tier $(TIER) $(ARGS)
+	$(BIN)/python -m tests.bugs.known_bugs --bug $(BUG) --layer $(LAYER) --tier $(TIER) $(ARGS)
 
 clientbugs: with-test ## check that a general check catches each planted bug in locks, watches and retries
-	$(BIN)/python -m tests.tools.client_simulator.planted_bugs $(ARGS)
+	$(BIN)/python -m tests.verification.client_simulator.planted_bugs $(ARGS)
 
 hostile: with-fuzzing ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
 	HUFFLERAFT_FRAMES=$(FRAMES) $(BIN)/python -m pytest -m deep $(HOSTILE) $(ARGS)
@@ -219,20 +223,20 @@ patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit whe
 	$(BIN)/python -m pytest -m deep $(PATRONI) $(ARGS)
 
 targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL and our own missing syncs, and no others (SEED=, QUICK=1, ARGS='--only NAME')
-	$(BIN)/python -m tests.tools.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
+	$(BIN)/python -m tests.end_to_end.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 crash-defects: with-test ## check that crash tests find the defects of six other stores, and pass four sound ones; not part of CI (ARGS=CASE)
 	$(BIN)/uv venv --quiet --allow-existing --python $(BIN)/python build/crash-defects
 	$(BIN)/uv pip install --quiet --compile-bytecode --python build/crash-defects --constraint constraints.txt \
 		--editable . --requirement examples/crash_defects/requirements.txt
-	build/crash-defects/bin/python -m tests.tools.crash_defects $(ARGS)
+	build/crash-defects/bin/python -m tests.end_to_end.crash_defects $(ARGS)
 
 detection: with-test ## measure how often the chaos suite catches each bug of six small services; not part of CI (JOBS=)
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)
 
 embeddings: with-embeddings ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)
 	$(BIN)/python -m pytest -n 4 --dist worksteal -m "" $(EMBEDDINGS) $(ARGS)
-	$(BIN)/python -m tests.tools.interpreters $(if $(INSTALL),--install $(INSTALL))
+	$(BIN)/python -m tests.end_to_end.interpreters $(if $(INSTALL),--install $(INSTALL))
 
 site: with-site ## build the book, the playground, the guides and the API reference in build/site (needs npm)
 	$(BIN)/python -m docs.site
@@ -254,15 +258,15 @@ lowest: with-test ## run the library-sensitive tests with the lowest dependency 
 	$(BIN)/uv pip install --quiet --python build/lowest --resolution lowest-direct --editable '.[trio]'
 	$(BIN)/uv pip install --quiet --python build/lowest --editable '.[test]'
 	HYPOTHESIS_PROFILE=brief build/lowest/bin/python -m pytest -n $(JOBS) -W default \
-		tests/client tests/raftstore tests/tls tests/http/test_http_protocol.py tests/http/test_framing.py \
-		tests/runtime/test_clusters.py \
+		$(addprefix tests/huffleraft/,client raftstore tls http/test_http_protocol.py http/test_framing.py) \
+		tests/huffleraft/runtime/test_clusters.py \
 		$(ARGS)
 
 release-check: ## run the stages that CI leaves out because they repeat its tests, and a sample of mutants
 	.ci/run release
 
 windows: with-test ## check under Wine what works on Windows, and that the rest is refused; not part of CI
-	$(BIN)/python -m tests.tools.windows $(ARGS)
+	$(BIN)/python -m tests.end_to_end.windows $(ARGS)
 
 bench: venv ## measure CPU and latency of sets and gets (three nodes, 64 clients); compare with etcd if it is installed
 	$(BIN)/python -m benchmarks.sets $(ARGS)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).parent.parent))
 
-from tests.tools.interpreters import finding
+from tests.end_to_end.interpreters import finding
 
 LATEST_KNOWN = (3, 15)
 """A version that has been released. An older interpreter never counts as the newest."""

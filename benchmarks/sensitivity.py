@@ -22,9 +22,9 @@ from jepsen_lite import Workload
 from jepsen_lite.checkers import check_history, load_history
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
 from jepsen_lite.outcome.verdict import Verdict
-from tests.jepsen_lite.catalogue.servers import METHODS, Correct
-from tests.jepsen_lite.catalogue.test_broken_servers import KINDS
-from tests.jepsen_lite.catalogue.virtual_runs import Network, history_of_run
+from tests.jepsen_lite.workload.catalogue.servers import METHODS, Correct
+from tests.jepsen_lite.workload.catalogue.test_broken_servers import KINDS
+from tests.jepsen_lite.workload.catalogue.virtual_runs import Network, history_of_run
 
 
 def bench(

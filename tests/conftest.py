@@ -28,7 +28,7 @@ _PROFILE = os.environ.get("HYPOTHESIS_PROFILE", "quick")
 
 
 # A free port can be taken before a node listens on it. So each test process has its own range, in
-# which `dev` and `tests.cli.nodes` start to look for ports.
+# which `dev` and `tests.support.nodes` start to look for ports.
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 os.environ["HUFFLERAFT_FIRST_PORT"] = str(7201 + _WORKER % 8 * 1300 + os.getpid() % 13 * 100)
 

@@ -18,7 +18,7 @@ _RENAMED: Final = {
     "benchmarks/README.md": "benchmarks.md",
     "benchmarks/detection/README.md": "detection-benchmark.md",
     "spec/README.md": "tla.md",
-    "tests/tools/README.md": "test-tools.md",
+    "tests/README.md": "test-tools.md",
 }
 """The pages that are outside docs/, or that have another name on the site."""
 

@@ -1,6 +1,6 @@
 """`Client`, for asyncio and trio, with its operations on keys and on replicated classes.
 
-After editing this file, run `python -m tests.tools.generate_sync` to update `SyncClient`.
+After editing this file, run `python -m tests.project.generate_sync` to update `SyncClient`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The operations of `Client` that inspect and manage a cluster.
 
-After editing this file, run `python -m tests.tools.generate_sync` to update `SyncClient`.
+After editing this file, run `python -m tests.project.generate_sync` to update `SyncClient`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The bugs that the reader can switch on, each a small change to the real core.
 
 Each bug has a story in `stories/` that shows the damage it does. The catalogue in
-`tests/tools/known_bugs` reads these patches before it imports the core, so this module must not
+`tests/bugs/known_bugs` reads these patches before it imports the core, so this module must not
 import the core.
 """
 

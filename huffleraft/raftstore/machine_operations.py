@@ -1,6 +1,6 @@
 """The operations of `RaftMachine` that call the methods of the replicated class.
 
-After editing this file, run `python -m tests.tools.generate_sync` to update `SyncRaftMachine`.
+After editing this file, run `python -m tests.project.generate_sync` to update `SyncRaftMachine`.
 """
 
 from __future__ import annotations

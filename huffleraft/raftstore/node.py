@@ -1,6 +1,6 @@
 """The operations that `RaftStore` and `RaftMachine` have in common.
 
-After editing this file, run `python -m tests.tools.generate_sync` to update the blocking classes.
+After editing this file, run `python -m tests.project.generate_sync` to update the blocking classes.
 """
 
 from __future__ import annotations

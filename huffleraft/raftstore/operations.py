@@ -1,6 +1,6 @@
 """The operations of `RaftStore` on keys.
 
-After editing this file, run `python -m tests.tools.generate_sync` to update `SyncRaftStore`.
+After editing this file, run `python -m tests.project.generate_sync` to update `SyncRaftStore`.
 """
 
 from __future__ import annotations

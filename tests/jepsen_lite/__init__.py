@@ -1,0 +1,1 @@
+"""Tests of the package jepsen_lite, in folders that mirror it."""

@@ -123,7 +123,7 @@ def test_the_option_makes_runs_fail_on_gaps_unless_a_test_decides_itself(pyteste
 @pytest.mark.deep
 def test_the_summary_of_a_real_run_arrives_from_an_xdist_worker(pytester):
     pytester.makepyfile("""
-        from tests.jepsen_lite.toy.targets import Toy
+        from tests.jepsen_lite.run.toy.targets import Toy
 
         class Typo(Toy):
             fault_second = 1
@@ -249,7 +249,7 @@ def test_the_plugin_costs_nothing_until_a_test_uses_it(pytester):
 def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
     pytester.makepyfile("""
         import asyncio
-        from tests.jepsen_lite.toy.targets import Toy
+        from tests.jepsen_lite.run.toy.targets import Toy
 
         class InThisFile(Toy):
             pass
@@ -296,7 +296,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
 )
 def test_no_node_survives_however_pytest_is_stopped(pytester, signum, printed):
     pytester.makepyfile("""
-        from tests.jepsen_lite.toy.targets import Toy
+        from tests.jepsen_lite.run.toy.targets import Toy
 
         def test(jepsen):
             jepsen.assert_passes(Toy, nodes=1, time_limit=3600)

@@ -16,7 +16,7 @@ from huffleraft.lab.watchdog import Endless, watching
 from tests.lab.edits import SOURCE, edited, mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
 from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
-from tests.test_docs import headings
+from tests.project.test_docs import headings
 
 BOOK = Path(__file__).parents[2] / "docs" / "book"
 COUNT_VOTE = "            self.votes.add(sender)\n"

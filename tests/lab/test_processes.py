@@ -5,7 +5,7 @@ import pytest
 from huffleraft.lab.files import write_lab
 from jepsen_lite import TargetError, Verdict, run_target
 from jepsen_lite.run.launch import load_target
-from tests.jepsen_lite.disks.machine import require_disks
+from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.lab.edits import SOURCE, edited
 
 pytestmark = pytest.mark.deep

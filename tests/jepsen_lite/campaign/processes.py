@@ -11,7 +11,7 @@ import psutil
 
 from jepsen_lite.campaign import FILE, FinishedRun
 from jepsen_lite.support.jsonl import read_lines
-from tests.jepsen_lite.toy import targets
+from tests.jepsen_lite.run.toy import targets
 
 PLANT = "unchecked-transaction"
 SHORT = ("--seed=1", "--for=0.1s", "--time-limit=1", "--values", f"--plant={PLANT}")
@@ -24,7 +24,7 @@ _TOY = f"""
 import sys
 sys.path.append({str(Path(__file__).parents[3])!a})
 from jepsen_lite.run.target_run import TargetRun
-from tests.jepsen_lite.toy.targets import Exiting, Toy
+from tests.jepsen_lite.run.toy.targets import Exiting, Toy
 TargetRun.may_converge_late = lambda _: False
 class Mine(Toy): pass
 """

@@ -225,7 +225,7 @@ def test_a_worker_notices_a_missing_or_changed_file(tmp_path, monkeypatch, name)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", sys.path.copy())
     helper = tmp_path / f"campaign_helper_{'.py' in name}.py"
-    helper.write_text("from tests.jepsen_lite.toy.targets import Toy")
+    helper.write_text("from tests.jepsen_lite.run.toy.targets import Toy")
     target = tmp_path / "lib" / "campaign_target.py"
     target.parent.mkdir()
     target.write_text(f"from {helper.stem} import Toy\nclass Mine(Toy): pass")

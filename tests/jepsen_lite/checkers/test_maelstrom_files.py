@@ -9,7 +9,7 @@ from jepsen_lite.checkers.availability import check_availability
 from jepsen_lite.checkers.echo import ERROR_RESPONSE
 from jepsen_lite.cli import main
 from jepsen_lite.outcome.verdict import Verdict
-from tests.jepsen_lite.catalogue.histories import Op, final, history_of, in_sequence, judge
+from tests.jepsen_lite.workload.catalogue.histories import Op, final, history_of, in_sequence, judge
 
 TRUE, UNKNOWN, FALSE = Verdict
 

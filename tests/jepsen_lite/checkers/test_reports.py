@@ -14,13 +14,20 @@ from jepsen_lite.checkers import check_history, check_model
 from jepsen_lite.checkers.availability import check_availability, with_availability
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.outcome.verdict import CannotCheck
-from tests.jepsen_lite.catalogue.histories import Op, final, history_of, in_sequence, judge
-from tests.jepsen_lite.catalogue.test_findings import ANOMALIES, add, dequeue, enqueue, lock, read
 from tests.jepsen_lite.checkers.test_any_model import history, queue
 from tests.jepsen_lite.checkers.transactions.notation import check
 from tests.jepsen_lite.checkers.transactions.test_anomalies import PLANTED, of_values
 from tests.jepsen_lite.checkers.transactions.test_version_order import CROSSED, after_two_writes
 from tests.jepsen_lite.history.lines import did, invoke, ok
+from tests.jepsen_lite.workload.catalogue.histories import Op, final, history_of, in_sequence, judge
+from tests.jepsen_lite.workload.catalogue.test_findings import (
+    ANOMALIES,
+    add,
+    dequeue,
+    enqueue,
+    lock,
+    read,
+)
 
 FILE = Path(__file__).with_name("reports.txt")
 

@@ -10,7 +10,7 @@ import pytest
 from jepsen_lite.cli import main
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from tests.jepsen_lite.cli.test_check_run import told
-from tests.jepsen_lite.verdicts import test_evidence
+from tests.jepsen_lite.run_checks import test_evidence
 
 
 def edn(*operations):

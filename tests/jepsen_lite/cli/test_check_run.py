@@ -11,7 +11,7 @@ import pytest
 from jepsen_lite.cli import main
 from jepsen_lite.run_checks.record import ENDING, HISTORY
 from tests.jepsen_lite.report.runs import stale_read
-from tests.jepsen_lite.verdicts.test_checks import SOUND, judged
+from tests.jepsen_lite.run_checks.test_checks import SOUND, judged
 
 
 def told(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:

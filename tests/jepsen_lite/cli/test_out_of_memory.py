@@ -6,7 +6,7 @@ import pytest
 
 from jepsen_lite.cli import main
 from tests.jepsen_lite.report.runs import stale_read
-from tests.jepsen_lite.verdicts.test_checks import SOUND, judged
+from tests.jepsen_lite.run_checks.test_checks import SOUND, judged
 
 
 def exhausted(*_, **__):

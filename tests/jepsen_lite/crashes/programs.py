@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import crash_test
-from tests.jepsen_lite.disks.machine import require_disks
+from tests.jepsen_lite.machine.disks.machine import require_disks
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite.cli import main
-from tests.jepsen_lite.disks.machine import TIMEOUT, require_disks
+from tests.jepsen_lite.machine.disks.machine import TIMEOUT, require_disks
 
 pytestmark = pytest.mark.long
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.jepsen_lite.disks.machine import require_disks
+from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.reading import one, parse, rows
 
 pytestmark = pytest.mark.deep

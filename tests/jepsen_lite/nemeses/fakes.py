@@ -1,4 +1,4 @@
-"""A cluster without processes. Run it on `tests.virtual_time.InstantLoop`."""
+"""A cluster without processes. Run it on `tests.support.virtual_time.InstantLoop`."""
 
 import asyncio
 from collections import Counter

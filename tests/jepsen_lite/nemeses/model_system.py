@@ -17,7 +17,7 @@ from jepsen_lite.target import Target
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.clients import Outcome, Request
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
-from tests.virtual_time import InstantLoop
+from tests.support.virtual_time import InstantLoop
 
 TICK = 0.1
 WRITE = Request("write", "key", "value")

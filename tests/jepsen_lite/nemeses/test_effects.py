@@ -28,7 +28,7 @@ from jepsen_lite.targets.huffleraft.nemeses.effects import (
     leader_change,
     was_carried_out,
 )
-from tests.jepsen_lite.polls import polled
+from tests.jepsen_lite.targets.huffleraft.polls import polled
 
 LINK = Link("n1", "n2")
 MS = 1_000_000

@@ -10,8 +10,8 @@ from jepsen_lite.plan import CrashModel
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers, run_nemesis
 from jepsen_lite.targets.huffleraft.nemeses.kinds import REPLACE_MEMBER
-from tests.jepsen_lite.cluster.three import PATIENCE, all_agree, stand_ins
-from tests.jepsen_lite.disks.machine import require_disks
+from tests.jepsen_lite.machine.cluster.three import PATIENCE, all_agree, stand_ins
+from tests.jepsen_lite.machine.disks.machine import require_disks
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]
 

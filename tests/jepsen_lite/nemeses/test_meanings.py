@@ -12,7 +12,7 @@ from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
-from tests.virtual_time import InstantLoop
+from tests.support.virtual_time import InstantLoop
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 

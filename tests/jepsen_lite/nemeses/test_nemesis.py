@@ -36,7 +36,7 @@ from jepsen_lite.targets.huffleraft.nemeses.kinds import (
     JOIN,
     REMOVE_LEADER,
 )
-from tests.jepsen_lite.cluster.three import PATIENCE, all_agree, stand_ins
+from tests.jepsen_lite.machine.cluster.three import PATIENCE, all_agree, stand_ins
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]
 

@@ -12,7 +12,7 @@ from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_POWER_LOSSES
 from jepsen_lite.workload.activity import Activity
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.jepsen_lite.nemeses.test_meanings import inject
-from tests.virtual_time import InstantLoop
+from tests.support.virtual_time import InstantLoop
 
 
 class Service(FakeCluster):

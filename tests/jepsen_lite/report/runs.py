@@ -10,7 +10,7 @@ from jepsen_lite.history import Event, EventType, HistoryWriter, read_history
 from jepsen_lite.history.models import KV
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.support.jsonl import Lines
-from tests.jepsen_lite.polls import polled
+from tests.jepsen_lite.targets.huffleraft.polls import polled
 
 SECOND = 1_000_000_000
 

@@ -12,11 +12,11 @@ import pytest
 from jepsen_lite.report import write_report
 from jepsen_lite.report.labels import measure, shorten
 from jepsen_lite.support.jsonl import Lines
-from tests.browser import browse
-from tests.jepsen_lite.polls import polled
 from tests.jepsen_lite.report.foreign import Run, crowded
 from tests.jepsen_lite.report.reading import parse
 from tests.jepsen_lite.report.runs import make_run, stale_read
+from tests.jepsen_lite.targets.huffleraft.polls import polled
+from tests.support.browser import browse
 
 MEASURE = """<script>
 const box = (one) => {

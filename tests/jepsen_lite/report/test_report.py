@@ -12,9 +12,9 @@ import pytest
 from jepsen_lite.report import write_report
 from jepsen_lite.targets.huffleraft.canaries.run import build_schedule, canary_plan
 from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
-from tests.browser import browse
 from tests.jepsen_lite.report.reading import one, parse, rows, text
 from tests.jepsen_lite.report.runs import make_run, stale_read
+from tests.support.browser import browse
 
 
 @pytest.fixture

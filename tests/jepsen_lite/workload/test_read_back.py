@@ -9,8 +9,8 @@ from jepsen_lite.workload.catalogue import Register
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import is_once
 from jepsen_lite.workload.read_back import Suspects
-from tests.jepsen_lite.catalogue.servers import Correct
-from tests.jepsen_lite.catalogue.virtual_runs import LOSSY, history_of_run
+from tests.jepsen_lite.workload.catalogue.servers import Correct
+from tests.jepsen_lite.workload.catalogue.virtual_runs import LOSSY, history_of_run
 
 
 @pytest.mark.parametrize(

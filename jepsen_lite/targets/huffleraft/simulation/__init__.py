@@ -21,5 +21,5 @@ differs between processes. Sort the set, or use a dict. `make search ONLY=twice`
 that also skips the encoding of peer frames and HTTP.
 
 TLS and threads are not simulated, and without threads there is no SQLite.
-`tests/tools/node_simulator` simulates nodes that do use SQLite.
+`tests/verification/node_simulator` simulates nodes that do use SQLite.
 """

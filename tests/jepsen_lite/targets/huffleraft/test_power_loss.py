@@ -17,7 +17,7 @@ from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
-from tests.jepsen_lite.disks.machine import require_disks
+from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
 
 REASON = "/dev/fuse is missing; load the module fuse."

@@ -1,0 +1,19 @@
+"""Bugs in the driver that show only when an operator changes a setting or makes a mistake."""
+
+from tests.bugs.known_bugs.bug import bug, patch
+from tests.bugs.known_bugs.checks import Hosts, Progress
+
+BUGS = (
+    bug("a-replica-admits-any-passport", Hosts("was admitted", 14),
+        patch("driver.peers", "found := check_passport(", "found := None and check_passport(")),
+    bug("a-stranger-halts-a-healthy-replica", Hosts("halted", 2),
+        patch("driver.peers", "if found is Mismatch.SELF_REPLACED else", "if found else")),
+    bug("imports-are-compared-by-their-checksums", Hosts("was admitted", 6),
+        patch("driver.origins", "(self.imported, other.imported)", "(0, 0)")),
+    bug("a-replica-ignores-the-promises-of-its-peers", Hosts("a stale read", 15),
+        patch("driver.peers", "sender.passport.promise if sender", "NEVER if sender")),
+    bug("a-restart-ends-the-promise-of-a-replica", Hosts("a stale read", 13),
+        patch("driver.driver", "now + disk.promise", "now + 0 * disk.promise")),
+    bug("a-restoring-replica-counts-as-ready", Progress("hosts", "during a slow restore", 2),
+        patch("driver.replica", "is_ready=not self._snapshots.restoring", "is_ready=True")),
+)  # fmt: skip

@@ -1,0 +1,40 @@
+"""Bugs in the rules by which whole nodes recognize each other."""
+
+from tests.bugs.known_bugs.bug import bug, patch
+from tests.bugs.known_bugs.checks import Operators
+
+GATE, NETWORK = "runtime.peers.gate", "runtime.peers.network"
+
+# fmt: off
+BUGS = [
+    bug("node-ignores-another-cluster", Operators("ImpostorsAreNotHeard|Reported", 1),
+        patch(GATE, "if mismatch is not None:", "if mismatch is Mismatch.PEER_REPLACED:"),
+        patch(GATE, "if theirs and lacks(", "if False and lacks(")),
+    bug("node-believes-a-strangers-removal", Operators("HealthyNodesGoOn", 1),
+        patch(GATE, "in (None, Mismatch.SELF_REPLACED)", "in (None, *Mismatch)")),
+    bug("node-admits-a-second-process", Operators("ImpostorsAreNotHeard", 3),
+        patch(NETWORK, "if await self._has_rival(shown, address):", "if False:")),
+    bug("node-gives-a-clone-the-address", Operators("AddressIsKept|HealthyNodesGoOn", 3),
+        patch("service.parts", "await network.objection(welcome, address)", "None")),
+    bug("node-takes-an-open-connection-for-life", Operators("RestartsAreQuick", 6),
+        patch(NETWORK, "places.add(incoming.address)", "return True")),
+    bug("node-is-not-told-what-peers-store", Operators("Impostors", 4),
+        patch(GATE, "known.stored = applied", "pass")),
+    bug("node-mark-always-lapses", Operators("HaltsOutlastRestarts", 0),
+        patch("runtime.loss", "storage == self.storage or ", "")),
+    bug("node-mark-never-lapses", Operators("HealthyNodesGoOn", 4),
+        patch("runtime.loss", "storage == self.storage or ", "True or ")),
+    bug("node-always-creates", Operators("NothingIsCreated", 2),
+        patch("raftstore.lifecycle.opening", "if not (create or join):", "if False:")),
+    bug("node-commands-precede-the-identity", Operators("IdentityBeforeCommands", 2),
+        patch("runtime.main_loop", "if self._recorder.holds_commands:", "if False:")),
+    bug("node-changes-collide-with-identities", Operators("ChangesWait", 2),
+        patch("runtime.main_loop", " or self._recorder.holds_changes", "")),
+    bug("node-lowers-its-promise-at-once", Operators("PromisesAreKept", 7),
+        patch("raftstore.lifecycle.promise", "promise > recovered", "promise != recovered")),
+    bug("node-ignores-promises", Operators("LeasesNeedPromises", 7),
+        patch(GATE, "theirs.promise if theirs else 0.0", "self._me.promise")),
+    bug("node-flushes-no-keys", Operators("NoWriteIsLost", 2),
+        patch("machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
+]
+# fmt: on

@@ -1,0 +1,66 @@
+"""Run `make crash-defects`, which installs the stores first.
+
+Each case gets a new process, so its CPU time includes the start of Python and the imports.
+"""
+
+import argparse
+import os
+import sqlite3
+import subprocess
+import sys
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+
+from jepsen_lite.machine.disks.client import why_unavailable
+from tests.end_to_end.crash_defects.cases import CASES, DEFECTS, perform
+
+CPU_SECONDS_MAX = 10
+ROW = "{:<20}{:<9}{:>7}{:>8}{:>8}{:>8}  {}"
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="make crash-defects ARGS=", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="CASE", help=", ".join(CASES))
+    names = parser.parse_args().names or CASES
+    if unknown := [name for name in names if name not in CASES]:
+        parser.error(f"there is no case {unknown[0]}; choose from {', '.join(CASES)}")
+    if why := why_unavailable():
+        parser.error(why)
+    git = subprocess.getoutput("git --version")
+    print(f"SQLite {sqlite3.sqlite_version}, {git}")
+    if "git_ref" in names and not git.startswith("git version 2.39."):
+        print("git's defect is known for 2.39. To test that release, put it first on the PATH.")
+    print(ROW.format("case", "verdict", "points", "states", "failed", "CPU s", "").rstrip())
+    wrong = [name for name in names if not report(name)]
+    print(f"{len(names) - len(wrong)} of {len(names)} cases went as expected.")
+    return 1 if wrong else 0
+
+
+def report(name):
+    """Run the case *name*, print its row, and return whether it went as expected."""
+    before = sum(os.times()[2:4])
+    with ProcessPoolExecutor(1, get_context("spawn")) as pool:
+        try:
+            result, problems = pool.submit(perform, name).result()
+        except (ImportError, ValueError) as error:
+            print(f"{name} could not run: {error}")
+            return False
+    seconds, remark = sum(os.times()[2:4]) - before, "ok"
+    if problems:
+        print(result)
+    if name in DEFECTS:
+        remark = f"ok, within {CPU_SECONDS_MAX} s: {'; '.join(one.name for one in DEFECTS[name])}"
+        if seconds > CPU_SECONDS_MAX:
+            problems.append(f"took more than {CPU_SECONDS_MAX} CPU seconds")
+    if problems:
+        remark = f"WRONG: {'; '.join(problems)}"
+    counts = len(result.points), result.states, sum(one.states for one in result.failures)
+    print(ROW.format(name, result.verdict.value, *counts, f"{seconds:.1f}", remark), flush=True)
+    return not problems
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -1,0 +1,69 @@
+"""Install the releases that the cases name into build/, and find out what this machine lacks."""
+# ruff: noqa: T201  # it reports progress
+
+import shutil
+import subprocess
+import sys
+from importlib.util import find_spec
+
+from jepsen_lite import TargetError
+from jepsen_lite.run.doctor import try_target
+from jepsen_lite.run.launch import load_target
+from tests.end_to_end.targets.cases import LIBRARIES
+
+
+def install(cases):
+    """Install the libraries that *cases* need. Return a message for each missing system."""
+    problems = []
+    for target in dict.fromkeys(case.target for case in cases if case.release is None):
+        is_installed, message = try_target(target)
+        if not is_installed:
+            problems.append(f"{target}: {message}")
+    for folder, requirement in LIBRARIES.items():
+        if problems or not any(str(folder) in case.arguments for case in cases):
+            continue
+        print(f"installing {requirement} into {folder}", flush=True)
+        pip = ["uv", "pip", "install", "--python", sys.executable]
+        pip = pip if find_spec("uv") else ["pip", "install"]
+        command = [sys.executable, "-m", *pip, "--upgrade", "--target", folder, requirement]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode and (folder / "pysyncobj").is_dir():
+            print("that failed, so the release that is already there is tested", flush=True)
+        elif done.returncode:
+            problems.append(f"cannot install {requirement}:\n{done.stderr.strip()}")
+    return problems
+
+
+def obstacle(case):
+    """Install the release that *case* names. Return why the case cannot run here, or None."""
+    if case.cuts_power and (reason := why_no_power_loss()):
+        return f"power loss is unavailable: {reason}"
+    if case.release is None or _why_unusable(case) is None:
+        return None
+    folder, requirement = case.release.folder, "=".join(case.release)
+    if shutil.which("micromamba") is None:
+        return f"micromamba is not on the PATH; it is needed to install {requirement} into {folder}"
+    print(f"installing {requirement} from conda-forge into {folder}", flush=True)
+    shutil.rmtree(folder, ignore_errors=True)  # An earlier installation may have been interrupted.
+    command = ["micromamba", "create", "--yes", "--quiet", "--prefix", folder.absolute()]
+    command += ["--override-channels", "--channel", "conda-forge", requirement]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        return f"micromamba cannot install {requirement}:\n{(done.stderr or done.stdout).strip()}"
+    return _why_unusable(case)
+
+
+def why_no_power_loss():
+    """Return why this machine cannot simulate a power loss, or None."""
+    from jepsen_lite.machine.disks.client import why_unavailable  # noqa: PLC0415
+
+    return why_unavailable()
+
+
+def _why_unusable(case):
+    folder, wanted = case.release.folder, case.release.version
+    try:
+        found = load_target(case.target, {"folder": folder})[1].version()
+    except (TargetError, OSError) as error:
+        return str(error)
+    return None if found == wanted else f"{folder} has version {found} instead of {wanted}"

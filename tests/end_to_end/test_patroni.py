@@ -1,0 +1,51 @@
+"""Patroni runs PostgreSQL with huffleraft as its store, as `examples/patroni` shows."""
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from examples.patroni.__main__ import DATABASES, PORTS
+from examples.patroni.databases import HOST, missing
+from tests.support.nodes import ask
+
+pytestmark = [pytest.mark.deep, pytest.mark.timeout(400)]
+
+
+@pytest.fixture(autouse=True)
+def _programs() -> None:
+    """What a user's machine lacks skips the tests; in continuous integration they fail."""
+    if (sentence := missing()) is not None:
+        (pytest.fail if "HUFFLERAFT_CI" in os.environ else pytest.skip)(sentence)
+
+
+def test_no_commit_is_lost_when_the_stores_leader_dies_and_when_the_primary_does() -> None:
+    from benchmarks.patroni import Fault, cluster  # noqa: PLC0415  # what it wants may be missing
+    from benchmarks.patroni_store import huffleraft  # noqa: PLC0415
+
+    first_port = int(os.environ["HUFFLERAFT_FIRST_PORT"])
+    with cluster(huffleraft, first_port, Fault.PRIMARY) as met:
+        assert met.inject(Fault.STORE).seconds < 5  # the primary stays
+        assert met.inject(Fault.PRIMARY).seconds > 5  # another takes over
+        met.await_healthy()
+        assert met.writer.lost() == 0
+
+
+def test_the_example_has_its_primary_killed_once_another_can_take_over() -> None:
+    command = [sys.executable, "-m", "examples.patroni"]
+    root = Path(__file__).parents[2]
+    with subprocess.Popen(command, cwd=root, stdout=subprocess.PIPE, text=True) as example:
+        _, told, invited = (example.stdout.readline() for _ in range(3))
+        able = [ask("GET", f"http://{HOST}:{port + 10}/sync")[0] for port in DATABASES.values()]
+        example.send_signal(signal.SIGINT)
+        last = example.stdout.read()
+    assert "is the primary" in told
+    assert "kill -9" in invited
+    assert 200 in able
+    assert last == "All processes have stopped.\n"
+    for port in PORTS:
+        socket.create_server((HOST, port)).close()

@@ -1,0 +1,1 @@
+"""Tests of the package huffleraft, in folders that mirror it."""

@@ -1,0 +1,29 @@
+"""Runs a node whose disk fails after WRITES writes.
+
+    python -m tests.huffleraft.cli.failing_disk WRITES serve ...
+
+They are those to the write-ahead log; from then on each is answered by EIO.
+"""
+
+import errno
+import os
+import sys
+from itertools import count
+from pathlib import Path
+
+from huffleraft.cli import main
+from huffleraft.store.directory import WAL
+from tests.huffleraft.store.system_calls import hooked
+
+if __name__ == "__main__":
+    writes, *args = sys.argv[1:]
+    done = count()
+
+    def fail(name: str, descriptor: int) -> None:
+        if "write" not in name or Path(f"/proc/self/fd/{descriptor}").readlink().name != WAL:
+            return
+        if next(done) >= int(writes):
+            raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    with hooked(fail):
+        main(args)

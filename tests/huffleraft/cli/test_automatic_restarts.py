@@ -1,0 +1,172 @@
+"""A halted node that is restarted with the systemd unit's command has its data, or stays down.
+
+The tests restart it whatever its exit code, as a container runtime does. They also check that the
+unit would not have repeated a start that cannot succeed.
+"""
+
+import json
+import os
+import re
+import shutil
+import signal
+import time
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from subprocess import TimeoutExpired
+
+import pytest
+
+from huffleraft.cli.common.exits import EXIT_CODES
+from huffleraft.store.directory import DATABASE, WAL
+from tests.support.nodes import FAST, ask, founded, stop
+from tests.support.processes import PATIENCE, Running, run_for_text
+
+ROOT = Path(__file__).parents[3]
+UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (ROOT / "examples/huffleraft.service").read_text()))
+FINAL = {int(code) for code in UNIT["RestartPreventExitStatus"].split()}
+
+
+class Service:
+    def __init__(self, name, layout, stack):
+        self.name, self.address, self._stack = name, layout.addresses[name], stack
+        self.data = layout.data_dir / f"volume-{name}" / "data"
+        self.config = layout.data_dir / f"{name}.toml"
+        self.config.write_text(
+            f'id = "{name}"\nlisten = "{self.address}"\ndata-dir = "{self.data}"\n'
+            f'bootstrap = "{layout.bootstrap}"\n'
+        )
+
+    def start(self, *flags):
+        words = [self.config if one == "node.toml" else one for one in UNIT["ExecStart"].split()]
+        self.running = self._stack.enter_context(Running(*words[1:], *FAST, *flags))
+        return self
+
+    def kill(self):
+        self.running.send(signal.SIGKILL)
+        self.running.end()
+
+    def responses(self, method, path, body=None):
+        """Repeat a request for as long as the process runs."""
+        deadline = time.monotonic() + PATIENCE
+        while self.running.process.poll() is None:
+            assert time.monotonic() < deadline, self.running.report()
+            with suppress(OSError):
+                yield ask(method, f"http://{self.address}{path}", body)
+            with suppress(TimeoutExpired):
+                self.running.process.wait(0.05)
+
+    def key(self, method, body=None):
+        responses = self.responses(method, "/v1/kv/key?leader=forward", body)
+        return next((one for one in responses if one[0] < 500), (None, self.running.report()))
+
+    def stays_down(self, codes, *flags):
+        assert codes <= FINAL
+        for _ in range(2):
+            assert all(code != 200 for code, _ in self.start(*flags).responses("GET", "/readyz"))
+            assert self.running.end() in codes, self.running.report()
+            assert self.running.sentence()
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    def bootstrap(size):
+        layout = founded(size, tmp_path)
+        nodes = [Service(name, layout, stack).start("--create") for name in layout.addresses]
+        assert nodes[0].key("PUT", b"1")[0] == 200
+        assert [node.key("GET") for node in nodes] == [(200, b"1")] * size
+        return nodes
+
+    with ExitStack() as stack:
+        yield bootstrap
+
+
+def test_the_guide_quotes_the_unit_whose_exit_codes_exist():
+    guide = (ROOT / "docs/operate/deploy.md").read_text("utf-8")
+    for key in ("ExecStart", "Restart", "RestartPreventExitStatus"):
+        assert f"{key}={UNIT[key]}\n" in guide
+    assert EXIT_CODES.keys() >= FINAL
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    "change, code",
+    [
+        (shutil.rmtree, 25),
+        (lambda data: (data / DATABASE).unlink(), 11),
+        (lambda data: os.truncate(data / WAL, 0), 11),
+        (lambda data: (data / WAL).unlink(), None),
+    ],
+    ids=["directory deleted", "database deleted", "log truncated", "log deleted"],
+)
+def test_a_node_whose_files_changed_never_comes_back_empty(change, code, cluster):
+    (node,) = cluster(1)
+    change(node.data)
+    assert node.running.end() == 20
+    if code is None:
+        assert node.start().key("GET") == (200, b"1")
+    else:
+        node.stays_down({code})
+
+
+@pytest.mark.deep
+def test_a_node_whose_volume_is_missing_stays_down_until_it_is_back(cluster, tmp_path):
+    (node,) = cluster(1)
+    away = node.data.parent.rename(tmp_path / "away")
+    node.running.line("until its path works again")
+    node.kill()
+    node.stays_down({25})
+    assert not node.data.parent.exists()
+    away.rename(node.data.parent)
+    assert node.start().key("GET") == (200, b"1")
+
+
+@pytest.mark.deep
+def test_an_old_copy_a_wiped_member_and_a_removed_member_stay_down(cluster, tmp_path):
+    first, second, node = cluster(3)
+    stop(node.running)
+    old = shutil.copytree(node.data, tmp_path / "old")
+    stop(second.running)  # so that the next write needs the acknowledgement of `node`
+    assert node.start().key("PUT", b"2")[0] == 200
+    assert second.start().key("GET") == (200, b"2")
+    run_for_text("cluster", "transfer", first.name, "--endpoints", first.address)
+    assert node.key("GET") == (200, b"2")
+    node.kill()
+    latest = node.data.rename(tmp_path / "latest")
+
+    old.rename(node.data)
+    node.stays_down({24})
+    shutil.rmtree(node.data)
+    node.stays_down({17, 22, 24}, "--join", first.address)
+    shutil.rmtree(node.data, ignore_errors=True)
+    latest.rename(node.data)
+    assert node.start().key("GET") == (200, b"2")
+
+    run_for_text("cluster", "remove", node.name, "--endpoints", first.address)
+    assert node.running.end() == 19
+    node.stays_down({19})
+    assert first.key("GET") == (200, b"2")
+
+
+@pytest.mark.deep
+def test_a_wiped_majority_stays_down_and_is_reported_if_it_is_bootstrapped_again(cluster):
+    def identity(node):
+        statuses = (json.loads(body) for _, body in node.responses("GET", "/v1/status"))
+        return next(one["cluster_identity"] for one in statuses if one["cluster_identity"])
+
+    survivor, *wiped = cluster(3)
+    before = identity(survivor)
+    stop(survivor.running)
+    for node in wiped:
+        node.kill()
+        shutil.rmtree(node.data)
+    wiped[0].stays_down({25})
+
+    for node in wiped:
+        node.start("--create")
+    assert identity(wiped[0]) == identity(wiped[1]) != before
+    metrics = survivor.start().responses("GET", "/metrics")
+    assert any(b"huffleraft_refused_peers 2" in body for _, body in metrics)
+    status = run_for_text("cluster", "status", "--endpoints", survivor.address, "--timeout", "20")
+    assert status.returncode == 32, status
+    assert "bootstrapped more than once" in status.stderr
+    assert ask("GET", f"http://{survivor.address}/readyz")[0] == 503

@@ -1,0 +1,183 @@
+"""`huffleraft cluster verify` compares the states of all members at one index."""
+
+import json
+import subprocess
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from threading import Event, Thread
+from typing import Any
+
+import anyio
+import pytest
+
+from huffleraft.cli.cluster.verify import compare_hashes
+from huffleraft.ports import Flush, Row
+from huffleraft.store.sqlite import open_sqlite
+from tests.support.nodes import alone, ask, stop, three_with_one_leader
+from tests.support.processes import Running, run_for_text
+
+
+def verify(*endpoints: str, more: tuple[str, ...] = ()) -> subprocess.CompletedProcess[str]:
+    return run_for_text("cluster", "verify", "--endpoints", ",".join(endpoints), *more)
+
+
+def document(*endpoints: str) -> dict[str, Any]:
+    told: dict[str, Any] = json.loads(verify(*endpoints, more=("-o", "json")).stdout)
+    return told
+
+
+@contextmanager
+def writing(address: str) -> Iterator[None]:
+    """Clients that write without a pause while the block runs."""
+    ended = Event()
+
+    def write(client: int) -> None:
+        number = 0
+        while not ended.is_set():
+            number += 1
+            url = f"http://{address}/v1/kv/{client}-{number % 50}?leader=forward"
+            assert ask("PUT", url, b"%d" % number)[0] == 200
+
+    with ThreadPoolExecutor(4) as clients:
+        written = [clients.submit(write, client) for client in range(4)]
+        try:
+            yield
+        finally:
+            ended.set()
+    for one in written:
+        one.result()
+
+
+@pytest.mark.long
+def test_members_are_compared_at_one_index_while_clients_write(tmp_path: Path) -> None:
+    with three_with_one_leader(tmp_path) as nodes:
+        where = [running.ready()["advertise"] for running in nodes.values()]
+        idle = document(where[0])
+        assert idle["agree"]
+        before = idle["index"]
+        with writing(where[0]), ThreadPoolExecutor(2) as verifiers:
+            for told in verifiers.map(document, where[:2]):
+                assert told["agree"], told
+                assert told["index"] > before
+                assert [one["id"] for one in told["members"]] == ["n1", "n2", "n3"]
+                assert {one["index"] for one in told["members"]} == {told["index"]}
+                assert len({one["hash"] for one in told["members"]}) == 1
+
+        stop(nodes["n3"])
+        run = verify(where[0])
+        assert run.returncode == 3, run.stderr
+        assert "n3 could not be compared; the others agree at entry" in run.stderr
+        assert "cannot be reached" in run.stdout
+
+
+async def changed(data_dir: Path) -> None:
+    """Let the stopped node in *data_dir* hold another value than the others, and no damage."""
+    store, recovered = await open_sqlite(data_dir)
+    row = (await store.fetch(["k"]))["k"]
+    other = Row(b"other", row.version, row.changed_index)
+    await store.flush(Flush(recovered.last_applied, {"k": other}, {}))
+    await store.close()
+
+
+@pytest.mark.long
+def test_who_differs_is_named(tmp_path: Path) -> None:
+    with three_with_one_leader(tmp_path) as nodes:
+        where = nodes["n1"].ready()["advertise"]
+        assert ask("PUT", f"http://{where}/v1/kv/k?leader=forward", b"1")[0] == 200
+        assert document(where)["agree"]
+        stop(nodes["n3"])
+        anyio.run(changed, tmp_path / "n3")
+        with Running(*nodes["n3"].command[3:]) as again:
+            again.ready()
+            run = verify(where)
+
+    assert run.returncode == 1, run.stderr
+    assert "the state of n3 differs from that of the majority" in run.stderr
+    assert "keep every data directory" in run.stderr
+
+
+@pytest.mark.long
+def test_a_backup_comes_from_a_member_that_has_not_diverged(tmp_path: Path) -> None:
+    def backup(*endpoints: str) -> subprocess.CompletedProcess[str]:
+        file = str(tmp_path / "backup")
+        return run_for_text("cluster", "backup", file, "--endpoints", ",".join(endpoints))
+
+    with three_with_one_leader(tmp_path) as nodes:
+        good, odd = (nodes[name].ready()["advertise"] for name in ("n1", "n3"))
+        assert ask("PUT", f"http://{good}/v1/kv/k?leader=forward", b"right")[0] == 200
+        assert ask("GET", f"http://{odd}/v1/kv/k")[0] == 200
+        stop(nodes["n3"])
+        anyio.run(changed, tmp_path / "n3")
+        (tmp_path / "n3" / "diverged.json").write_text(
+            '{"differences": [{"members": ["n1", "n3"], "outvoted": "n3"}]}'
+        )
+        with Running(*nodes["n3"].command[3:]) as again:
+            again.ready()
+            refused, retried = backup(odd), backup(odd, good)
+
+    assert refused.returncode != 0
+    assert "(state-diverged): the state of n3 differs" in refused.stderr
+    assert retried.returncode == 0, retried.stderr
+    assert b"other" not in (tmp_path / "backup").read_bytes()
+
+
+class FormerNode(BaseHTTPRequestHandler):
+    """Hands what it is asked to `node`, but for the options that version 0.1.0 did not know."""
+
+    node = ""
+
+    def do_GET(self) -> None:
+        known = self.path.endswith(("/v1/status", "/v1/status?hash=true"))
+        path = self.path if known else "/v1/status?nonsense=1"
+        status, body = ask("GET", f"http://{self.node}{path}")
+        self.send_response(status)
+        self.send_header("Huffleraft-Node", "n1")
+        self.send_header("Content-Type", f"application/{'' if known else 'problem+'}json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format: str, *args: object) -> None:  # noqa: A002
+        pass
+
+
+@pytest.mark.long
+def test_a_node_of_a_version_that_hashes_where_it_stands_is_compared(tmp_path: Path) -> None:
+    with alone(tmp_path) as (_, address), HTTPServer(("127.0.0.1", 0), FormerNode) as former:
+        FormerNode.node = address
+        serving = Thread(target=former.serve_forever)
+        serving.start()
+        try:
+            told = document(f"127.0.0.1:{former.server_port}")
+        finally:
+            former.shutdown()
+            serving.join()
+    assert told["agree"], told
+    assert told["members"][0]["hash"]
+
+
+@pytest.mark.parametrize(
+    "hashes, code, words",
+    [
+        ("aaa", 0, "3 of 3 members hold the same state at entry 7"),
+        ("aba", 1, "the state of n2 differs from that of the majority"),
+        ("abacd", 1, "n1, n2, n3, n4, n5 differ at entry 7, and no majority of them agrees"),
+        ("ab", 1, "n1, n2 differ at entry 7, and no majority of them agrees"),
+        ("a-b-", 1, "n1, n3 differ"),
+        ("aa-", 3, "n3 could not be compared; the others agree at entry 7"),
+        ("--", 3, "n1 and n2 could not be compared"),
+    ],
+)
+def test_the_exit_code_is_0_only_if_all_were_compared_and_agree(
+    hashes: str, code: int, words: str
+) -> None:
+    rows = [
+        {"id": f"n{number}", "hash": one, "why": "silent" if one == "-" else None}
+        for number, one in enumerate(hashes, start=1)
+    ]
+    found, sentence = compare_hashes(rows, 7)
+    assert found == code
+    assert words in sentence

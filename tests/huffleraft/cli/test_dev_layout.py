@@ -1,0 +1,73 @@
+"""Where a development cluster is: the first free block of ports, kept with its data."""
+
+import os
+import socket
+from pathlib import Path
+
+import pytest
+
+from huffleraft.errors import (
+    ConfigurationInvalid,
+    DataDirUnwritable,
+    PortInUse,
+    StorageCorrupt,
+)
+from tests.support.nodes import founded
+
+
+def test_a_new_cluster_gets_neighbouring_ports(tmp_path: Path) -> None:
+    layout = founded(5, tmp_path / "new" / "deep")
+
+    ports = [int(address.rpartition(":")[2]) for address in layout.addresses.values()]
+    assert list(layout.addresses) == ["n1", "n2", "n3", "n4", "n5"]
+    assert ports == list(range(ports[0], ports[0] + 5))
+    first = int(os.environ["HUFFLERAFT_FIRST_PORT"])
+    assert ports[0] in range(first, first + 100, 10)
+
+
+def test_a_block_with_a_taken_port_is_passed_over(tmp_path: Path) -> None:
+    second = founded(2, tmp_path / "a").addresses["n2"]
+    host, _, port = second.rpartition(":")
+    with socket.create_server((host, int(port))):
+        assert second not in founded(2, tmp_path / "b").addresses.values()
+
+
+def test_a_kept_cluster_comes_back_on_its_own_ports(tmp_path: Path) -> None:
+    first = founded(2, tmp_path)
+
+    assert founded(None, tmp_path) == first
+    assert founded(2, tmp_path) == first
+
+
+def test_a_kept_cluster_whose_port_is_taken_says_which(tmp_path: Path) -> None:
+    taken = founded(2, tmp_path).addresses["n2"]
+    host, _, port = taken.rpartition(":")
+    with (
+        socket.create_server((host, int(port))),
+        pytest.raises(PortInUse, match=f"{taken} is in use"),
+    ):
+        founded(None, tmp_path)
+
+
+def test_a_kept_cluster_of_another_size_is_refused(tmp_path: Path) -> None:
+    founded(2, tmp_path)
+
+    with pytest.raises(ConfigurationInvalid, match="holds a cluster of 2 nodes, not 3"):
+        founded(3, tmp_path)
+
+
+@pytest.mark.parametrize(
+    "text", [b"", b"{", b"[]", b"{}", b'{"n 1": "a:1"}', b'{"n1": "a"}', b'{"n1": 5}', b"\xff"]
+)
+def test_a_damaged_file_is_named(tmp_path: Path, text: bytes) -> None:
+    (tmp_path / "cluster.json").write_bytes(text)
+
+    with pytest.raises(StorageCorrupt, match=r"cluster\.json is damaged"):
+        founded(None, tmp_path)
+
+
+def test_a_directory_that_cannot_be_made_is_named(tmp_path: Path) -> None:
+    (tmp_path / "file").touch()
+
+    with pytest.raises(DataDirUnwritable, match="cannot be used as a data directory"):
+        founded(1, tmp_path / "file" / "below")

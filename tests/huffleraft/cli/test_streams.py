@@ -1,0 +1,120 @@
+"""Output that cannot be written is told, by one line and an exit code that is no answer."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryFile
+
+import pytest
+
+from huffleraft.system.standard_streams import BROKEN_PIPE, UNWRITABLE, _StandardOutput
+from tests.support.fork_server import Forked
+from tests.support.nodes import ALONE
+from tests.support.processes import PATIENCE
+
+FULL = Path("/dev/full")
+full_disk = pytest.mark.skipif(
+    not FULL.exists(), reason="only Linux has a disk that is always full"
+)
+
+COMMANDS = [["--help"], ["--version"], ["config", "show"], ["config", "show", "-o", "json"]]
+
+
+@contextlib.contextmanager
+def pipe_without_reader() -> Iterator[int]:
+    reading, writing = os.pipe()
+    os.close(reading)
+    yield writing
+    os.close(writing)
+
+
+def end(args: list[str], out: int) -> tuple[int, str]:
+    """The exit code and the complaints of `huffleraft ARGS...` whose standard output is *out*."""
+    with Path(os.devnull).open("rb") as nothing, TemporaryFile() as err:
+        code = Forked(args, os.environ, (nothing.fileno(), out, err.fileno())).wait(PATIENCE)
+        err.seek(0)
+        return code, err.read().decode()
+
+
+@full_disk
+@pytest.mark.parametrize("args", COMMANDS, ids=" ".join)
+def test_a_full_disk_is_told_in_one_line(args: list[str]) -> None:
+    with FULL.open("wb") as full:
+        code, told = end(args, full.fileno())
+    assert code == UNWRITABLE
+    assert re.fullmatch(r"huffleraft: standard output cannot be written: No space left .*\n", told)
+
+
+@pytest.mark.parametrize("args", COMMANDS, ids=" ".join)
+def test_a_reader_that_has_had_enough_is_no_failure_to_tell(args: list[str]) -> None:
+    with pipe_without_reader() as out:
+        assert end(args, out) == (BROKEN_PIPE, "")
+
+
+def python(*args: str, encoding: str = "utf-8") -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run(
+        args, capture_output=True, check=False, env={**os.environ, "PYTHONIOENCODING": encoding}
+    )
+
+
+@pytest.mark.parametrize("module", ["huffleraft", "jepsen_lite"])
+def test_a_closed_standard_output_is_told_by_either_program(module: str) -> None:
+    done = python("sh", "-c", 'exec "$@" >&-', "sh", sys.executable, "-m", module, "--version")
+    assert done.returncode == UNWRITABLE
+    assert len(done.stderr.splitlines()) == 1
+
+
+@pytest.mark.long
+def test_a_closed_standard_input_holds_no_value() -> None:
+    put = ("-m", "huffleraft", "kv", "put", "a", "--endpoints", "127.0.0.1:1")
+    done = python("sh", "-c", 'exec "$@" <&-', "sh", sys.executable, *put)
+    assert done.returncode == 2
+    assert b"standard input cannot be read: Bad file descriptor" in done.stderr
+
+
+@pytest.mark.long
+def test_what_an_encoding_lacks_is_escaped_as_json_has_it() -> None:
+    name = "kl\u00fc\u010d \u043a\u043b\u044e\u0447 \U0001f511"
+    show = (sys.executable, "-m", "huffleraft", "config", "show", "--cluster", name, "-o", "json")
+    done = python(*show, encoding="cp1252")
+    assert (done.returncode, done.stderr) == (0, b"")
+    assert b"kl\\u00fc\\u010d \\u043a" in done.stdout
+    assert json.loads(done.stdout.decode("utf-8"))["cluster"] == name
+    assert json.loads(done.stdout.decode("cp1252"))["cluster"] == name
+
+
+@full_disk
+def test_a_node_serves_on_without_its_log_and_not_without_its_word(tmp_path: Path) -> None:
+    """Standard error may be full; the line that says `ready` is waited for."""
+    serve = ["serve", "--data-dir", str(tmp_path), *ALONE]
+    with FULL.open("wb") as full, Path(os.devnull).open("rb") as nothing:
+        reading, writing = os.pipe()
+        node = Forked(serve, os.environ, (nothing.fileno(), writing, full.fileno()))
+        os.close(writing)
+        with os.fdopen(reading) as out:
+            assert out.readline().startswith("ready id=n1 ")
+        node.send_signal(signal.SIGTERM)
+        assert node.wait(PATIENCE) == 0
+
+        code, told = end(serve, full.fileno())
+        assert (code, told.count("cannot be written")) == (UNWRITABLE, 1)
+        assert "Traceback" not in told
+
+
+def test_a_pipe_that_another_program_made_non_blocking_is_waited_for(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    reading, writing = os.pipe()
+    os.set_blocking(writing, False)
+    with os.fdopen(reading, "rb"), os.fdopen(writing, "w") as pipe:
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                os.write(writing, bytes(4096))
+        monkeypatch.setattr("select.select", lambda *_: os.read(reading, 1 << 16))
+        assert _StandardOutput(pipe).write(b"told") == 4

@@ -1,0 +1,123 @@
+"""`huffleraft token`: the file that says who may do what is edited, and the rest of it stays."""
+
+import json
+import stat
+from concurrent.futures import ThreadPoolExecutor
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from huffleraft.cli import main
+from huffleraft.http.access_file import Role, create_token, parse, read_text, revoke
+from tests.huffleraft.cli.test_command_line import sentence_of
+
+OURS = """\
+# Who may do what.
+open = ["/metrics"]
+
+[callers.backup]  # every night
+role = "admin"
+certificate = "backup.example"
+"""
+
+
+@pytest.fixture
+def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The file that is meant where none is named."""
+    monkeypatch.chdir(tmp_path)
+    return tmp_path / "access.toml"
+
+
+def told(capsys: pytest.CaptureFixture[str], *args: str) -> str:
+    with pytest.raises(SystemExit) as ended:
+        main(["token", *args])
+    out, err = capsys.readouterr()
+    assert (ended.value.code, err) == (0, "")
+    return out
+
+
+def test_a_token_is_told_once_and_its_hash_kept(
+    file: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    token = told(capsys, "create", "app", "--role", "write", "--prefix", 'a"\\é/').strip()
+
+    name, _, secret = token.partition(".")
+    assert name == "app"
+    assert len(secret) == 43  # 32 bytes
+    text = file.read_text("utf-8")
+    assert secret not in text
+    assert sha256(token.encode()).hexdigest() in text
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
+    assert list(file.parent.iterdir()) == [file]
+    listed = {"name": "app", "role": "write", "prefix": 'a"\\é/', "certificate": None}
+    assert json.loads(told(capsys, "list", "-o", "json")) == [listed]
+    assert json.loads(told(capsys, "list", "-o", "jsonl")) == listed
+
+
+def test_what_else_the_file_says_stays(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    link, file = file, file.with_name("kept.toml")
+    link.symlink_to(file)
+    file.write_text(OURS)
+    file.chmod(0o640)  # root's, and the node reads it as one of its group
+    for name in ("a", "ab", "b"):
+        told(capsys, "create", name, "--role", "read")
+    assert [row.split()[0] for row in told(capsys, "list").splitlines()] == [
+        *("NAME", "a", "ab", "b", "backup")
+    ]
+
+    for name in ("a", "b", "ab"):
+        told(capsys, "revoke", name)
+
+    assert file.read_text().strip() == OURS.strip()
+    assert link.is_symlink()
+    assert stat.S_IMODE(file.stat().st_mode) == 0o640
+    told(capsys, "revoke", "backup")
+    assert told(capsys, "list").split() == ["NAME", "ROLE", "PREFIX", "CERTIFICATE"]
+
+
+def test_what_was_changed_outlasts_a_power_cut(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    synced = []
+
+    def fsync(opened: int) -> None:
+        synced.append((Path(f"/proc/self/fd/{opened}").readlink(), file.exists()))
+
+    monkeypatch.setattr("os.fsync", fsync)
+    create_token(file, "app", Role.READ, "")
+
+    assert synced[0][0].parent == file.parent
+    assert synced[1:] == [(file.parent, True)]
+
+
+def test_commands_that_run_at_once_undo_nothing(file: Path) -> None:
+    names = [f"a{number}" for number in range(16)]
+    with ThreadPoolExecutor(8) as threads:
+        list(threads.map(lambda name: create_token(file, name, Role.READ, ""), names))
+        list(threads.map(lambda name: revoke(file, name), names[1:]))
+
+    assert list(parse(file, read_text(file)).callers) == names[:1]
+
+
+def test_what_cannot_be_changes_nothing(file: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    hidden = OURS + f"[callers]\nodd = {{role = 'read', token-sha256 = '{'0' * 64}'}}\n"
+    hidden = hidden.replace("[callers.backup]  # every night", "[callers.'backup']")
+    for text, words, *args in (
+        ("", "is not a valid caller name", "create", "a.b", "--role", "read"),
+        ("", "is not a valid caller name", "create", "a\n", "--role", "read"),
+        ("", "the prefix is invalid", "create", "a", "--role", "read", "--prefix", "\udcff"),
+        (OURS, "already has a caller backup", "create", "backup", "--role", "read"),
+        (OURS, "has no caller app; its callers are: backup", "revoke", "app"),
+        (OURS + "[", "is not a valid access file", "create", "app", "--role", "read"),
+        (hidden.partition("[callers]")[0], "remove it by hand", "revoke", "backup"),
+    ):
+        file.write_text(text)
+        assert words in sentence_of(capsys, 16, "token", *args)
+        assert file.read_text() == text
+    file.unlink()
+    assert "cannot be read" in sentence_of(capsys, 16, "token", "list")
+    assert "cannot be written: No such file" in sentence_of(
+        capsys, 16, "token", "create", "a", "--role", "read", "--file", "nowhere/access.toml"
+    )
+    assert "'boss' is not one of" in sentence_of(
+        capsys, 2, "token", "create", "a", "--role", "boss"
+    )

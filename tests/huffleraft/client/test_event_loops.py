@@ -1,0 +1,134 @@
+"""One `Client` in several event loops, and in a forked child."""
+
+import asyncio
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import anyio
+import pytest
+
+from huffleraft import Client, RaftStore
+from huffleraft.client import Patience
+from huffleraft.client.idle_connections import IdleConnections
+from huffleraft.client.messages import CONNECTIONS
+from huffleraft.client.state import ClientState, Session
+from huffleraft.store.memory import MemoryDisk
+from tests.huffleraft.client.model_cluster import stepping
+from tests.huffleraft.raftstore.stores import PATIENCE
+from tests.huffleraft.store.test_fork_safety import forked
+
+BACKENDS = ["asyncio", "trio"]
+
+
+@pytest.fixture
+def client():
+    with RaftStore.open(MemoryDisk()) as store:
+        yield Client(store.address, patience=Patience(total=PATIENCE))
+
+
+async def use(client, name):
+    """Write and read from enough tasks to share connections; nothing may need a second request."""
+
+    async def work(key):
+        written = await client.set(key, key.encode())
+        read = await client.get(key)
+        assert read.value == key.encode()
+        assert not written.replayed
+        assert [one.code for one in written.attempts + read.attempts if one.code] == []
+
+    async with anyio.create_task_group() as tasks:
+        for number in range(8):
+            tasks.start_soon(work, f"{name}/{number}")
+
+
+def in_child(work):
+    """Run *work* in a forked child, and assert that it succeeded."""
+
+    def report():
+        work()
+        os._exit(7)
+
+    assert os.waitstatus_to_exitcode(os.waitpid(forked(report), 0)[1]) == 7
+
+
+@pytest.mark.slow
+def test_loops_one_after_another_leave_no_connections(client):
+    for number, backend in enumerate(["asyncio", "asyncio", "trio", "trio", "asyncio"]):
+        anyio.run(use, client, number, backend=backend)
+        (pool,) = client._http._pools.values()
+        assert pool._idle.take_all() == []
+
+
+@pytest.mark.slow
+def test_loops_in_several_threads_at_once(client):
+    def run(number):
+        anyio.run(use, client, number, backend=BACKENDS[number % 2])
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(run, range(8)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", BACKENDS)
+def test_a_child_that_is_forked_in_a_running_loop_leaves_the_parent_alone(client, backend):
+    def child():
+        with ThreadPoolExecutor(1) as thread:  # this one still counts as running the parent's loop
+            thread.submit(anyio.run, use, client, "child", backend=backend).result()
+
+    async def parent():
+        await use(client, "before")
+        in_child(child)
+        await use(client, "after")
+
+    anyio.run(parent, backend=backend)
+
+
+@pytest.mark.slow
+def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(client):
+    def shut_down():
+        (pool,) = pools
+        runner.get_loop().run_until_complete(pool.lifetime.aclose())
+
+    with asyncio.Runner() as runner:
+        runner.run(use(client, "before"))
+        pools = list(client._http._pools.values())
+        in_child(shut_down)
+        runner.run(use(client, "after"))
+
+
+@pytest.mark.slow
+def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
+    def child():
+        with pytest.raises(StopIteration):
+            client.aclose().send(None)
+
+    async def parent():
+        await use(client, "before")
+        in_child(child)
+        await use(client, "after")
+
+    asyncio.run(parent())
+
+
+@pytest.mark.slow
+def test_a_child_does_not_get_the_session_of_a_write_that_was_in_flight():
+    state = ClientState("127.0.0.1:1", None, None)
+    state.return_session(Session(1))
+    write = stepping(state).set("k", b"")
+    write.send(None)
+
+    def child():
+        write.close()
+        assert state.free_sessions == ()
+
+    in_child(child)
+    write.close()
+    assert state.free_sessions == (1,)
+
+
+def test_idle_connections_to_one_node_make_way_for_new_ones():
+    idle = IdleConnections()
+    idle.add("b:1", "other")
+    for number in range(CONNECTIONS + 1):
+        idle.add("a:1", number)
+    assert [idle.take_surplus() for _ in range(3)] == [0, 1, None]

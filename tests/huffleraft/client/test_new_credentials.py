@@ -1,0 +1,140 @@
+"""A client goes on when its token, its certificate or its authority is replaced."""
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+
+import anyio
+import pytest
+from anyio.lowlevel import checkpoint
+
+from huffleraft.client import OperationFailed
+from huffleraft.http.access import Access
+from huffleraft.http.access_file import revoke
+from huffleraft.tls.credentials import Credentials
+from tests.huffleraft.client.both_clients import SWIFT, Connect
+from tests.huffleraft.http.callers import Callers
+from tests.huffleraft.http.server import Server, open_server
+from tests.huffleraft.tls import certificates
+from tests.huffleraft.tls.test_credentials import put, tls
+
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+
+RIGHTS = """
+[callers.alice]
+role = "write"
+certificate = "alice"
+
+[callers.bob]
+role = "admin"
+certificate = "bob"
+"""
+
+
+@pytest.fixture(autouse=True)
+def _looks_each_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("huffleraft.system.reloading.POLL_SECONDS", 0.0)
+
+
+@pytest.fixture
+async def server(tmp_path: Path) -> AsyncIterator[Server]:
+    """It trusts two authorities, and lets bob do more than alice."""
+    both = certificates.authority_file(certificates.authority(), certificates.another_authority())
+    files = tls(replace(certificates.node(), authority=both))
+    rights = tmp_path / "access.toml"
+    rights.write_text(RIGHTS)
+    async with open_server(access=Access(rights), credentials=Credentials(files)) as opened:
+        yield opened
+
+
+async def test_a_new_token_counts_and_what_is_none_does_not(
+    tmp_path: Path, connect: Connect, caplog: pytest.LogCaptureFixture
+) -> None:
+    callers, file = Callers(tmp_path), tmp_path / "token"
+    file.write_text(callers.tokens["writer"])
+    async with (
+        open_server(access=callers.access) as server,
+        connect(server.address, token=file) as client,
+    ):
+        await client.set("a", b"1")
+        file.write_text(callers.tokens["admin"])
+        revoke(callers.file, "writer")
+        callers.access.reload()
+        await client.set("a", b"2")
+
+        for _ in range(2):
+            file.write_text("no token")
+            await client.set("a", b"3")
+        file.unlink()
+        await client.set("a", b"4")
+    told = [message for message in caplog.messages if "cannot load the new token" in message]
+    assert len(told) == 2
+
+
+async def test_a_new_certificate_is_shown_and_a_request_under_way_is_not_lost(
+    server: Server, tmp_path: Path, connect: Connect
+) -> None:
+    files = put(certificates.client("alice"), tmp_path / "files")
+    with anyio.fail_after(20):
+        async with connect(server.address, tls=files, patience=SWIFT) as client:
+            await client.set("a", b"1")
+            with pytest.raises(OperationFailed, match="alice has the role write"):
+                await client.members()
+            server.store.hang = anyio.Event()
+            asked = len(server.store.asked)
+
+            async def write() -> None:
+                assert (await client.set("a", b"2")).attempts[-1].definite
+
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(write)
+                while len(server.store.asked) == asked:
+                    await checkpoint()
+                put(certificates.client("bob"), tmp_path / "files")
+                assert (await client.members()).members
+                assert server.listener.clients == 2
+                server.store.hang.set()
+            assert (await client.get("a")).value == b"2"
+            while server.listener.clients > 1:
+                await checkpoint()
+
+
+@pytest.mark.long
+async def test_what_cannot_be_used_leaves_the_certificate_as_it_was(
+    server: Server, tmp_path: Path, connect: Connect, caplog: pytest.LogCaptureFixture
+) -> None:
+    bob = certificates.client("bob")
+    files = put(bob, tmp_path / "files")
+    alice = certificates.client("alice")
+    unusable = (
+        replace(alice, key=bob.key),
+        replace(alice, authority=bob.key),
+        certificates.expired("alice"),
+        certificates.not_yet_valid("alice"),
+    )
+    async with connect(server.address, tls=files, patience=SWIFT) as client:
+        for made in unusable:
+            put(made, tmp_path / "files")
+            for _ in range(2):
+                assert (await client.members()).members
+        (tmp_path / "files" / "authority").unlink()
+        assert (await client.members()).members
+    told = [message for message in caplog.messages if "cannot load the new certificate" in message]
+    assert len(told) == len(unusable) + 1
+
+
+async def test_a_new_authority_is_believed(tmp_path: Path, connect: Connect) -> None:
+    new = certificates.another_authority()
+    files = put(certificates.client(), tmp_path / "client")
+    credentials = Credentials(put(certificates.node(), tmp_path / "node"))
+    async with (
+        open_server(credentials=credentials) as server,
+        connect(server.address, tls=files, patience=SWIFT) as client,
+    ):
+        await client.set("a", b"1")
+        for folder, made in (("client", certificates.client), ("node", certificates.node)):
+            signed = made(signer=new)
+            put(replace(signed, authority=certificates.authority_file(new)), tmp_path / folder)
+        assert credentials.reload()
+        server.listener.close_after_responses()
+        await client.set("a", b"2")

@@ -1,0 +1,48 @@
+"""An etcd of its own for a test, where there is the program."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from subprocess import DEVNULL, PIPE
+
+import anyio
+import pytest
+
+from tests.huffleraft.raftstore.stores import PATIENCE, free_addresses
+
+ETCD = shutil.which("etcd")
+
+needs_etcd = pytest.mark.skipif(
+    ETCD is None and os.environ.get("HUFFLERAFT_CI") != "1", reason="there is no etcd here"
+)
+
+
+@asynccontextmanager
+async def etcd(directory: Path) -> AsyncIterator[str]:
+    """The URL of an etcd that is alone, and keeps everything in *directory*."""
+    assert ETCD is not None, "HUFFLERAFT_CI=1 says that etcd must be here, and it is not"
+    client, peer = (f"http://{address}" for address in free_addresses(2))
+    options = {
+        "name": "alone",
+        "data-dir": str(directory),
+        "listen-client-urls": client,
+        "advertise-client-urls": client,
+        "listen-peer-urls": peer,
+        "initial-advertise-peer-urls": peer,
+        "initial-cluster": f"alone={peer}",
+    }
+    command = [ETCD, *(f"--{name}={value}" for name, value in options.items())]
+    async with await anyio.open_process(command, stdout=DEVNULL, stderr=PIPE) as process:
+        assert process.stderr is not None
+        try:
+            said = b""
+            with anyio.fail_after(PATIENCE):
+                while b"ready to serve client requests" not in said:
+                    said += await process.stderr.receive()
+            yield client
+        finally:
+            process.terminate()

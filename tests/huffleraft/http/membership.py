@@ -1,0 +1,144 @@
+"""The members of a store of one: they change by the rules, without the protocol."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, TypeVar
+
+from huffleraft.codec.levels import NEWEST
+from huffleraft.errors import MemberRefused, MemberUnreachable, NoSuchMember, TransferRefused
+from huffleraft.service.results import (
+    ApiOutcome,
+    Joined,
+    Member,
+    MemberChange,
+    MembersChanged,
+    Newcomer,
+    Roster,
+)
+
+if TYPE_CHECKING:
+    from tests.huffleraft.http.single_node import SingleNodeStore
+
+
+T = TypeVar("T")
+
+
+class SingleNodeMembers:
+    """Lets in whoever answers at its address, one step at a time, unless the store is to raise."""
+
+    def __init__(self, store: SingleNodeStore) -> None:
+        self._store = store
+        self._gone: set[str] = set()
+        self.members = {store.node_id: Member(store.node_id, "127.0.0.1:1", "voter")}
+        self.newcomers: dict[str, str] = {}
+        """Who answers where: ids by addresses."""
+        self.steps = 1
+        """How often a newcomer is asked for as a learner before it has caught up."""
+        self.forced: list[bool] = []
+        """What each removal said of force."""
+        self.index = 1
+        self.leader: str | None = store.node_id
+        self.level = 1
+
+    def roster(self) -> Roster:
+        members = tuple(self.members[name] for name in sorted(self.members))
+        joint = any(one.standing == "leaving" for one in members)
+        return Roster("c", self.leader, self.index, joint, members, self.level)
+
+    async def join(
+        self,
+        address: str,
+        *,
+        node_id: str | None = None,
+        learner: bool = False,
+        timeout: float | None = None,
+    ) -> ApiOutcome[Joined]:
+        self._begin(timeout)
+        return self._outcome(self._let_in(Newcomer(address, node_id, learner)))
+
+    def _let_in(self, newcomer: Newcomer) -> Joined:
+        address, node_id, learner = newcomer.address, newcomer.node_id, newcomer.learner
+        if address not in self.newcomers:
+            raise MemberUnreachable(address, "nobody listens")
+        who = self.newcomers[address]
+        if node_id not in (None, who) or who in self._gone:
+            raise MemberRefused(f"{who} at {address} cannot be let in; start it under another id")
+        known = self.members.get(who)
+        if known is None:
+            self._change(Member(who, address, "learner"))
+        elif known.standing == "learner" and not learner:
+            self.steps -= 1
+            if self.steps <= 0:
+                self._change(Member(who, address, "voter"))
+        member = self.members[who]
+        return Joined(member, learner or member.standing == "voter")
+
+    async def remove(
+        self,
+        node_id: str,
+        *,
+        force: bool = False,
+        timeout: float | None = None,
+    ) -> ApiOutcome[None]:
+        self._begin(timeout)
+        self.forced.append(force)
+        self._take_out(node_id)
+        return self._outcome(None)
+
+    def _take_out(self, node_id: str) -> None:
+        if node_id in self.members:
+            del self.members[node_id]
+            self._gone.add(node_id)
+            self.index += 1
+        elif node_id not in self._gone:
+            raise NoSuchMember(node_id)
+
+    async def change_members(
+        self,
+        change: MemberChange,
+        *,
+        timeout: float | None = None,
+    ) -> ApiOutcome[MembersChanged]:
+        self._begin(timeout)
+        self.forced.append(change.force)
+        if change.upgrade:
+            self.level = NEWEST
+        joined = [self._let_in(one) for one in change.add]
+        done = all(one.done for one in joined)
+        for node_id in change.promote:
+            if node_id not in self.members:
+                raise NoSuchMember(node_id)
+            if done:
+                self._change(replace(self.members[node_id], standing="voter"))
+        for node_id in change.remove if done else ():
+            self._take_out(node_id)
+        promoted = [self.members[node_id] for node_id in change.promote]
+        members = (*(one.member for one in joined), *promoted)
+        return self._outcome(MembersChanged(members, done))
+
+    async def transfer_leadership(
+        self,
+        to: str | None = None,
+        *,
+        timeout: float | None = None,
+    ) -> ApiOutcome[str]:
+        self._begin(timeout)
+        voters = [one for one, member in self.members.items() if member.standing == "voter"]
+        others = [voter for voter in voters if voter != self.leader]
+        if to not in (None, *voters) or not others:
+            raise TransferRefused(f"{to} is no voter; name one")
+        self.leader = leader = to or others[0]
+        return self._outcome(leader)
+
+    def _begin(self, timeout: float | None) -> None:
+        self._store.asked.append(timeout)
+        if self._store.instead is not None:
+            raise self._store.instead
+
+    def _change(self, member: Member) -> None:
+        self.members[member.node_id] = member
+        self.index += 1
+
+    def _outcome(self, result: T) -> ApiOutcome[T]:
+        return ApiOutcome(result, self.index, self._store.term)

@@ -1,0 +1,97 @@
+"""The page at `/`: served to anybody, and shown by a browser as a real node fills it."""
+
+import re
+import ssl
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import httpx2
+import pytest
+from anyio import to_thread
+
+from huffleraft import RaftStore
+from huffleraft.http.access_file import Role, create_token
+from huffleraft.tls.files import TlsFiles
+from tests.huffleraft.http.router_client import Node
+from tests.huffleraft.tls import certificates
+from tests.support.browser import browse
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture
+async def store(tmp_path: Path) -> AsyncIterator[RaftStore]:
+    async with RaftStore.open(tmp_path / "n1", node_id="n1") as opened:
+        await opened.leader_known()
+        yield opened
+
+
+async def seen(store: RaftStore, folder: Path) -> str:
+    """The page of *store* after its script has run for three seconds, as markup."""
+    looks = ("--virtual-time-budget=3000", "--dump-dom", f"http://{store.address}/")
+    run = await to_thread.run_sync(lambda: browse(folder, *looks))
+    assert "Content Security Policy" not in run.stderr, run.stderr
+    return run.stdout
+
+
+@pytest.mark.parametrize("path, size", [("/", 20_000), ("/v1/openapi.html", 100_000)])
+async def test_a_page_is_small_and_may_load_and_run_nothing_else(path: str, size: int) -> None:
+    told = await Node().ask("GET", path)
+
+    assert (told.status, told.headers["Content-Type"]) == (200, "text/html; charset=utf-8")
+    assert len(told.body) < size
+    policy = dict(
+        part.split(" ", 1) for part in told.headers["Content-Security-Policy"].split("; ")
+    )
+    assert policy["default-src"] == "'none'"
+    assert policy["connect-src"] == "'self'"
+    assert "unsafe" not in str(policy)
+    assert not re.findall(rb"(?:src|href)=.?(?!data:)\w", told.body)
+
+
+@pytest.mark.deep
+async def test_a_browser_shows_who_leads_and_what_the_node_knows(
+    store: RaftStore, tmp_path: Path
+) -> None:
+    await store.set("a", b"1")
+
+    page = await seen(store, tmp_path)
+
+    assert "<h1>n1 is the leader in term " in page
+    assert "knows of no problems" in page
+    assert f"this node, {store.address}" in page
+
+
+@pytest.mark.deep
+async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
+    tmp_path: Path,
+) -> None:
+    access = tmp_path / "access.toml"
+    create_token(access, "page", Role.READ, "")
+    async with RaftStore.open(tmp_path / "n1", node_id="n1", access=access) as store:
+        page = await seen(store, tmp_path)
+
+    assert '<main hidden="">' in page
+    assert '<form id="entry">' in page
+    assert "send a token" in page
+    assert "n1" not in page
+
+
+@pytest.mark.slow
+async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_in_the_clear(
+    tmp_path: Path,
+) -> None:
+    files = certificates.node("n1")
+    tls = TlsFiles(files.authority, files.certificate, files.key)
+    trusting = ssl.create_default_context(cafile=files.authority)
+    async with (
+        RaftStore.open(tmp_path / "n1", tls=tls) as store,
+        httpx2.AsyncClient(verify=trusting) as client,
+    ):
+        encrypted = f"https://{store.address}"
+        assert (await client.get(f"{encrypted}/")).status_code == 200
+        assert (await client.get(f"{encrypted}/v1/openapi.html")).status_code == 200
+        assert (await client.get(f"{encrypted}/v1/status")).status_code == 401
+        refused = await client.get(f"http://{store.address}/")
+
+    assert (refused.status_code, refused.json()["code"]) == (403, "tls-required")

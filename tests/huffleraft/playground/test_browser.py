@@ -1,0 +1,391 @@
+"""The page in Chromium, against the local process and against Pyodide (`make playground`).
+
+Drawing is slow, so the tests compare every frame as data, but draw only some of them.
+"""
+
+import json
+import os
+from importlib.util import find_spec
+
+import pytest
+
+from benchmarks.browser import CHROMIUM, chromium, local_playground, static_site
+from docs.site import pyodide
+from docs.site.paths import ROOT
+from huffleraft.playground import bundle, links, stories
+from huffleraft.scripts import run_script
+from tests.huffleraft.playground.reader import SETTLED, new_reader
+
+pytestmark = [
+    pytest.mark.deep,
+    pytest.mark.timeout(900),
+    pytest.mark.skipif(
+        not (CHROMIUM and find_spec("playwright")) and os.environ.get("HUFFLERAFT_CI") != "1",
+        reason="needs chromium and playwright; run `make playground`",
+    ),
+]
+
+STORIES = stories.load()
+FIRST = next(iter(STORIES.values()))
+PUZZLES = [story.id for story in STORIES.values() if story.kind == "puzzle"]
+ELECTION = ["cluster n1 n2 n3", "elect n1"]
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with chromium() as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    """The static playground. Recording code is slow, so that is done only for the first story."""
+    folder, record = tmp_path_factory.mktemp("site") / "playground", bundle._code
+
+    def record_first(script, bug, count):
+        return record(script, bug, count if script == list(FIRST.script) else 0)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(bundle, "_code", record_first)
+        bundle.write(folder, pyodide.install(ROOT / "build"))
+    return folder
+
+
+@pytest.fixture(scope="module")
+def site(folder):
+    with static_site(folder.parent) as url:
+        yield f"{url}playground/"  # A site is not always at the root of its host.
+
+
+@pytest.fixture(scope="module")
+def tabs(browser, site):
+    with (
+        local_playground() as url,
+        new_reader(browser, url) as local,
+        new_reader(browser, site) as static,
+    ):
+        yield {"local": local, "pyodide": static}
+
+
+@pytest.fixture
+def both(tabs):
+    for tab in tabs.values():
+        tab.page.evaluate(
+            """() => {
+              for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+              document.querySelector("#notice button:last-child")?.click();
+              document.activeElement.blur();
+            }"""
+        )
+    yield tabs
+    for tab in tabs.values():
+        tab.check()
+
+
+@pytest.fixture(params=["local", "pyodide"])
+def reader(request, both):
+    return both[request.param]
+
+
+@pytest.fixture
+def local(both):
+    return both["local"]
+
+
+def assert_same(frames, expected):
+    for index, (frame, other) in enumerate(zip(frames, expected, strict=True)):
+        assert frame == other, f"frame {index} differs"
+
+
+def commands(frames):
+    return [frame["command"] for frame in frames]
+
+
+def computed(story):
+    """Return a link to the end of *story*. It contains the script, so no recording is used."""
+    return f"{links.fragment(story.script, story.bug)}&story={story.id}&at=end"
+
+
+@pytest.mark.parametrize("name", STORIES)
+def test_a_story_is_the_same_locally_in_pyodide_and_in_its_recording(both, folder, name):
+    story = STORIES[name]
+    recording = folder / "recorded" / f"{name}.{story.bug or 'none'}.run.json"
+    expected = json.loads(recording.read_text("utf-8"))["frames"]
+    for reader in both.values():
+        before = len(reader.requests)
+        reader.visit(computed(story))
+        assert reader.text("#notice") == ""
+        assert not any(url.endswith(".run.json") for url in reader.requests[before:])
+        assert_same(reader.frames, expected)
+        assert reader.text("#title") == story.title
+        assert reader.text("#sentence") == expected[-1]["sentence"]
+        assert all(line in reader.text("#damage") for line in expected[-1]["damage"])
+
+
+@pytest.mark.parametrize("name", PUZZLES)
+def test_the_solution_of_a_puzzle_ends_with_the_banner_of_success(both, name):
+    for reader in both.values():
+        reader.visit(f"#story={name}")
+        assert "Solved" not in reader.text("#damage")
+        start = reader.at
+        reader.button("Show the solution").click()
+        reader.wait("(at) => playground.ready && playground.at > at", start)
+        reader.page.keyboard.press("End")
+        assert reader.text("#damage.solved strong") == "Solved: a committed entry is lost"
+    assert_same(both["pyodide"].frames, both["local"].frames)
+
+
+def test_python_is_not_downloaded_until_the_reader_acts(browser, site, local):
+    with new_reader(browser, site) as reader:
+        for tab in (reader, local):
+            tab.visit(f"#story={FIRST.id}")
+            tab.button("Step").click()
+        assert "def " in reader.code()
+        assert reader.code() == local.code()
+        assert not reader.loaded_python
+
+        reader.button("Server n1").click()
+        reader.change_run("Cut the link from n1 to n2")
+        assert reader.frames[-1]["cuts"] == [["n1", "n2"]]
+        assert reader.loaded_python
+        assert reader.text("#status") == ""
+
+
+def test_a_failed_download_of_python_can_be_tried_again(browser, site, folder):
+    file = folder / "pyodide" / "pyodide.asm.wasm"
+    with new_reader(browser, site) as reader:
+        hidden = file.rename(file.with_suffix(".hidden"))
+        try:
+            assert reader.act("crash n2").startswith("Python could not run")
+        finally:
+            hidden.rename(file)
+        reader.button("Try again").click()
+        reader.wait("() => playground.frames.at(-1).command === 'crash n2'")
+        assert reader.text("#notice") == ""
+        reader.errors.clear()  # The browser has logged the failed download.
+
+
+def test_the_clock_and_the_code_are_the_same_locally_and_in_pyodide(both):
+    for reader in both.values():
+        reader.visit(f"{links.fragment(ELECTION)}&at=end")
+        assert reader.act("propose n1") == ""
+    assert "def " in both["local"].code()
+    assert both["pyodide"].code() == both["local"].code()
+    for reader in both.values():
+        for _ in range(3):
+            reader.change_run("Step")
+    assert_same(both["pyodide"].frames, both["local"].frames)
+
+
+def test_the_switch_runs_the_same_script_without_the_bug(reader):
+    reader.visit("#story=figure-8&at=end")
+    assert "A committed entry is lost" in reader.text("#damage")
+    reader.change_run("Run it without the bug")
+    assert "No damage" in reader.text("#damage")
+    assert not reader.page.get_by_role("switch", name="Bug").is_checked()
+
+
+def test_a_branch_can_be_shared_and_undone(reader):
+    reader.visit("#story=figure-8")
+    story = reader.frames
+    reader.button("Step").click()
+    at = reader.at
+    assert reader.act("cut n4 -> n5") == ""
+    branch = reader.frames
+    assert commands(branch) == [*commands(story[: at + 1]), "cut n4 -> n5"]
+
+    reader.button("Share").click()
+    reader.page.wait_for_selector("#sharing[open]")
+    address, _, fragment = reader.page.input_value("#link").partition("#")
+    assert address == reader.url
+    assert reader.page.is_visible("#local-link") != reader.url.endswith("/playground/")
+    reader.page.keyboard.press("Escape")
+    reader.change_run("Back to the story")
+    assert (commands(reader.frames), reader.at) == (commands(story), at)
+
+    reader.visit(f"#{fragment}")
+    assert (commands(reader.frames), reader.at) == (commands(branch), at + 1)
+    assert reader.frames[-1] == branch[-1]
+    assert reader.page.input_value("#bug") == "C01"
+
+
+def test_a_download_is_a_golden_script_that_passes(reader):
+    reader.visit(links.fragment(ELECTION))
+    with reader.page.expect_download() as download:
+        reader.button("Download").click()
+    text = download.value.path().read_text("utf-8")
+    assert "LEADER" in text
+    assert run_script(text) == text
+
+
+@pytest.mark.parametrize(
+    "fragment, message",
+    [
+        ("#story=missing", 'the story "missing", which does not exist'),
+        ("#story=figure-8&bug=X99", 'the bug "X99", which does not exist'),
+        ("#story=figure-8&at=soon", "is not a number"),
+        ("#v=1", "neither a story nor a script"),
+        (links.fragment(FIRST.script)[:-40], "damaged or incomplete"),
+        (links.fragment([*ELECTION, "crash n9"]), "stops early at line 3"),
+        (links.fragment(["nonsense"]), "cannot run at line 1"),
+    ],
+    ids=["story", "bug", "step", "empty", "cut-off", "impossible", "not-a-script"],
+)
+def test_a_bad_link_gets_a_message(local, fragment, message):
+    local.visit(fragment)
+    assert message in local.text("#notice")
+    assert local.text("#sentence")
+
+
+def test_markup_in_a_link_stays_text(local):
+    markup = "<b id=markup>bold</b>"
+    script = [*ELECTION, f"# {markup}", "crash n2", markup.replace(" ", "/")]
+    local.visit(f"{links.fragment(script)}&at=end&bug={markup}")
+    assert markup in local.text("#caption")
+    assert markup in local.text("#notice")
+    assert local.page.locator("#markup").count() == 0
+
+
+def test_the_keyboard_steps_through_a_story(local):
+    local.visit("#story=figure-8")
+    start, frames = local.at, local.frames
+    caption = next(i for i in range(start + 2, len(frames)) if frames[i]["caption"])
+    for key, expected in [
+        ("ArrowRight", start + 1),
+        ("ArrowRight", start + 2),
+        ("ArrowLeft", start + 1),
+        ("]", caption),
+        ("End", len(frames) - 1),
+        ("Home", start),
+    ]:
+        local.page.keyboard.press(key)
+        assert (local.at, local.text("#sentence")) == (expected, frames[expected]["sentence"])
+
+
+def test_a_key_works_as_soon_as_a_menu_is_closed(local):
+    local.visit("#story=figure-8")
+    local.page.keyboard.press("1")
+    local.page.evaluate(
+        """() => {
+          const focused = document.activeElement;
+          document.getElementById("menu").close();
+          focused.dispatchEvent(new KeyboardEvent("keydown", { key: "End", bubbles: true }));
+        }"""
+    )
+    assert local.at == len(local.frames) - 1
+
+
+@pytest.mark.parametrize(
+    "fragment, stride",
+    [
+        ("#story=figure-8", 4),
+        ("#story=snapshot-catch-up", 4),
+        (links.fragment([*ELECTION, "slow n1", "propose n1", "wait 50"]), 1),
+    ],
+    ids=["damage", "snapshot", "disk-and-clock"],
+)
+def test_the_panels_show_each_frame_whatever_they_showed_before(local, fragment, stride):
+    local.visit(fragment)
+    frames = local.frames
+    steps = range(local.at, len(frames), stride)
+    for at in [*steps, *steps[::-2]]:
+        frame, shown = frames[at], local.panels(at)
+        assert shown["messages"] == len(frame["messages"]), at
+        assert shown["cuts"] == len({frozenset(cut) for cut in frame["cuts"]}), at
+        assert shown["broken"] == [one["name"] for one in frame["invariants"] if not one["holds"]]
+        assert shown["command"] == frame["command"]
+        assert set(shown["moves"]) <= {move["command"] for move in frame["moves"]}, at
+        for server, drawn in zip(frame["servers"], shown["servers"], strict=True):
+            assert drawn["term"] == f"term {server['term']}", at
+            assert drawn["crown"] == (server["up"] and server["role"] == "leader"), at
+            assert (
+                drawn["log"]
+                == [
+                    [f"{entry['index']}:{entry['term']}", entry["durable"], entry["committed"]]
+                    for entry in server["log"]
+                ][len(server["log"]) - len(drawn["log"]) if server["snapshot"] else 0 :]
+            ), at
+            widths = [100 * one["remaining"] / one["total"] for one in server["timers"]]
+            assert drawn["timers"] == pytest.approx(widths, abs=0.01), at
+
+
+def test_a_button_in_the_list_makes_its_move_and_keeps_the_focus(local):
+    local.visit(f"{links.fragment(ELECTION)}&at=end")
+    for _ in range(2):
+        local.change_run("Write: n1")
+        assert local.frames[-1]["command"] == "propose n1"
+        assert local.page.evaluate("() => document.activeElement.ariaLabel") == "Write: n1"
+
+
+def test_a_button_that_is_drawn_again_acts_on_the_new_story(local):
+    first, second, third, *_ = STORIES.values()
+    for story in (first, second):
+        local.visit(f"#story={story.id}&at=end")
+    local.change_run("Next story")
+    assert local.text("#title") == third.title
+
+
+def test_play_runs_to_the_end_of_a_story_and_stops(local):
+    local.visit("#story=one-write")
+    local.page.select_option("#speed", "16")
+    local.button("Play").click()
+    local.wait("() => document.getElementById('play').textContent === 'Play'")
+    assert local.at == len(local.frames) - 1
+    assert local.text("#story-actions") == "Next story"
+
+
+def test_the_back_button_of_the_browser_undoes_a_branch(local):
+    local.visit("#story=figure-8")
+    story = local.frames
+    assert local.act("cut n4 -> n5") == ""
+    local.wait("() => location.hash !== '#story=figure-8'")
+    local.page.evaluate("() => { window.before = playground.frames; history.back(); }")
+    local.wait(SETTLED)
+    assert commands(local.frames) == commands(story)
+
+
+def test_one_click_finishes_an_election(local):
+    local.visit(f"{links.fragment(['cluster n1 n2 n3 spare n4', 'campaign n1'])}&at=end")
+    assert local.text("#title") == "A cluster of 3 servers and 1 spare"
+    local.change_run("Deliver all messages and their responses")
+    assert local.frames[local.at]["servers"][0]["role"] == "leader"
+    assert local.frames[local.at]["messages"] == []
+
+
+def test_the_list_of_moves_explains_what_is_missing(local):
+    hints = ("take a snapshot once", "To add a server", "A held write waits", "writes are held")
+    for script, expected in [
+        (["cluster n1 n2 n3"], hints[:1]),
+        ([*ELECTION, "slow n1", "propose n1"], hints[1:]),
+    ]:
+        local.visit(f"{links.fragment(script)}&at=end")
+        assert tuple(hint for hint in hints if hint in local.text("#moves")) == expected
+
+
+def test_the_page_shows_that_it_waits_for_a_slow_response(local):
+    local.visit(links.fragment(ELECTION))
+    local.page.evaluate(
+        """() => {
+          const { fetch } = window;
+          const released = new Promise((resolve) => (window.release = resolve));
+          window.fetch = (...request) => released.then(() => fetch(...request));
+          playground.act("crash n1");
+          window.fetch.restore = () => (window.fetch = fetch);
+        }"""
+    )
+    local.page.wait_for_selector("#working:not(:empty)")
+    local.page.evaluate("() => { fetch.restore(); release(); }")
+    local.wait("() => playground.ready")
+    assert local.text("#working") == ""
+
+
+def test_on_a_phone_each_log_shows_how_many_entries_are_out_of_view(browser, local):
+    with new_reader(browser, local.url, "#story=figure-7") as phone:
+        phone.page.set_viewport_size({"width": 375, "height": 700})
+        for position, side in [(1000, 0), (0, 1)]:
+            phone.page.eval_on_selector(".rows", "(rows, x) => { rows.scrollLeft = x; }", position)
+            for _ in range(2):
+                labelled, measured = phone.hidden_entries()
+                assert labelled == measured
+                assert max(counts[side] for counts in measured) > 3
+                phone.page.keyboard.press("ArrowRight")

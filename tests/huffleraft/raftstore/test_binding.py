@@ -1,0 +1,78 @@
+"""A node listens wherever this machine has the address, whatever other addresses it has."""
+
+import os
+import socket
+
+import pytest
+
+from huffleraft import RaftStore
+from huffleraft.errors import ConfigurationInvalid, PortInUse
+from huffleraft.store.memory import MemoryDisk
+from huffleraft.system.binding import bind
+from tests.huffleraft.store.test_fork_safety import forked
+from tests.support.namespaces import run_in_namespaces
+
+LISTEN = """
+import subprocess, sys
+from huffleraft.system.binding import bind, bound_address
+for other, itself in zip(sys.argv[1::2], sys.argv[2::2]):
+    at_once = ("nodad",) if ":" in other else ()  # IPv6 looks for duplicates first
+    subprocess.run(("ip", "addr", "add", other, "dev", "lo", *at_once), check=True)
+    for address in ("127.0.0.1:7201", "[::1]:7201", itself):
+        with bind(address) as listening:
+            print(bound_address(listening))
+    subprocess.run(("ip", "addr", "del", other, "dev", "lo"), check=True)
+"""
+
+
+def test_loopback_can_be_listened_on_beside_other_addresses_of_one_kind() -> None:
+    """In a network of its own, whose loopback has one address that others could reach."""
+    others = {"fe80::1/64": "[fe80::1%lo]:7201", "192.0.2.5/24": "192.0.2.5:7201"}
+    words = (word for pair in others.items() for word in pair)
+    printed = run_in_namespaces("-c", LISTEN, *words)
+    told = [line for itself in others.values() for line in ("127.0.0.1:7201", "[::1]:7201", itself)]
+    assert printed.split() == told
+
+
+def test_a_name_whose_port_is_taken_on_one_of_its_addresses_is_in_use() -> None:
+    with bind("localhost:0") as listening, pytest.raises(PortInUse):
+        bind(f"localhost:{listening.getsockname()[1]}")
+
+
+def test_a_name_that_nobody_knows_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+    def unknown(*_: object, **__: object) -> None:
+        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+
+    monkeypatch.setattr(socket, "getaddrinfo", unknown)
+    with pytest.raises(ConfigurationInvalid, match="cannot listen on n1:7201: Name or service"):
+        bind("n1:7201")
+
+
+def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:
+    go_on, done = os.pipe()
+    has_begun, begun = os.pipe()
+
+    def live() -> None:
+        os.close(done)
+        os.write(begun, b"x")
+        os.read(go_on, 1)
+
+    with socket.socket() as client:
+        with RaftStore.open(MemoryDisk()) as store:
+            assert store.address is not None
+            host, _, port = store.address.partition(":")
+            client.connect((host, int(port)))
+            client.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
+            assert client.recv(1_000).startswith(b"HTTP/1.1 200 OK")
+            child = forked(live)
+        try:
+            os.close(begun)
+            assert os.read(has_begun, 1)  # until then it may still be closing what it inherited
+            client.settimeout(20)
+            assert client.recv(1) == b""
+            bind(f"{host}:{port}").close()
+        finally:
+            os.close(done)
+            os.waitpid(child, 0)
+            os.close(go_on)
+            os.close(has_begun)

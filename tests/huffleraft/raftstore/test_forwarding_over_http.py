@@ -1,0 +1,163 @@
+"""`?leader=forward`, or a node set so: who does not lead does it all the same, over the leader."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import httpx2
+import pytest
+
+from huffleraft import RaftStore
+from huffleraft.http.access_file import Role, create_token
+from tests.huffleraft.raftstore.stores import CALM, Stores, stores
+
+pytestmark = pytest.mark.anyio
+
+FORWARDING = replace(CALM, forward=True)
+
+
+@asynccontextmanager
+async def http_of(store: RaftStore) -> AsyncIterator[httpx2.AsyncClient]:
+    """Asks *store*'s own port, and follows nothing."""
+    async with httpx2.AsyncClient(
+        base_url=f"http://{store.advertised}/v1/", trust_env=False, timeout=10
+    ) as http:
+        yield http
+
+
+@pytest.mark.long
+async def test_every_key_route_of_a_follower_is_answered_in_its_own_name(tmp_path: Path) -> None:
+    async with (
+        stores(tmp_path, settings=CALM) as cluster,
+        http_of((await cluster.followers())[0]) as http,
+    ):
+        follower = (await cluster.followers())[0]
+        for method, path in (("PUT", "kv/a"), ("DELETE", "kv/a"), ("POST", "sessions")):
+            assert (await http.request(method, path)).status_code == 307, method
+
+        put = await http.put("kv/a?leader=forward", content=b"1")
+        assert put.status_code == 200, put.text
+        assert (put.status_code, put.json()["version"]) == (200, 1)
+        assert put.headers["Huffleraft-Node"] == follower.node_id
+        assert int(put.headers["Huffleraft-Index"]) == put.json()["index"]
+        assert int(put.headers["Huffleraft-Term"]) == (await cluster.leader()).server.current_term
+
+        got = await http.get("kv/a?leader=forward")
+        assert (got.status_code, got.content) == (200, b"1")
+        swapped = await http.post(
+            "cas/a?leader=forward", content=json.dumps({"old": "MQ==", "new": "Mg=="})
+        )
+        assert (swapped.status_code, swapped.json()["version"]) == (200, 2)
+        page = await http.get("kv?leader=forward&values=true")
+        assert [(one["key"], one["value"]) for one in page.json()["keys"]] == [("a", "Mg==")]
+        assert (await http.delete("kv/a?leader=forward")).status_code == 204
+        missing = await http.get("kv/a?leader=forward")
+        assert (missing.status_code, missing.json()["code"]) == (404, "key-not-found")
+
+
+@pytest.mark.long
+async def test_a_forwarded_write_under_a_session_runs_once(tmp_path: Path) -> None:
+    async with (
+        stores(tmp_path, settings=CALM) as cluster,
+        http_of((await cluster.followers())[0]) as http,
+    ):
+        begun = await http.post("sessions?leader=forward")
+        assert begun.status_code == 201
+        stamp = {"Huffleraft-Session": str(begun.json()["session"]), "Huffleraft-Sequence": "1"}
+        first = await http.put("kv/a?leader=forward", content=b"1", headers=stamp)
+        again = await http.put("kv/a?leader=forward", content=b"1", headers=stamp)
+        assert again.json() == first.json()
+        assert again.headers["Huffleraft-Replayed"] == "true"
+
+
+@pytest.mark.long
+async def test_the_leader_itself_does_what_it_is_asked_to_forward(tmp_path: Path) -> None:
+    async with (
+        stores(tmp_path, settings=CALM) as cluster,
+        http_of(await cluster.leader()) as http,
+    ):
+        assert (await http.put("kv/a?leader=forward", content=b"1")).status_code == 200
+
+
+@pytest.mark.long
+async def test_a_node_left_alone_says_whether_what_it_forwards_can_have_an_effect(
+    tmp_path: Path,
+) -> None:
+    async with stores(tmp_path) as cluster, http_of((await cluster.followers())[0]) as http:
+        await leave_alone(cluster, (await cluster.followers())[0].node_id)
+        refused = await http.put("kv/a?leader=forward&timeout=0.2", content=b"1")
+        assert refused.status_code in {503, 504}
+        problem = refused.json()
+        assert problem["definite"] is (refused.status_code == 503)
+        assert problem["code"] in {"no-leader", "overloaded", "outcome-unknown"}
+
+
+@pytest.mark.long
+async def test_a_node_set_to_forward_redirects_only_who_asks_for_that(tmp_path: Path) -> None:
+    swap = json.dumps({"old": "MQ==", "new": "Mg=="}).encode()
+    asked = [
+        ("PUT", "kv/a", b"1", 200),
+        ("GET", "kv/a", b"", 200),
+        ("GET", "kv/a?consistency=stale", b"", 200),
+        ("POST", "cas/a", swap, 200),
+        ("DELETE", "kv/a", b"", 204),
+        ("POST", "sessions", b"", 201),
+        ("DELETE", "members/n9", b"", 404),
+        ("POST", "members", b'{"remove": ["n9"]}', 404),
+        ("POST", "leader/transfer", b"", 200),
+    ]
+    async with (
+        stores(tmp_path, settings=FORWARDING) as cluster,
+        http_of((await cluster.followers())[0]) as http,
+    ):
+        for method, path, body, _ in asked:
+            if method != "GET":
+                told = await http.request(method, f"{path}?leader=redirect", content=body)
+                assert told.status_code == 307, (method, path)
+        for method, path, body, status in asked:
+            told = await http.request(method, path, content=body)
+            assert told.status_code == status, (method, path, told.text)
+
+
+@pytest.mark.long
+async def test_a_node_set_to_forward_takes_a_body_that_waits_for_leave(tmp_path: Path) -> None:
+    """Chunked, as from a pipe: such a body cannot be sent again to the leader."""
+
+    async def piped() -> AsyncIterator[bytes]:
+        yield b"1"
+
+    async with (
+        stores(tmp_path, settings=FORWARDING) as cluster,
+        http_of((await cluster.followers())[0]) as http,
+    ):
+        leave = {"Expect": "100-continue"}
+        assert (await http.put("kv/a", content=piped(), headers=leave)).status_code == 200
+        told = await http.put("kv/a?leader=redirect", content=piped(), headers=leave)
+        assert told.status_code == 307
+
+
+@pytest.mark.long
+async def test_rights_are_judged_where_a_forwarded_request_comes_in(tmp_path: Path) -> None:
+    access = tmp_path / "access.toml"
+    token = create_token(access, "shop", Role.WRITE, "shop/")
+    async with stores(tmp_path, settings=FORWARDING) as cluster:
+        follower = (await cluster.followers())[0].node_id
+        await cluster.close(follower)
+        cluster.access = access  # the leader lets everybody in
+        store = await cluster.open(follower)
+        await store.leader_known()
+        async with http_of(store) as http:
+            assert (await http.put("kv/shop/a", content=b"1")).status_code == 401
+            http.headers["Authorization"] = f"Bearer {token}"
+            assert (await http.put("kv/staff/a", content=b"1")).status_code == 403
+            assert (await http.put("kv/shop/a", content=b"1")).status_code == 200
+
+
+async def leave_alone(cluster: Stores, node_id: str) -> None:
+    """Close all nodes but one."""
+    for other in [one for one in cluster.running if one != node_id]:
+        await cluster.close(other)

@@ -1,0 +1,169 @@
+"""Clusters at each level: what older releases have left behind opens, and goes on to the next.
+
+`data-N.zip` is the directory of a node that was founded at level N.  It holds `apple`, changed
+twice, and `once`, written as the first of session 7.  `data-6.zip` is `data-5.zip` after an
+upgrade, with 99 more keys in deferred rows.  `data-7.zip` is `data-6.zip` after another.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from pathlib import Path
+from zipfile import ZipFile
+
+import anyio
+import pytest
+from anyio.abc import SocketStream
+
+from huffleraft import RaftStore
+from huffleraft.codec.levels import NEWEST
+from huffleraft.core import Configuration
+from huffleraft.errors import LevelTooLow, MemberRefused, MemberUnreachable
+from huffleraft.kv.transactions import Acquire, End
+from huffleraft.machine.commands import SessionStamp
+from huffleraft.raftstore.lifecycle.bootstrap import Bootstrap
+from huffleraft.runtime.peers.dialling import read_opening
+from huffleraft.runtime.peers.handshake import Welcome, decode_hello, opening
+from huffleraft.store.directory import DATABASE
+from huffleraft.store.memory import MemoryDisk
+from huffleraft.store.sqlite import open_sqlite
+from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, agreement, stores
+
+pytestmark = pytest.mark.anyio
+
+
+def unpacked(level: int, directory: Path) -> Path:
+    with ZipFile(Path(__file__).with_name(f"data-{level}.zip")) as packed:
+        packed.extractall(directory)
+    return directory
+
+
+def user_version(directory: Path) -> int:
+    connection = sqlite3.connect(directory / DATABASE)
+    (version,) = connection.execute("PRAGMA user_version").fetchone()
+    connection.close()
+    return int(version)
+
+
+@pytest.mark.parametrize("level", range(1, NEWEST + 1))
+async def test_a_directory_of_any_level_opens_whole_and_stays_as_it_is(
+    tmp_path: Path, level: int
+) -> None:
+    directory = unpacked(level, tmp_path / "node")
+    async with RaftStore.open(directory) as store:
+        found = await store.get("apple")
+        assert (found.value, found.version) == (b"2", 2)
+        assert (await store.set("once", b"x", session=SessionStamp(7, 1))).replayed
+        await store.set("more", b"1")
+        assert store.members().level == level
+    assert user_version(directory) == level
+
+
+async def test_changes_and_leases_of_level_4_are_still_there(tmp_path: Path) -> None:
+    """From level 4 on `leased` was put with a lease, and `n` counted, by the entries 5 and 6."""
+    async with RaftStore.open(unpacked(4, tmp_path / "node")) as store:
+        changes, _ = await store.changes(after=0)
+        assert [change.index for change in changes] == [3, 4, 5, 6, 8]
+        (leased,) = changes[2].keys
+        assert (await store.local_api.renew_lease(leased.lease)).result == 1_000_000
+
+
+async def test_a_lock_queue_of_level_5_is_still_there(tmp_path: Path) -> None:
+    """From level 5 on, lease 1 holds `lock`, and the leases -3 and 2 wait for it in that order."""
+    async with RaftStore.open(unpacked(5, tmp_path / "node")) as store:
+        done = await store.transact(End(1), Acquire("lock", b"", 2), Acquire("lock", b"", -3))
+        assert [step.succeeded for step in done.steps[1:]] == [False, True]
+
+
+async def test_the_identities_of_level_7_are_still_there(tmp_path: Path) -> None:
+    store, recovered = await open_sqlite(unpacked(7, tmp_path / "node"))
+    await store.close()
+    known = recovered.entries[-1].payload.identities
+    assert known.cluster.is_final
+    assert known.storages == ((recovered.node_id, recovered.storage),)
+
+
+async def test_an_old_directory_gets_one_storage_identity_for_good(tmp_path: Path) -> None:
+    one, other = unpacked(6, tmp_path / "one"), unpacked(6, tmp_path / "other")
+    identities = []
+    for directory in (one, one, other):
+        store, recovered = await open_sqlite(directory)
+        await store.close()
+        identities.append(recovered.storage)
+    assert identities[0] == identities[1] != identities[2]
+
+
+async def test_recording_identities_is_not_reported_as_a_membership_change() -> None:
+    async with RaftStore.open(MemoryDisk()) as store:
+        assert (await store.set("a", b"1")).index == 5
+        assert store.members().index == 1
+
+
+async def test_a_cluster_is_raised_for_good(tmp_path: Path) -> None:
+    directory = unpacked(1, tmp_path / "node")
+    async with RaftStore.open(directory) as store:
+        with pytest.raises(LevelTooLow, match="needs cluster version 2"):
+            await store.local_api.set("apple", b"3", changed=())
+        await store.upgrade()
+        await store.upgrade()  # done twice, it is done
+        await store.local_api.set("apple", b"3", changed=())
+    assert user_version(directory) == NEWEST
+    async with RaftStore.open(directory) as store:
+        assert (await store.get("apple")).version == 3
+        assert store.members().level == NEWEST
+
+
+async def found_at_level_1(root: Path, bootstrap: dict[str, str]) -> None:
+    """Leave what nodes of the first release have founded."""
+    configuration = Configuration.of(bootstrap)
+    for node_id in bootstrap:
+        founding = Bootstrap(node_id, "huffleraft", configuration).founding
+        store, _ = await open_sqlite(root / node_id, found=founding)
+        await store.close()
+
+
+@pytest.mark.long
+async def test_all_members_have_to_be_there_and_all_go_together(tmp_path: Path) -> None:
+    async with stores(tmp_path, settings=SWIFT, founded=found_at_level_1) as cluster:
+        follower = (await cluster.followers())[0]
+        session = SessionStamp(await follower.register_session(), 1)
+        written = await follower.set("a", b"1", session=session)
+        await cluster.close(follower.node_id)
+        leader = await cluster.leader()
+        with pytest.raises(MemberUnreachable):
+            await leader.upgrade(timeout=1)
+        assert leader.members().level == 1
+
+        follower = await cluster.open(follower.node_id)
+        await follower.upgrade(timeout=PATIENCE)
+
+        assert len(await agreement(cluster)) == 1
+        assert {store.members().level for store in cluster.running.values()} == {NEWEST}
+        again = await follower.set("a", b"1", session=session)
+        assert (again.index, again.replayed) == (written.index, True)
+
+
+async def test_a_member_of_an_older_release_is_named(tmp_path: Path) -> None:
+    """One that answers as the first release does, and is a learner of a cluster of one."""
+    listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
+    port = listener.extra(anyio.abc.SocketAttribute.local_port)
+    directory = tmp_path / "node"
+    members = Configuration.of({"n1": "n1.invalid:1"}, {"old": f"127.0.0.1:{port}"})
+    store, _ = await open_sqlite(directory, found=Bootstrap("n1", "huffleraft", members).founding)
+    await store.close()
+
+    async def answer(stream: SocketStream) -> None:
+        async with stream:
+            body, _ = await read_opening(stream)
+            cluster_id = decode_hello(body).cluster_id
+            await stream.send(opening(Welcome(1, cluster_id, "old", 1, 0)))
+            with anyio.CancelScope():
+                await anyio.sleep_forever()
+
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(listener.serve, answer)
+        async with RaftStore.open(directory, listen="127.0.0.1:0", settings=SWIFT) as node:
+            with pytest.raises(MemberRefused, match="old runs an older release"):
+                await node.upgrade()
+            assert node.members().level == 1
+        tasks.cancel_scope.cancel()

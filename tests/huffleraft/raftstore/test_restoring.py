@@ -1,0 +1,197 @@
+"""A backup is the state at one index, and a new cluster begins with it, or nothing is written."""
+
+from __future__ import annotations
+
+from io import BytesIO
+from pathlib import Path
+
+import anyio
+import pytest
+
+from huffleraft import RaftStore
+from huffleraft.codec.digest import digest
+from huffleraft.core import Configuration, Persist, Snapshot, Vote
+from huffleraft.errors import BackupUnusable, ConfigurationInvalid, IdentityMismatch
+from huffleraft.kv.state_machine import KvStateMachine
+from huffleraft.raftstore.restore import backup as restoring
+from huffleraft.raftstore.restore.backup import INDEXES_SKIPPED, restore_backup
+from huffleraft.raftstore.restore.survivor import restore_survivor
+from huffleraft.store.backup import Backup, header_of, read_backup
+from huffleraft.store.identity import Founding
+from huffleraft.store.inspection import inspect
+from huffleraft.store.snapshots.format import Page, RowsPage
+from huffleraft.store.sqlite import open_sqlite
+from tests.huffleraft.kv.memory_rows import MemoryRows
+from tests.huffleraft.raftstore.stores import stores, write_keys
+
+GOLDEN = Path(__file__).with_name("backup-1")
+"""Of version 1: `a` was set to 1 and to 2 at index 5, `b` to 3 at 6, under a session."""
+
+
+async def fetched(store: RaftStore, piece: int = 1000) -> bytes:
+    """A backup of *store*'s cluster, read in pieces."""
+    outcome = await store.local_api.make_backup()
+    data = b""
+    while found := await store.local_api.read_backup(len(data), piece):
+        assert found[0] == outcome.result
+        if not found[1]:
+            break
+        data += found[1]
+    return header_of(Backup(store.cluster_id, outcome.term, outcome.result)) + data
+
+
+def hash_of(pages: list[Page]) -> bytes:
+    rows = [row for page in pages if isinstance(page, RowsPage) for row in page.records]
+    sessions = [one for page in pages if not isinstance(page, RowsPage) for one in page.records]
+    return digest(rows, sessions)
+
+
+@pytest.mark.long
+@pytest.mark.anyio
+@pytest.mark.parametrize("on_disk", [False, True])
+async def test_under_load_it_is_the_state_at_its_index(tmp_path: Path, *, on_disk: bool) -> None:
+    async with stores(tmp_path if on_disk else None) as cluster:
+        follower = (await cluster.followers())[0]
+        leader = await cluster.leader()
+        session = await leader.register_session()
+        acknowledged = (await leader.set("first", b"1")).index
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(write_keys, leader, 300)
+            file = await fetched(follower)
+            during = leader.server.log.last_index
+        backup, pages = read_backup(BytesIO(file))
+
+        assert session < acknowledged <= backup.copy.index <= during
+        machine = KvStateMachine(MemoryRows(), 0, {})
+        await machine.apply(follower.server.log.between(1, backup.copy.index))
+        assert (hash_of(list(pages)), backup.copy.index) == await machine.digest()
+
+
+@pytest.mark.anyio
+async def test_it_stays_as_it_is_while_peers_get_newer_copies(tmp_path: Path) -> None:
+    async with stores(tmp_path, count=1) as cluster:
+        store = await cluster.leader()
+        made = (await store.local_api.make_backup()).result
+        await store.set("a", b"1")
+        opened = store.local_api._opened
+        newer = await opened.machine.copy()
+
+        assert newer.index > made.index
+        found = await store.local_api.read_backup(0, made.size + 1)
+        assert found is not None
+        assert (found[0], len(found[1])) == (made, made.size)
+        assert await opened.store.read_copy(newer, 0, 10)
+
+
+def test_a_file_of_the_first_format_is_restored(tmp_path: Path) -> None:
+    identity = restore_backup(GOLDEN, tmp_path / "new", "n1")
+
+    found = inspect(tmp_path / "new")
+    holds = found.holds
+    assert (holds.node_id, holds.cluster_id) == ("n1", identity.cluster_id)
+    assert holds.last_applied > INDEXES_SKIPPED
+    assert (found.keys, found.sessions) == (2, 0)
+    assert restore_backup(GOLDEN, tmp_path / "other", "n1").cluster_id != identity.cluster_id
+
+
+@pytest.mark.anyio
+async def test_a_restored_node_goes_on_above_all_old_indexes(tmp_path: Path) -> None:
+    await anyio.to_thread.run_sync(restore_backup, GOLDEN, tmp_path / "new", "n2")
+
+    async with RaftStore.open(tmp_path / "new") as store:
+        await store.leader_known()
+        a, b = await store.get("a"), await store.get("b")
+        assert a.index > INDEXES_SKIPPED + 5
+        assert (a.value, a.version) == (b"2", 2)
+        assert (b.value, b.version, b.index) == (b"3", 1, a.index + 1)
+        changed = await store.set("a", b"4")
+        assert changed.version == 3
+        assert await store.register_session() > changed.index > b.index
+        assert not store.local_api._node.has_left("n1")
+
+
+@pytest.mark.anyio
+async def test_two_clusters_of_one_backup_give_no_session_the_same_id(tmp_path: Path) -> None:
+    """A client of the first, which was given up, may still be there when the second serves."""
+    given = []
+    for name in ("first", "second"):
+        await anyio.to_thread.run_sync(restore_backup, GOLDEN, tmp_path / name, "n1")
+        async with RaftStore.open(tmp_path / name) as store:
+            await store.leader_known()
+            given.append(await store.register_session())
+    assert given[0] < given[1]
+
+
+def refused(file: Path, data_dir: Path) -> str:
+    """Why *file* is not restored; nothing is written."""
+    with pytest.raises(BackupUnusable) as refusal:
+        restore_backup(file, data_dir)
+    assert not data_dir.exists()
+    return refusal.value.why
+
+
+def test_every_damage_is_refused_before_anything_is_written(tmp_path: Path) -> None:
+    whole, file = GOLDEN.read_bytes(), tmp_path / "file"
+    damaged = [whole[:size] for size in range(len(whole))]
+    damaged += [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in range(len(whole))]
+    for data in (*damaged, whole + b"\0"):
+        file.write_bytes(data)
+        assert refused(file, tmp_path / "new")
+
+
+def test_a_newer_format_is_refused_by_name(tmp_path: Path) -> None:
+    file = tmp_path / "file"
+    file.write_bytes(GOLDEN.read_bytes().replace(b"backup\n\0\0\0\1", b"backup\n\0\0\0\2"))
+
+    assert "format version is 2, but only 1 is supported" in refused(file, tmp_path / "new")
+
+
+def test_what_is_no_file_is_refused(tmp_path: Path) -> None:
+    assert refused(tmp_path / "missing", tmp_path / "new") == "No such file or directory"
+
+
+def test_a_directory_that_holds_anything_is_left_alone(tmp_path: Path) -> None:
+    (tmp_path / "note").write_text("mine")
+    with pytest.raises(ConfigurationInvalid, match="is not empty"):
+        restore_backup(GOLDEN, tmp_path)
+    assert [one.name for one in tmp_path.iterdir()] == ["note"]
+
+
+def test_what_another_has_made_there_meanwhile_stays(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    restore_backup(GOLDEN, tmp_path / "new", "n1")
+    monkeypatch.setattr(restoring, "require_empty", lambda _: None)  # it was, a moment ago
+    with pytest.raises(IdentityMismatch):
+        restore_backup(GOLDEN, tmp_path / "new", "n1")
+    assert inspect(tmp_path / "new").keys == 2
+
+
+def test_a_survivor_is_not_copied_into_itself(tmp_path: Path) -> None:
+    restore_backup(GOLDEN, tmp_path / "old", "n1")
+    before = inspect(tmp_path / "old")
+    with pytest.raises(ConfigurationInvalid, match="copied into itself"):
+        restore_survivor(tmp_path / "old", tmp_path / "old" / "new", "n1")
+    assert inspect(tmp_path / "old") == before
+
+
+@pytest.mark.anyio
+async def test_a_survivor_that_was_stopped_within_an_install_has_what_was_sent(
+    tmp_path: Path,
+) -> None:
+    with GOLDEN.open("rb") as stream:
+        backup, _ = read_backup(stream)
+    copy, survivor = backup.copy, tmp_path / "survivor"
+    snapshot = Snapshot(copy.index, backup.term, Configuration.of({"n1": "a:1", "n2": "b:1"}))
+    store, _ = await open_sqlite(survivor, found=Founding("n2", backup.cluster_id, None))
+    await store.stage(snapshot, copy)
+    await store.stage_bytes(0, GOLDEN.read_bytes()[-copy.size :])
+    await store.finish_staged()
+    vote = Vote(backup.term, None)
+    await store.write([Persist(1, vote=vote, snapshot=snapshot, base=snapshot.id)])
+    await store.close()
+    assert inspect(survivor).holds.last_applied == 0
+
+    await anyio.to_thread.run_sync(restore_survivor, survivor, tmp_path / "new", "n1")
+
+    assert inspect(tmp_path / "new").keys == 2

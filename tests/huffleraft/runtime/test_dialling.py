@@ -1,0 +1,102 @@
+"""Whatever answers at a peer's address, everybody who dials goes on."""
+
+from __future__ import annotations
+
+import socket
+import struct
+from collections.abc import Awaitable, Callable
+from itertools import permutations
+from types import SimpleNamespace
+
+import anyio
+import pytest
+from anyio.abc import SocketAttribute, SocketStream
+
+from huffleraft.errors import MemberUnreachable
+from huffleraft.runtime.peers import discovery
+from huffleraft.runtime.peers.dialling import identify_newcomer
+from huffleraft.runtime.peers.discovery import ask_whether_known, find_members
+from huffleraft.runtime.peers.frames import MAGIC, framed
+from huffleraft.runtime.peers.handshake import Member, opening
+from tests.huffleraft.client.bad_nodes import answering
+from tests.huffleraft.runtime.peers import HELLO, Peer, a_message, deliver, living
+
+pytestmark = pytest.mark.anyio
+
+
+def says(answer: bytes) -> Callable[[SocketStream], Awaitable[None]]:
+    """Sends *answer*, whatever it hears, and hangs up."""
+
+    async def say(stream: SocketStream) -> None:
+        if answer:
+            await stream.receive()
+            await stream.send(answer)
+
+    return say
+
+
+async def resets(stream: SocketStream) -> None:
+    raw = stream.extra(SocketAttribute.raw_socket)
+    raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+
+async def is_silent(stream: SocketStream) -> None:
+    while True:
+        await stream.receive()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "answer",
+    [
+        says(b""),
+        resets,
+        is_silent,
+        says(b"\x15\x03\x01\x00\x02\x02\x46"),
+        says(b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"),
+        says(MAGIC[:2]),
+        says(MAGIC + b"\xff\xff\xff\xff"),
+        says(MAGIC + framed(b"\xc1")),
+        says(opening(HELLO)),
+    ],
+    ids=["end", "reset", "silence", "TLS", "HTTP", "half", "too long", "garbage", "a hello"],
+)
+@pytest.mark.long
+async def test_whatever_answers_at_an_address_harms_nobody_who_dials_it(
+    answer: Callable[[SocketStream], Awaitable[None]],
+) -> None:
+    one, two = Peer("n1"), Peer("n2")
+    async with answering(answer) as address, living(one, two):
+        one.network.connect({"n2": address})
+        me = Member("c1", "n1", 1)
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(ask_whether_known, me, {"n2": address}, 0.2)
+        with pytest.raises(MemberUnreachable, match="no node responds at"):
+            await identify_newcomer(me, address, 0.2)
+        found: dict[str, str] = {}
+        while not found:  # a busy machine may take longer to answer than silence is borne here
+            found = await find_members(
+                me, [address, two.address], 0.2, pytest.fail, one.network.gate
+            )
+        assert found == {"n2": two.address}
+
+        one.network.connect({"n2": two.address})
+        await deliver(one, two, a_message("n1"))
+
+
+@pytest.mark.parametrize("anyio_backend", ["asyncio"])  # trio starts tasks in a random order
+async def test_a_search_for_members_dials_in_the_same_order_however_its_set_is_ordered(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    addresses, dialled = ["first", "second", "third"], []
+
+    async def identify(_me: Member, address: str, _timeout: float, **_: object) -> object:
+        dialled.append(address)
+        return SimpleNamespace(node_id=address, boot=1)
+
+    monkeypatch.setattr(discovery, "identify", identify)
+    gate = SimpleNamespace(believes=None, objection=lambda _: None)
+    for places in permutations(addresses):
+        await find_members(Member("c1", "n1", 1), places, 1, pytest.fail, gate)
+
+    assert dialled == addresses * 6

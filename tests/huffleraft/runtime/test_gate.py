@@ -1,0 +1,157 @@
+"""Whom a gate admits, and when it stops its own node. The search `operators` has whole nodes."""
+
+from dataclasses import replace
+
+import pytest
+
+from huffleraft.codec.snapshots import pack_configuration, unpack_configuration
+from huffleraft.core import Configuration, Entry, EntryId, Log, Reminder, Vote
+from huffleraft.core.identities import ClusterIdentity, Identities
+from huffleraft.driver import DiskImage, Driver
+from huffleraft.runtime.clock import BoottimeClock
+from huffleraft.runtime.peers.gate import KNOWN_MAX, Gate
+from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Member, Refusal
+from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
+from huffleraft.settings import NodeSettings
+from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greeted, living
+
+OURS, THEIRS = (5, 2, True), (6, 2, True)
+MEMBERS = Configuration.of({"n1": "a:1", "n2": "a:2"}, level=7)
+
+
+def give_log(gate, node, cluster, storages=()):
+    identities = cluster and Identities(ClusterIdentity(*cluster), storages)
+    log = Log(entries=[Entry(1, 1, MEMBERS), Entry(2, 2, replace(MEMBERS, identities=identities))])
+    driver = Driver(DiskImage(node, 1, Vote(2), None, log), 0.0)
+    gate.attach(driver, lambda: None)
+    gate.review()
+    return driver
+
+
+def a_gate(cluster=OURS):
+    gate = Gate(Member("c", "n1", 1, storage=11), NodeSettings(), BoottimeClock())
+    give_log(gate, "n1", cluster, (("n1", 11), ("n2", 22)))
+    return gate
+
+
+def hello(boot=1, nonce=1, cluster=OURS, storage=22, **fields):
+    theirs = Introduction(cluster, storage, nonce, **fields)
+    return Hello(VERSIONS, "c", "n2", boot, introduction=theirs)
+
+
+def test_a_peer_without_a_passport_is_a_stranger_once_its_storage_is_recorded():
+    old = Hello((6,), "c", "n2", 1)
+    assert a_gate(None).objection(old) is None
+    assert "does not have the storage" in a_gate().objection(old)
+
+
+def test_a_peer_without_a_passport_promises_nothing():
+    gate, promises = a_gate(None), []
+    give_log(gate, "n1", None).peer_promised = lambda *call: promises.append(call[:2])
+    gate.admit(hello(promise=0.6))
+    gate.admit(Hello((6,), "c", "n2", 2))
+    assert promises == [("n2", 0.6), ("n2", 0.0)]
+
+
+def test_a_lower_boot_number_refuses_only_a_process_that_was_never_admitted():
+    gate = a_gate()
+    gate.admit(hello(boot=1, nonce=1))
+    gate.admit(hello(boot=2, nonce=2))
+    assert gate.objection(hello(boot=1, nonce=1)) is None
+    assert gate.objection(hello(boot=2, nonce=3)) is None
+    assert "boot 2 was already seen" in gate.objection(hello(boot=1, nonce=3))
+
+
+@pytest.mark.parametrize(
+    "cluster, storage, entry, halts",
+    [
+        (OURS, 11, (2, 2), False),
+        (OURS, 11, (0, 3), True),
+        (OURS, 11, (3, 2), True),
+        (None, 99, (2, 3), False),
+        (THEIRS, 11, (2, 3), False),
+    ],
+)
+def test_only_a_missing_entry_of_our_own_storage_halts(cluster, storage, entry, halts):
+    gate = a_gate()
+    gate.objection(hello(cluster=cluster, reminder=entry, reminded_storage=storage))
+    assert (gate.loss is not None) == halts
+
+
+def test_a_removed_member_is_not_told_that_its_storage_is_wrong():
+    gate = a_gate()
+    give_log(gate, "n1", OURS, (("n9", 99), ("n2", 22)))
+    assert [gate.introduce(peer).receiver_storage for peer in ("n2", "n9")] == [22, 0]
+
+
+def test_only_our_own_cluster_can_report_our_removal():
+    def removal(cluster):
+        return Refusal("", True, "n7", Introduction(cluster, 77, 1))
+
+    assert a_gate().believes(removal(OURS))
+    assert a_gate(None).believes(Refusal("", True))
+    for refusal in (removal(THEIRS), removal(None), Refusal("", True)):
+        assert not a_gate().believes(refusal)
+
+
+def test_what_an_expelled_stranger_has_shown_does_not_count_against_the_member():
+    gate = a_gate(None)
+    gate.admit(hello(boot=9, cluster=None, storage=99, applied=(9, 9)))
+    give_log(gate, "n1", OURS, (("n2", 22),))
+    assert gate.expelled == set(gate.refused) == {"n2"}
+
+    assert gate.objection(hello(nonce=2)) is None
+    gate.admit(hello(nonce=2))
+    assert gate.expelled == set(gate.refused) == set()
+
+
+def test_the_gate_forgets_the_id_that_it_has_not_met_for_longest():
+    gate = a_gate()
+    for number in range(KNOWN_MAX):
+        gate.admit(hello(boot=5))
+        gate.admit(Hello((7,), "c", f"x{number}", 1))
+    assert (gate.highest_boot("n2"), gate.highest_boot("x0")) == (5, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+@pytest.mark.parametrize("receiver, halts", [("n1", True), ("n3", False)])
+async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(receiver, halts):
+    peer = Peer("n1", cluster="c", settings=NodeSettings())
+    async with living(peer):
+        stream, _ = await greeted(peer, hello(receiver_storage=33, receiver=receiver))
+        await stream.aclose()
+        assert (peer.network.gate.loss is not None) == halts
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+async def test_a_new_passport_arrives_before_the_next_message():
+    one, two = Peer("n1", settings=NodeSettings()), Peer("n2", settings=NodeSettings())
+    async with living(one, two):
+        one.network.connect({"n2": two.address})
+        await deliver(one, two, a_message())
+
+        give_log(one.network.gate, "n1", OURS)
+        give_log(two.network.gate, "n2", THEIRS)
+        assert one.network.send("n2", a_message(term=2))
+        while not two.inbox.lost:
+            await two.inbox.change()
+
+        assert "founded separately" in two.network.gate.refused["n1"]
+        assert ("n1", a_message(term=2)) not in two.inbox.received
+
+
+@pytest.mark.parametrize("machine", ["", "Bank"])
+def test_identities_survive_encoding(machine):
+    known = Identities(ClusterIdentity(2**63 - 1, 2), (("n9", 0), ("n1", 11)))
+    sent = replace(MEMBERS, machine=machine, identities=known)
+    found = unpack_configuration(pack_configuration(sent))
+    assert (found, found.identities) == (sent, known)
+
+
+def test_a_reminder_has_its_own_tag_only_from_version_7_on():
+    reminder = Reminder("n1", 2, EntryId(2, 3))
+    old, new = encode_peer_message(reminder, 6), encode_peer_message(reminder, 7)
+    assert (old[1], new[1]) == (11, 12)
+    assert decode_peer_message(old) == decode_peer_message(new) == reminder

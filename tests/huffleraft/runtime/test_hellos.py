@@ -1,0 +1,157 @@
+"""Hellos as bytes: who is welcome, who is refused, and what hostile first frames are told."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import msgspec
+import pytest
+
+from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
+from huffleraft.runtime.peers.frames import MAGIC, FrameReader
+from huffleraft.runtime.peers.handshake import (
+    VERSIONS,
+    Hello,
+    Member,
+    Refusal,
+    Welcome,
+    answer,
+    decode_answer,
+    decode_hello,
+    opening,
+    validate_answer,
+)
+from tests.huffleraft.runtime.nesting import NESTED, with_another_field
+
+ME = Member("c1", "n1", 3)
+HER = Member("c1", "n2", 5)
+
+
+def body_of(first: Hello | Welcome | Refusal) -> bytes:
+    sent = opening(first)
+    assert sent.startswith(MAGIC)
+    (body,) = FrameReader().feed(sent[len(MAGIC) :])
+    return body
+
+
+def test_two_members_of_a_cluster_welcome_each_other() -> None:
+    said = answer(ME, decode_hello(body_of(HER.hello())), known_boot=4)
+
+    assert said == Welcome(VERSIONS[-1], "c1", "n1", 3, known_boot=4)
+    assert validate_answer(HER, "n1", decode_answer(body_of(said))) == said
+
+
+def test_the_highest_common_version_is_used_and_none_is_refused_by_name() -> None:
+    both = answer(ME, Hello((1, 8, 9), "c1", "n2", 5))
+    none = answer(ME, Hello((8, 9), "c1", "n2", 5))
+
+    assert isinstance(both, Welcome)
+    assert both.version == 1
+    assert isinstance(none, Refusal)
+    assert "n1 speaks versions 1, 2, 3, 4, 5, 6, 7 of the peer protocol" in none.why
+    assert "n2 speaks 8, 9" in none.why
+
+
+def test_who_does_not_understand_the_clusters_level_is_refused_by_name() -> None:
+    former = Hello((1,), "c1", "n2", 5)
+    why = "the cluster version is 2, but n2 runs a release that does not support it"
+
+    assert isinstance(answer(ME, former, level=1), Welcome)
+    refusal = answer(ME, former, level=2)
+    assert isinstance(refusal, Refusal)
+    assert why in refusal.why
+    with pytest.raises(HandshakeRefused, match=why):
+        validate_answer(ME, "n2", Welcome(1, "c1", "n2", 5, 3), level=2)
+
+
+@pytest.mark.parametrize(
+    "hello, why",
+    [
+        (Hello((1,), "c2", "n2", 5), "n2 belongs to cluster c2 and n1 to c1"),
+        (Hello((1,), "c1", "n1", 5), "n1 is this node's own id"),
+    ],
+    ids=["cluster", "own id"],
+)
+def test_strangers_are_refused_and_told_why(hello: Hello, why: str) -> None:
+    said = answer(ME, hello)
+
+    assert isinstance(said, Refusal)
+    assert why in said.why
+    with pytest.raises(HandshakeRefused, match="n1 refused the connection: "):
+        validate_answer(HER, "n1", said)
+
+
+def test_who_is_in_no_configuration_known_here_is_heard() -> None:
+    assert isinstance(answer(ME, Hello((1,), "c1", "n9", 1)), Welcome)
+
+
+def test_who_was_removed_is_told_so_and_nothing_else() -> None:
+    said = answer(ME, HER.hello(), has_left=lambda node: node == "n2")
+
+    assert said == Refusal("n2 was removed from this cluster", removed=True, node_id="n1")
+    with pytest.raises(MemberRemoved, match="n2 was removed from its cluster"):
+        validate_answer(HER, "n1", decode_answer(body_of(said)))
+
+
+def test_hellos_of_before_they_grew_are_understood() -> None:
+    hello = msgspec.msgpack.encode(["hello", [1], "c1", "n2", 5])
+    welcome = msgspec.msgpack.encode(["welcome", 1, "c1", "n1", 3, 0])
+    refusal = msgspec.msgpack.encode(["refusal", "go away"])
+
+    assert decode_hello(hello) == Hello((1,), "c1", "n2", 5, address="")
+    assert decode_answer(welcome) == Welcome(1, "c1", "n1", 3, 0, empty=False)
+    assert decode_answer(refusal) == Refusal("go away", removed=False)
+
+
+@pytest.mark.parametrize(
+    "said, why",
+    [
+        (Welcome(1, "c1", "n3", 1, 0), "n3 responded at the address of n2"),
+        (Welcome(1, "c2", "n2", 1, 0), "n2 belongs to cluster c2"),
+        (Welcome(9, "c1", "n2", 1, 0), "n2 chose version 9"),
+    ],
+    ids=["another node", "another cluster", "unasked version"],
+)
+def test_the_caller_judges_who_answers(said: Welcome, why: str) -> None:
+    with pytest.raises(HandshakeRefused, match=why):
+        validate_answer(ME, "n2", said)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        b"",
+        b"\xc0",
+        b"\x95\xa5hello\x91\x01",
+        body_of(Refusal("no")),
+        b"\x95\xa5hello\x91\x01\xa2c1\xa2\xff\xfe\x01",
+    ],
+    ids=["nothing", "nil", "cut short", "another frame", "no text"],
+)
+def test_what_is_no_hello_is_named_so(body: bytes) -> None:
+    with pytest.raises(FrameInvalid, match="the first frame is not a valid hello"):
+        decode_hello(body)
+
+
+def test_a_first_frame_that_nests_too_deep_is_refused() -> None:
+    with pytest.raises(FrameInvalid, match="the first frame is not a valid hello"):
+        decode_hello(with_another_field(body_of(HER.hello()), NESTED))
+    with pytest.raises(FrameInvalid, match="the answer to the hello cannot be read"):
+        decode_answer(with_another_field(body_of(Refusal("no")), NESTED))
+
+
+def test_a_first_frame_nested_as_deep_as_it_may_be_long_is_read_past_or_refused() -> None:
+    nested = b"\x91" * 3_900 + b"\x00"
+    with suppress(FrameInvalid):  # by Python 3.11
+        assert decode_hello(with_another_field(body_of(HER.hello()), nested)) == HER.hello()
+
+
+def test_an_answer_that_is_no_text_is_named_so() -> None:
+    with pytest.raises(FrameInvalid, match="the answer to the hello cannot be read"):
+        decode_answer(b"\x92\xa7refusal\xa2\xff\xfe")
+
+
+def test_a_later_version_may_add_to_its_hello() -> None:
+    fields = msgspec.msgpack.decode(body_of(HER.hello()))
+    longer = msgspec.msgpack.encode([*fields, "new"])
+    assert decode_hello(longer) == HER.hello()

@@ -1,0 +1,222 @@
+"""Tests of a single node with scripted peers: timers, waiting for disk writes, limits, shutdown.
+
+A prefix in a test's name cites the rule that it checks: `test_o4_` is obligation O4 of a program
+that embeds the Raft core. docs/generated/rules.md states each rule.
+"""
+
+from __future__ import annotations
+
+import logging
+
+import anyio
+import pytest
+
+from huffleraft.codec.peer_messages import Kind
+from huffleraft.core import (
+    ClientRequested,
+    Leader,
+    PreVoteRequest,
+    Received,
+    RequestVoteRequest,
+    Send,
+    Timer,
+    TimerExpired,
+    Vote,
+)
+from huffleraft.core.types import EntryId
+from huffleraft.errors import Halted, OutcomeUnknown, Overloaded, Stopping
+from huffleraft.kv.commands import encode_command
+from huffleraft.kv.queries import Get, encode_query
+from huffleraft.machine.commands import Register
+from huffleraft.runtime.memory_network import MemoryHub
+from huffleraft.runtime.requests.pending import LocalRequest
+from huffleraft.settings import NodeSettings
+from tests.huffleraft.runtime.parts import (
+    PATIENCE,
+    SWIFT,
+    HandClock,
+    HandDisk,
+    KeptDisk,
+    Steps,
+    Wire,
+    a_set,
+    founders,
+    node_over,
+    value_of,
+)
+
+pytestmark = pytest.mark.anyio
+
+
+def proposed(steps: Steps) -> list[bytes]:
+    """The commands that the core was handed."""
+    handed = [event for event in steps.events if isinstance(event, ClientRequested)]
+    return [command for event in handed for _, command in event.requests]
+
+
+async def test_the_only_voter_leads_at_once() -> None:
+    disk = KeptDisk(founders("n1"))
+    patient = NodeSettings(election_min=60.0, election_max=120.0)
+    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), settings=patient)
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(node.run)
+            await node.leader_known()
+            await node.api.write(a_set(b"v"))
+
+            assert await value_of(node) == b"v"
+            await node.stop()
+
+
+async def test_o4_timers_already_due_are_delivered_before_any_other_event() -> None:
+    """As after a long suspend: overdue timers go first, although the message arrived earlier."""
+    disk, clock, steps = KeptDisk(founders("n1", "n2", "n3")), HandClock(), Steps()
+    node = node_over(disk.recovered("n1"), disk, Wire(), clock=clock, observe=steps)
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(node.run)
+            clock.time += 8 * 3600
+            ask = PreVoteRequest("n2", 1, EntryId(1, 1))
+            node.receive("n2", ask)
+            await steps.until(lambda _: Received(ask) in steps.events)
+            await node.stop()
+
+    before = steps.events[: steps.events.index(Received(ask))]
+    assert before == [TimerExpired(Timer.STICKINESS), TimerExpired(Timer.ELECTION)]
+
+
+async def test_o3_no_message_is_sent_before_the_write_it_depends_on_is_durable() -> None:
+    wire, disk, clock, steps = Wire(), HandDisk(), HandClock(), Steps()
+    recovered = KeptDisk(founders("n1", "n2", "n3")).recovered("n1")
+    node = node_over(recovered, disk, wire, clock=clock, observe=steps)
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(node.run)
+            clock.time += SWIFT.stickiness
+            node.receive("n2", RequestVoteRequest("n2", 7, EntryId(1, 1)))
+            await disk.until_begun(1)
+            for _ in range(20):  # however many turns pass, nothing may leave
+                node.receive("n3", PreVoteRequest("n3", 1, EntryId(1, 1)))
+                await steps.more()
+            term_7 = [message for _, message in wire.sent if message.term == 7]  # type: ignore[union-attr]
+            assert term_7 == []
+
+            disk.finish()
+            await steps.until(lambda server: server.disk.vote == Vote(7, "n2"))
+            granted = [one for to, one in wire.sent if to == "n2" and one.term == 7]  # type: ignore[union-attr]
+            assert len(granted) == 1
+            tasks.cancel_scope.cancel()
+    sends = [
+        effect for *_, effects in steps.taken for effect in effects if isinstance(effect, Send)
+    ]
+    assert any(send.after is not None for send in sends)
+
+
+async def test_a_broken_invariant_ends_the_node(caplog: pytest.LogCaptureFixture) -> None:
+    """The disk speaks of a write that nobody asked for: the core's assert ends it, once."""
+    disk = KeptDisk(founders("n1", "n2", "n3"))
+    node = node_over(disk.recovered("n1"), disk, Wire())
+    node._loop._driver._durable = 99
+    with (
+        anyio.fail_after(PATIENCE),
+        caplog.at_level(logging.CRITICAL),
+        pytest.raises(Halted, match="AssertionError"),
+    ):
+        await node.run()
+
+    assert "halts" in caplog.text
+
+
+async def test_beyond_its_bounds_a_node_refuses_definitely() -> None:
+    disk = KeptDisk(founders("n1", "n2"))
+    tight = NodeSettings(requests_outstanding=1, bytes_waiting=100)
+    node = node_over(disk.recovered("n1"), disk, Wire(), settings=tight)
+
+    with pytest.raises(Overloaded):
+        await node.api.write(bytes(101))
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(node.api.write, encode_command(Register()))
+        while not len(node._loop.requests):
+            await anyio.lowlevel.checkpoint()
+        with pytest.raises(Overloaded):
+            await node.api.read(encode_query(Get("k")))
+        tasks.cancel_scope.cancel()
+
+
+async def test_a_stopping_node_refuses_what_is_new_and_finishes_what_it_holds() -> None:
+    disk, steps = HandDisk(), Steps()
+    recovered = KeptDisk(founders("n1")).recovered("n1")
+    node = node_over(recovered, disk, MemoryHub().network("n1"), observe=steps)
+    finished: list[object] = []
+
+    async def write() -> None:
+        finished.append(await node.api.write(a_set(b"v")))
+
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(node.run)
+            await disk.until_begun(1)
+            disk.finish()
+            await steps.until(lambda server: isinstance(server.role, Leader))
+            tasks.start_soon(write)
+            await steps.until(
+                lambda server: isinstance(server.role, Leader) and bool(server.role.proposals)
+            )
+            tasks.start_soon(node.stop)
+            while node._loop.requests.closed is None:
+                await anyio.lowlevel.checkpoint()
+            with pytest.raises(Stopping):
+                await node.api.write(a_set(b"w"))
+            disk.finish_all()
+
+    assert len(finished) == 1
+
+
+async def test_what_a_stop_cannot_finish_is_indefinite() -> None:
+    disk, steps = HandDisk(), Steps()
+    recovered = KeptDisk(founders("n1")).recovered("n1")
+    hasty = NodeSettings(stop_timeout=0.05)
+    node = node_over(recovered, disk, MemoryHub().network("n1"), observe=steps, settings=hasty)
+
+    async def write() -> None:
+        with pytest.raises(OutcomeUnknown):
+            await node.api.write(a_set(b"v"))
+
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(node.run)
+            await disk.until_begun(1)
+            disk.finish()
+            await steps.until(lambda server: isinstance(server.role, Leader))
+            tasks.start_soon(write)
+            await steps.until(
+                lambda server: isinstance(server.role, Leader) and bool(server.role.proposals)
+            )
+            await node.stop()
+
+
+async def test_a_command_withdrawn_before_its_turn_is_never_run() -> None:
+    disk, steps = KeptDisk(founders("n1")), Steps()
+    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(node.run)
+            withdrawn = LocalRequest(a_set(b"v"), Kind.WRITE, deadline=node.api._deadline(None))
+            node._loop.queue.offer(withdrawn)
+            node._loop.requests.withdraw(withdrawn)
+            await node.api.write(a_set(b"next"))
+            tasks.cancel_scope.cancel()
+    assert proposed(steps) == [a_set(b"next")]
+
+
+async def test_a_write_that_is_late_before_its_turn_is_refused_definitely() -> None:
+    disk, steps = KeptDisk(founders("n1")), Steps()
+    node = node_over(disk.recovered("n1"), disk, MemoryHub().network("n1"), observe=steps)
+    with anyio.fail_after(PATIENCE):
+        async with anyio.create_task_group() as tasks:
+            await tasks.start(node.run)
+            with pytest.raises(Overloaded):
+                await node.api.write(a_set(b"late"), -1.0)
+            await node.api.write(a_set(b"next"))
+            tasks.cancel_scope.cancel()
+    assert proposed(steps) == [a_set(b"next")]

@@ -1,0 +1,129 @@
+"""Callers that a peer does not know, or that say what no peer says, over real sockets."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import AsyncExitStack
+
+import pytest
+
+from huffleraft.runtime.peers.frames import FRAME_BYTES_MAX, MAGIC, framed
+from huffleraft.runtime.peers.handshake import Hello, Refusal, opening
+from huffleraft.runtime.peers.message_frames import encode_peer_message
+from huffleraft.settings import NodeSettings
+from tests.huffleraft.runtime.peers import (
+    HELLO,
+    Peer,
+    a_message,
+    greeted,
+    living,
+    until_closed,
+)
+
+pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+
+
+async def test_a_newcomer_too_many_is_closed_and_a_member_still_heard() -> None:
+    peer = Peer("n2", settings=NodeSettings(newcomers_heard=2))
+    async with living(peer), AsyncExitStack() as heard:
+        peer.network.connect({"n1": "127.0.0.1:1"})
+        for newcomer in ("n7", "n8"):
+            stream, _ = await greeted(peer, Hello((1,), "c1", newcomer, 1))
+            await heard.enter_async_context(stream)
+            await stream.send(framed(encode_peer_message(a_message(newcomer))))
+            while (newcomer, a_message(newcomer)) not in peer.inbox.received:
+                await peer.inbox.change()
+
+        for one_too_many in ("n9", "n9"):
+            refused, _ = await greeted(peer, Hello((1,), "c1", one_too_many, 1))
+            await until_closed(refused)
+            await refused.aclose()
+
+        for known in ("n1", "n8"):  # a member, and one who calls again
+            stream, _ = await greeted(peer, Hello((1,), "c1", known, 2))
+            await heard.enter_async_context(stream)
+            await stream.send(framed(encode_peer_message(a_message(known, term=7))))
+            while (known, a_message(known, term=7)) not in peer.inbox.received:
+                await peer.inbox.change()
+
+
+@pytest.mark.long
+async def test_a_half_said_hello_is_not_waited_for() -> None:
+    peer = Peer("n2")
+    async with living(peer):
+        for beginning in (MAGIC[:2], MAGIC, opening(HELLO)[:-3]):
+            stream = await peer.dial()
+            await stream.send(beginning)
+            await until_closed(stream)
+            await stream.aclose()
+        assert peer.inbox.received == []
+
+
+@pytest.mark.parametrize(
+    "hello, why",
+    [
+        (Hello((1,), "c2", "n1", 1), "n1 belongs to cluster c2 and n2 to c1"),
+        (Hello((1,), "c1", "n2", 1), "n2 is this node's own id"),
+        (Hello((9,), "c1", "n1", 1), "n2 speaks versions 1"),
+        (Hello((1,), "c1", "n7", 1), "n7 was removed from this cluster"),
+        (Hello((1,), "c1", "n1", 1), "n1 has boot number 1, but boot 2 was already seen"),
+    ],
+    ids=["cluster", "id", "version", "removed", "lower boot"],
+)
+async def test_who_does_not_belong_here_is_told_and_logged_once(
+    hello: Hello, why: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    peer = Peer("n2")
+    peer.inbox.left.add("n7")
+    async with living(peer):
+        peer.network.connect({"n1": "127.0.0.1:1"})
+        met, _ = await greeted(peer, Hello((1,), "c1", "n1", 2))
+        with caplog.at_level(logging.WARNING, "huffleraft.links"):
+            for _ in range(2):
+                stream, said = await greeted(peer, hello)
+                assert isinstance(said, Refusal)
+                assert why in said.why
+                await until_closed(stream)
+                await stream.aclose()
+        await met.aclose()
+
+    assert sum(why in record.getMessage() for record in caplog.records) == 1
+
+
+@pytest.mark.parametrize(
+    "sent, why",
+    [
+        ((FRAME_BYTES_MAX + 1).to_bytes(4, "big"), "announces 8388609 bytes"),
+        (framed(b"\xc1garbage"), "a frame from n1: "),
+        (framed(encode_peer_message(a_message("n3"))), "n1 sent a message that names n3"),
+    ],
+    ids=["too long", "no message", "another's message"],
+)
+async def test_a_peer_that_sends_what_no_peer_sends_is_cut_off_and_named(
+    sent: bytes, why: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    peer = Peer("n2")
+    async with living(peer):
+        stream, _ = await greeted(peer, HELLO)
+        with caplog.at_level(logging.WARNING, "huffleraft.links"):
+            await stream.send(framed(encode_peer_message(a_message())) + sent)
+            await until_closed(stream)
+        await stream.aclose()
+
+        assert set(peer.inbox.received) <= {("n1", a_message())}
+    assert [record for record in caplog.records if why in record.getMessage()]
+
+
+@pytest.mark.parametrize(
+    "first",
+    [b"GET / HTTP/1.1\r\n\r\n", MAGIC + b"\xff\xff\xff\xff", MAGIC + framed(b"\xc0")],
+    ids=["HTTP", "too long a hello", "no hello"],
+)
+async def test_what_does_not_begin_like_a_peer_is_closed(first: bytes) -> None:
+    peer = Peer("n2")
+    async with living(peer):
+        stream = await peer.dial()
+        await stream.send(first)
+        await until_closed(stream)
+        await stream.aclose()
+        assert peer.inbox.received == []

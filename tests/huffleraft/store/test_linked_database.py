@@ -1,0 +1,95 @@
+"""A database behind a symbolic link is checked and recovered like any other."""
+
+import errno
+import os
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from unittest.mock import Mock
+
+import pytest
+
+from huffleraft.errors import ConfigurationInvalid, StorageCorrupt, StorageFull
+from huffleraft.store import disk_use
+from huffleraft.store.database import Database
+from huffleraft.store.directory import DATABASE, WAL, DataDirectory
+from huffleraft.store.inspection import inspect
+from tests.huffleraft.store.directories import contents, crashed, flip, in_memory, size
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def far():
+    """A folder on another file system, if there is one."""
+    with TemporaryDirectory(dir=in_memory()) as folder:
+        yield Path(folder).resolve()
+
+
+@pytest.fixture
+def node(tmp_path, far):
+    """A killed node's directory, whose database is now the file `big` in *far*."""
+    crashed(tmp_path)
+    path = tmp_path / "image"
+    for old, new in ((DATABASE, "big"), (WAL, "big-wal")):
+        (far / new).write_bytes((path / old).read_bytes())
+        (path / old).unlink()
+    (path / DATABASE).symlink_to(os.path.relpath(far / "big", path))
+    return path
+
+
+def test_damage_is_refused(node, far):
+    flip(far, "big-wal", 32 + 8 * 4120 + 2000, 0)
+    for read in (inspect, contents):
+        with pytest.raises(StorageCorrupt, match="big-wal is damaged"):
+            read(node)
+
+
+def test_a_log_that_was_left_behind_is_missed(node, far):
+    (node / WAL).write_bytes((far / "big-wal").read_bytes())
+    (far / "big-wal").unlink()
+    with pytest.raises(StorageCorrupt, match="missing or empty"):
+        contents(node)
+
+
+def test_a_stale_log_beside_the_link_is_ignored(node, far):
+    (node / WAL).write_bytes(b"stale" * 2000)
+    found = inspect(node)
+    assert found.files["big-wal"] == size(far, "big-wal")
+    assert found.holds.entries[-1].index == contents(node)[0].entries[-1].index == 959
+    assert size(node, WAL) == 10_000
+
+
+def test_a_dangling_link_is_refused_and_creates_nothing(node, far):
+    (far / "big").unlink()
+    with pytest.raises(StorageCorrupt, match="missing or empty"):
+        contents(node)
+    assert [one.name for one in far.iterdir()] == ["big-wal"]
+
+
+def test_the_log_is_kept_and_synced_beside_the_target(node, far, monkeypatch):
+    synced = []
+    monkeypatch.setattr("huffleraft.store.directory.sync", synced.append)
+    directory = DataDirectory.claim(node)
+    directory.keep_wal()
+    directory.release()
+    assert (far / "big-wal.kept").samefile(far / "big-wal")
+    assert far in synced
+    Database(node / DATABASE).close()
+    with pytest.raises(ConfigurationInvalid, match=r"big-wal\.kept"):
+        inspect(node)
+    assert contents(node)[0].entries[-1].index == 959
+    assert not (far / "big-wal.kept").exists()
+
+
+def test_an_exceeded_quota_is_recognized(node, monkeypatch):
+    database = Database(node / DATABASE)
+    monkeypatch.setattr("os.pwrite", Mock(side_effect=OSError(errno.EDQUOT, "")))
+    error = Mock(orig=Mock(sqlite_errorcode=next(iter(database._refused))))
+    full = database._storage_full(error)
+    database.close()
+    assert isinstance(full, StorageFull)
+
+
+def test_the_targets_are_measured(node, far):
+    sizes = disk_use.file_sizes(node)
+    assert (sizes["database"], sizes["write_ahead_log"]) == (size(far, "big"), size(far, "big-wal"))

@@ -1,0 +1,75 @@
+"""Whole runs with clock jumps."""
+
+import pytest
+
+from jepsen_lite import Verdict, run_target
+from jepsen_lite.nemeses import read_faults
+from jepsen_lite.plan import read_settings
+from tests.jepsen_lite.machine.clocks.targets import Lock
+from tests.jepsen_lite.machine.disks.machine import require_disks
+
+pytestmark = [pytest.mark.deep, pytest.mark.usefixtures("libfaketime")]
+
+
+@pytest.fixture(autouse=True)
+def short(monkeypatch):
+    monkeypatch.setattr("jepsen_lite.run.clock_trial.TRIAL_SECONDS", 0.1)
+    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 600)
+
+
+def run(runs, target, **arguments):
+    return run_target(target, runs=runs, seed=1, **{"time_limit": 0.1, **arguments})
+
+
+def test_a_lock_that_expires_by_the_wall_clock_gets_two_owners(tmp_path):
+    """Only a jump while the lock is held does harm. The run stops soon after the first one."""
+    result = run(tmp_path, Lock("time"), time_limit=90)
+
+    assert result.check("lock").valid is Verdict.FALSE, result
+
+
+def test_a_lock_that_expires_by_the_monotonic_clock_passes(tmp_path):
+    result = run(tmp_path, Lock("monotonic"))
+
+    assert result.passed, result
+    faults = read_faults(result.folder / "faults.jsonl")
+    offsets = [offset for one in faults for _, offset in one.fault.seconds]
+    assert min(offsets) < -600 < 600 < max(offsets)
+    assert min(map(abs, offsets)) < 5
+    assert not (result.folder / "clock-trial").exists()
+
+
+def test_a_server_that_never_reads_the_wall_clock_does_not_pass(tmp_path, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.nemeses.policy.ATTEMPTS", 1)
+    monkeypatch.setattr("jepsen_lite.nemeses.clock_jumps.READING_SECONDS", 0.1)
+    wrapper = '"$@" & while :; do : $EPOCHSECONDS; sleep 0.05; done'
+
+    result = run(tmp_path, Lock(quirk="blind", script=wrapper))
+
+    assert result.verdict is result.check("faults").valid is Verdict.UNKNOWN, result
+    assert any("no server was seen reading" in line for line in result.untested)
+
+
+@pytest.mark.parametrize(
+    "quirk, reason, log",
+    [
+        ("allergic", "exited unexpectedly", "cannot run under libfaketime"),
+        ("forgetful", "while another owner held it", ""),
+    ],
+)
+def test_a_program_that_libfaketime_breaks_is_not_accused(tmp_path, quirk, reason, log):
+    result = run(tmp_path, Lock(quirk=quirk), faults="pause,clock-jump")
+
+    assert [one.name for one in result.checks if one.valid is not Verdict.TRUE] == ["faults"]
+    assert result.verdict is Verdict.UNKNOWN
+    assert any("under libfaketime" in line and reason in line for line in result.untested), result
+    assert log in (result.folder / "clock-trial/nodes/n1/log").read_text()
+
+
+def test_the_trial_has_the_disks_whose_process_outlives_a_killed_run(tmp_path):
+    require_disks()
+
+    result = run(tmp_path, Lock(quirk="allergic"), faults="power-loss-one,clock-jump")
+
+    assert read_settings(result.folder / "clock-trial")["crash_model"] == "ext4"

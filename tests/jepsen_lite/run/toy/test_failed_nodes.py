@@ -1,0 +1,149 @@
+"""Whole runs that stop early, need an operator, or have nodes that fail by themselves."""
+
+import threading
+
+import pytest
+
+from jepsen_lite import Refused, TargetError, Verdict, run_target
+from jepsen_lite.nemeses import read_faults
+from jepsen_lite.run_checks import check_run
+from tests.jepsen_lite.run.toy.targets import Client, Toy
+
+pytestmark = pytest.mark.deep
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
+
+    def run(target, **arguments):
+        return run_target(target, seed=1, runs=tmp_path, **({"time_limit": 0.1} | arguments))
+
+    return run
+
+
+class Fragile(Toy):
+    """The node's second start runs *instead*. All other starts work."""
+
+    nodes = 1
+    faults = ("kill-all",)
+    thorough_faults = ()
+    intervene_seconds = 0.5
+
+    def __init__(self, instead, *, is_hopeless=False):
+        super().__init__()
+        self.instead, self.is_hopeless, self.starts = instead, is_hopeless, 0
+        if is_hopeless:
+            self.recovery_seconds = 3.0
+
+    def commands(self, me, nodes):
+        self.starts += 1
+        if self.starts == 2 or (self.starts > 2 and self.is_hopeless):
+            return [["sh", "-c", self.instead]]
+        return super().commands(me, nodes)
+
+
+HANG, CRASH = "exec sleep 1000", "echo the index is corrupt; seq 40; exit 3"
+
+
+def test_a_certain_violation_stops_the_faults_and_the_final_reads_follow(run):
+    result = run(Toy(durable=False), workload="set-full", time_limit=3600)
+    assert result.verdict is Verdict.FALSE
+    assert "--keep-going" in result.check("load").message
+    assert result.check("final").valid is Verdict.TRUE
+
+
+def test_keep_going_runs_to_the_end(run, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.run.early_stop.EarlyStop._cause", lambda *_: "a violation")
+    assert run(Toy()).verdict is Verdict.UNKNOWN
+    assert run(Toy(), keep_going=True).passed
+
+
+def test_no_fault_is_injected_if_no_write_ever_succeeds(run):
+    class ReadOnly(Toy):
+        operation_seconds = recovery_seconds = 1.0
+
+        class client_class(Client):  # noqa: N801
+            def add(self, element):
+                raise Refused("read-only")
+
+    result = run(ReadOnly(), faults="kill", time_limit=3600)
+    assert "even without faults" in result.check("load").message
+    assert not read_faults(result.folder / "faults.jsonl")
+
+
+@pytest.mark.parametrize(
+    "instead, thorough, kinds",
+    [
+        (HANG, False, []),
+        (HANG, True, ["no-rejoin"]),
+        (CRASH, True, ["crash", "no-rejoin"]),
+        ("echo Address already in use; exit 1", True, []),
+    ],
+)
+def test_a_failed_node_is_named_and_is_a_finding_only_if_thorough(run, instead, thorough, kinds):
+    result = run(Fragile(instead, is_hopeless=True), thorough=thorough)
+    assert [one.kind for one in result.findings] == kinds, result
+    assert result.verdict is (Verdict.FALSE if kinds else Verdict.UNKNOWN)
+    assert "n1 never rejoined" in result.check("recovery").message
+    assert "_seconds" not in " ".join(one.message for one in result.checks)
+    assert instead != CRASH or "the index is corrupt" in result.findings[0].explanation
+    assert check_run(result.folder).valid is result.verdict
+
+
+def test_an_expected_crash_is_followed_by_a_restart(run):
+    target = Fragile(CRASH)
+    target.expected_failures = ("crash",)
+    result = run(target, thorough=True)
+    assert result.passed, result
+    assert "code 3" in result.check("alive").message
+
+
+def test_an_operator_brings_a_cluster_back(run):
+    target = Fragile(HANG)
+    target.intervene = lambda nodes: list(nodes) if target.starts == 2 else None
+    result = run(target)
+    assert result.passed, result
+    assert "operator" in result.check("recovery").message
+
+
+def test_an_operator_must_return_nodes(run):
+    target = Fragile(HANG)
+    target.intervene = lambda _: True
+    with pytest.raises(TargetError, match="a list of the nodes"):
+        run(target)
+
+
+def test_a_node_that_accepts_writes_but_reads_slowly_has_rejoined(run):
+    class Slow(Toy):
+        nodes = 1
+        thorough_faults = ()
+        recovery_seconds = final_read_seconds = 3.0
+
+        class client_class(Client):  # noqa: N801
+            def elements(self):
+                return super().elements() and threading.Event().wait()
+
+    result = run(Slow(), thorough=True)
+    assert result.verdict is Verdict.UNKNOWN, result
+    assert "final_read_seconds" in result.check("final").message
+
+
+def test_a_thorough_test_finds_a_bug_that_only_another_workload_sees(run):
+    class WithIds(Toy):
+        thorough_faults = ()
+
+        def invariants(self):
+            return [lambda history: history.operations[0].f == "add"]
+
+        class client_class(Client):  # noqa: N801
+            def generate_id(self):
+                return 7
+
+    result = run(WithIds(), thorough=True)
+    assert [one.verdict for one in result.parts] == [Verdict.TRUE, Verdict.FALSE], result
+    assert [one.kind for one in result.findings] == ["duplicated"]
+    assert "--workload unique-ids" in result.repeat
+    assert str(result).count("\nverdict: ") == 1

@@ -1,0 +1,328 @@
+"""Each named check says true of a sound run and false of the one thing it is there for."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from huffleraft.codec.peer_messages import HashRequest
+from huffleraft.runtime.findings import Findings, compare
+from jepsen_lite.history import Event, EventType
+from jepsen_lite.machine.proxy import PeerConnection, ProxyReport
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.run.stages import write_ending
+from jepsen_lite.run_checks import Results, check_run
+from jepsen_lite.run_checks.record import NoRecovery
+from jepsen_lite.support.jsonl import Lines
+from jepsen_lite.targets.huffleraft.cluster.status import Configuration
+from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.run_checks.run_data import QUICK_SECONDS, Ending
+from tests.jepsen_lite.report.runs import SECOND, event, make_run, stale_read
+from tests.jepsen_lite.targets.huffleraft.polls import polled
+
+ENDING = Ending(
+    seed=1,
+    nodes=("n1", "n2"),
+    election_timeout=0.8,
+    faults_seconds=1.0,
+    faults_begin_ns=0,
+    healed_ns=7 * SECOND,
+    settled_ns=SECOND,
+    last_act="n1 voted for n2 and refused n3",
+    second_vote=False,
+    demands=None,
+)
+
+
+def once(told: EventType, found: str | None) -> list[Event]:
+    """A write-once key whose client was *told* so, and what the last read *found*."""
+    lines = [
+        event(5, EventType.INVOKE, "write", "v", 1.0),
+        event(5, told, "write", "v", 1.1),
+        event(6, EventType.INVOKE, "read", None, 6.0),
+        event(6, EventType.OK, "read", found, 6.1, final=True),
+    ]
+    return [_of_once(one) for one in lines]
+
+
+def _of_once(line: Event) -> Event:
+    return Event(
+        process=line.process,
+        type=line.type,
+        f=line.f,
+        key="once/5/1",
+        value=line.value,
+        time=line.time,
+        extra=line.extra,
+    )
+
+
+def judged(folder: Path, events: list[Event], ending: Ending = ENDING, **status: object) -> Results:
+    """The verdict on a run with *events*, and one more poll of n1 that says *status*."""
+    make_run(folder, events)
+    polls = Lines(folder / "statuses.jsonl")
+    said = {"term": 3, "commit_index": 3, "last_applied": 3, "hash": "aa", "hash_index": 3}
+    said["configuration"] = Configuration(voters=("n1", "n2"))
+    polls.append(polled("n1", 8 * SECOND, **(said | status)))
+    polls.append(polled("n2", 8 * SECOND, **said))
+    polls.close()
+    connect(folder, seen=5001, made=5001)
+    write_ending(folder, ending)
+    return check_run(folder)
+
+
+def connect(folder: Path, *, seen: int, made: int) -> None:
+    """n1 says that it hears n2 from the port *seen*; the proxy's end has the port *made*."""
+    log = folder / "nodes" / "n1" / "log"
+    log.parent.mkdir(parents=True, exist_ok=True)
+    with log.open("a") as lines:
+        lines.write(f"2026-01-01T12:00:00.000Z INFO n1 connection from n2, boot 4, port {seen}\n")
+    connection = PeerConnection(source="n2", boot=4, target="n1", port=made)
+    report = ProxyReport(links=(), peer_connections=(connection,), strangers=0)
+    (folder / "proxy.json").write_bytes(msgspec.json.encode(report))
+
+
+def verdicts(results: Results) -> dict[str, Verdict]:
+    """What each check said."""
+    return {check.name: check.valid for check in results.checks}
+
+
+SOUND = [*stale_read(seen="new"), *once(EventType.OK, "v")]
+
+
+def test_a_sound_run_is_true_by_every_check(tmp_path: Path) -> None:
+    results = judged(tmp_path / "run", SOUND)
+
+    assert set(verdicts(results).values()) == {Verdict.TRUE}, results.checks
+
+
+def test_a_node_that_is_gone_after_a_power_loss_is_the_only_accusation(tmp_path: Path) -> None:
+    gone = NoRecovery(1, "n2 exited with code 11")
+    ending = msgspec.structs.replace(ENDING, no_recovery=gone, unfinished="the voters are unknown")
+
+    results = judged(tmp_path / "run", SOUND, ending)
+
+    assert [one.name for one in results.checks if one.valid is Verdict.FALSE] == ["recovery"]
+    assert "n2 exited with code 11" in results.headline
+
+
+@pytest.mark.parametrize("seen", ["new", "old"])
+def test_a_run_that_the_disks_cannot_model_is_unknown(tmp_path: Path, seen: str) -> None:
+    ending = msgspec.structs.replace(ENDING, unmodelled=("n1 filled its disk",))
+
+    results = judged(tmp_path / "run", [*stale_read(seen=seen), *once(EventType.OK, "v")], ending)
+
+    assert results.valid is Verdict.UNKNOWN
+
+
+def test_a_stale_read_is_not_linearizable(tmp_path: Path) -> None:
+    results = judged(tmp_path / "run", [*stale_read(seen="old"), *once(EventType.OK, "v")])
+
+    assert verdicts(results)["linearizable"] is Verdict.FALSE
+
+
+@pytest.mark.parametrize(
+    "at,on",
+    [
+        (3.5, "Faults active at the time: isolate-leader of n1."),
+        (4.0, "Faults active at the time: isolate-leader of n1; pause-one of n1."),
+        (5.0, "Faults active at the time: pause-one of n1."),
+        (6.9, "Faults active at the time: none."),
+    ],
+)
+def test_a_violation_names_the_faults_that_were_on(tmp_path: Path, at: float, on: str) -> None:
+    *before, begun, ended = stale_read(seen="old")
+    read = [replace(begun, time=int(at * SECOND)), replace(ended, time=int(at * SECOND) + 1)]
+
+    results = judged(tmp_path / "run", [*before, *read])
+
+    assert results.check("linearizable").message.endswith(f"before that read began. {on}")
+
+
+@pytest.mark.parametrize(
+    "told,found,valid",
+    [
+        (EventType.OK, None, Verdict.FALSE),
+        (EventType.FAIL, "v", Verdict.FALSE),
+        (EventType.OK, "else", Verdict.FALSE),
+        (EventType.INFO, None, Verdict.UNKNOWN),
+    ],
+)
+def test_once_compares_what_was_told_with_what_is_there(
+    tmp_path: Path, told: EventType, found: str | None, valid: Verdict
+) -> None:
+    assert verdicts(judged(tmp_path / "run", once(told, found)))["once"] is valid
+
+
+@pytest.mark.parametrize(
+    "status",
+    [
+        {"role": "leader", "term": 3},
+        {"term": 1},
+        {"commit_index": 2, "last_applied": 2},
+        {"boot": 2, "term": 1},
+    ],
+    ids=[
+        "two leaders of one term",
+        "a term that falls",
+        "a commit index that falls",
+        "a led term that a crash took away",
+    ],
+)
+def test_leaders_sees_what_must_not_be(tmp_path: Path, status: dict[str, Any]) -> None:
+    assert verdicts(judged(tmp_path / "run", SOUND, **status))["leaders"] is Verdict.FALSE
+
+
+def test_leaders_accuses_nobody_of_a_term_that_was_only_heard_of(tmp_path: Path) -> None:
+    lost = judged(tmp_path / "run", SOUND, boot=2, term=2)  # n1 led term 2, and then followed in 3
+
+    assert verdicts(lost)["leaders"] is Verdict.TRUE
+
+
+@pytest.mark.parametrize("led", ["n1 leads in term {};", "n1 t{} LEADER "])
+def test_leaders_reads_in_logs_who_led(tmp_path: Path, led: str) -> None:
+    for run, term in (("two of one term", 3), ("falls", 1)):
+        log = tmp_path / run / "nodes" / "n1" / "log"
+        log.parent.mkdir(parents=True)
+        log.write_text("".join(f"12:00:00 INFO n1 {led.format(at)} log\n" for at in (2, term)))
+
+        assert verdicts(judged(tmp_path / run, SOUND))["leaders"] is Verdict.FALSE
+
+
+def test_leaders_hears_of_a_second_vote(tmp_path: Path) -> None:
+    ending = msgspec.structs.replace(ENDING, second_vote=True)
+
+    assert verdicts(judged(tmp_path / "run", SOUND, ending))["leaders"] is Verdict.FALSE
+
+
+def test_alive_hears_of_an_end_that_nobody_ordered_and_of_a_traceback(tmp_path: Path) -> None:
+    ending = msgspec.structs.replace(ENDING, unexpected_ends=("n1 exited 1",))
+    assert verdicts(judged(tmp_path / "one", SOUND, ending))["alive"] is Verdict.FALSE
+
+    log = tmp_path / "two" / "nodes" / "n1" / "log"
+    log.parent.mkdir(parents=True)
+    log.write_text("Traceback (most recent call last):\n")
+    assert verdicts(judged(tmp_path / "two", SOUND))["alive"] is Verdict.FALSE
+
+
+@pytest.mark.parametrize("settled_ns", [None, 9 * SECOND])
+def test_progress_gives_a_healed_cluster_ten_election_timeouts(
+    tmp_path: Path, settled_ns: int | None
+) -> None:
+    ending = msgspec.structs.replace(ENDING, settled_ns=settled_ns)
+
+    assert verdicts(judged(tmp_path / "run", SOUND, ending))["progress"] is Verdict.FALSE
+
+
+def slower(folder: Path, took: float) -> Results:
+    """The verdict on a cluster that was never whole again while each poll took so many seconds."""
+    judged(folder, SOUND, BEGUN)
+    polls = Lines(folder / "statuses.jsonl")
+    said = {"term": 3, "commit_index": 3, "last_applied": 3, "ready": False}
+    for at in range(8, 40):
+        polls.append(polled("n1", at * SECOND, int((at + took) * SECOND), **said))
+    polls.close()
+    return check_run(folder)
+
+
+BEGUN = msgspec.structs.replace(ENDING, faults_begin_ns=SECOND, settled_ns=None)
+
+
+def test_progress_accuses_nobody_of_a_machine_that_became_slower(tmp_path: Path) -> None:
+    for took in (0, 1.2 * QUICK_SECONDS):  # what a little slower explains is a little
+        quick = slower(tmp_path / f"{took}", took).check("progress")
+        assert quick.valid is Verdict.FALSE
+
+    check = slower(tmp_path / "slow", took=1).check("progress")
+    assert check.valid is Verdict.UNKNOWN
+    assert check.message.endswith("but the machine had become 8 times slower")
+
+
+def test_a_run_whose_harness_ended_is_judged_by_what_there_is(tmp_path: Path) -> None:
+    ending = msgspec.structs.replace(ENDING, healed_ns=None, settled_ns=None, nodes=("n1", "n9"))
+
+    sound = verdicts(judged(tmp_path / "sound", SOUND, ending))
+    assert {sound[name] for name in ("load", "progress", "members")} == {Verdict.UNKNOWN}
+    assert Verdict.FALSE not in sound.values()
+
+    stale = [*stale_read(seen="old"), *once(EventType.OK, "v")]
+    assert judged(tmp_path / "stale", stale, ending).valid is Verdict.FALSE
+
+
+def test_agreement_compares_hashes_at_one_index(tmp_path: Path) -> None:
+    differs = judged(tmp_path / "one", SOUND, hash="bb")
+    assert verdicts(differs)["agreement"] is Verdict.FALSE
+
+    elsewhere = judged(tmp_path / "two", SOUND, hash_index=2)
+    assert verdicts(elsewhere)["agreement"] is Verdict.UNKNOWN
+
+
+def test_agreement_fails_on_an_alarm_of_the_cluster_even_if_the_final_states_agree(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    hashes = {"n1": {"keys": b"1"}, "n2": {"keys": b"2"}}
+    Findings("n1", lambda _: False).record(compare(HashRequest(7, b"", None), hashes))
+    log = tmp_path / "nodes" / "n1" / "log"
+    log.parent.mkdir(parents=True)
+    log.write_text(caplog.text)
+
+    assert verdicts(judged(tmp_path, SOUND))["agreement"] is Verdict.FALSE
+
+
+def test_a_whole_run_without_load_or_effect_proves_nothing(tmp_path: Path) -> None:
+    ending = msgspec.structs.replace(ENDING, demands=Demands(), unbitten=("kill-all",))
+
+    results = judged(tmp_path / "run", SOUND, ending)
+
+    assert verdicts(results)["load"] is Verdict.UNKNOWN
+    assert results.valid is Verdict.UNKNOWN
+
+
+def test_a_run_in_which_a_node_was_heard_past_the_proxy_is_void(tmp_path: Path) -> None:
+    run = tmp_path / "run"
+    judged(run, SOUND)
+    connect(run, seen=6002, made=5001)
+
+    check = check_run(run).check("proxied")
+
+    assert check.valid is Verdict.UNKNOWN
+    assert check.message == ("n2 (boot 4) connected to n1 from port 6002, bypassing the proxy")
+
+
+def test_a_run_of_the_first_release_is_judged_by_its_own_log_lines(tmp_path: Path) -> None:
+    run = tmp_path / "run"
+    judged(run, SOUND)
+    log = run / "nodes" / "n1" / "log"
+    log.write_text("2026-01-01T12:00:00.000Z INFO n1 hears n2 in its boot 4 from port 5001\n")
+
+    assert check_run(run).check("proxied").valid is Verdict.TRUE
+
+
+def test_a_run_without_a_word_of_the_proxy_or_of_peers_is_void(tmp_path: Path) -> None:
+    run = tmp_path / "run"
+    judged(run, SOUND)
+
+    (run / "nodes" / "n1" / "log").write_text("")
+    assert check_run(run).check("proxied").message == "no node logged a peer connection"
+    (run / "proxy.json").unlink()
+    assert check_run(run).check("proxied").message == "the proxy wrote no report"
+    assert check_run(run).check("proxied").valid is Verdict.UNKNOWN
+
+
+def test_progress_tells_how_many_snapshots_each_node_installed(tmp_path: Path) -> None:
+    check = judged(tmp_path / "run", SOUND, installs=2).check("progress")
+    assert check.details["installs"] == {"n1": 2, "n2": 0}
+    assert check.message.endswith("snapshots installed: 2 on n1")
+
+
+def test_progress_accuses_a_healed_cluster_that_cannot_change_its_members(tmp_path: Path) -> None:
+    ending = msgspec.structs.replace(ENDING, unfinished="after 30 s n1, n2 vote")
+
+    results = judged(tmp_path / "run", SOUND, ending)
+
+    assert verdicts(results)["progress"] is Verdict.FALSE
+    assert verdicts(results)["members"] is Verdict.FALSE

@@ -1,0 +1,113 @@
+"""`jepsen-lite shrink`: a failed run becomes a few steps that fail, too, and a test of them."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from jepsen_lite.cli import main
+from jepsen_lite.nemeses import Cut, isolation
+from jepsen_lite.replay import Plan, TimedFault, TimedOperation, Verdict, replay
+from jepsen_lite.targets.huffleraft.canaries import run_canary
+from tests.jepsen_lite.run_checks.test_checks import SOUND, judged
+
+PLAN = Plan(seed=3, nodes=3, plant="stale-reads", simulated=True)
+STEPS = [
+    TimedOperation(0.0, 1, "n1", "read", "k"),
+    TimedFault(
+        0.1,
+        3.0,
+        "isolate-leader",
+        Cut(isolation("n1", ("n1", "n2", "n3"))),
+        target=("n1",),
+        leader="n1",
+    ),
+    TimedOperation(1.6, 3, "n2", "write", "k", "3.1"),
+    TimedOperation(1.6, 4, "n3", "write", "other", "4.1"),
+    TimedOperation(2.9, 1, "n1", "read", "k"),
+]
+"""A leader that answers from its past is cut off; the second write adds nothing."""
+
+
+def told(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
+    """How `shrink` with *arguments* ends, what it says, and what it complains of."""
+    with pytest.raises(SystemExit) as ended:
+        main(["shrink", *arguments])
+    assert isinstance(ended.value.code, int)
+    return ended.value.code, *capsys.readouterr()
+
+
+@pytest.mark.deep
+def test_a_planted_bug_shrinks_to_a_handful_of_steps(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert replay(PLAN, STEPS, tmp_path).check("linearizable").valid is Verdict.FALSE
+
+    code, out, err = told(capsys, str(tmp_path), "--jobs=1")
+
+    assert (code, err) == (1, "")
+    assert "1 fault and 4 operations" in out
+    story = "\n".join(line for line in out.splitlines() if line.startswith("   "))
+    assert all(step in story for step in ("isolate-leader", "write k", "read k"))
+    assert "other" not in story
+    saved = tmp_path / "shrunk" / "test_linearizable.py"
+    assert f"python -m pytest {saved}" in out
+    check_the_saved_test(tmp_path, capsys)
+
+
+def test_a_run_without_a_failure_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    judged(tmp_path / "run", SOUND)
+
+    code, out, err = told(capsys, str(tmp_path / "run"))
+
+    assert (code, out) == (254, "")
+    assert err.startswith("jepsen-lite: nothing to shrink: no check failed")
+    assert err.count("\n") == 1
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(1200)
+@pytest.mark.repeat  # of the first test, with a longer run
+def test_a_whole_run_shrinks_and_its_test_fails_until_the_bug_is_gone(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run = tmp_path / "run"
+    run.mkdir()
+    asyncio.run(run_canary("stale-reads", 7, run, simulated=True))
+
+    code, out, _ = told(capsys, str(run))
+    assert code == 1
+    assert len([line for line in out.splitlines() if line.startswith("   ")]) < 10
+
+    check_the_saved_test(run, capsys)
+
+
+def check_the_saved_test(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """It fails until the bug is gone, and then there is nothing to shrink."""
+
+    def python(*arguments: object) -> tuple[int, str]:
+        command = [sys.executable, "-m", *map(str, arguments)]
+        ended = subprocess.run(command, capture_output=True, text=True, check=False)
+        return ended.returncode, ended.stdout
+
+    saved = run / "shrunk" / "test_linearizable.py"
+    code, out = python("pytest", saved)
+    assert code == 1
+    assert "Not linearizable" in out
+    saved.write_text(saved.read_text().replace("plant='stale-reads'", "plant=None"))
+    assert python("pytest", saved)[0] == 0
+
+    plan = run / "run.toml"  # of a failure that a replay does not show
+    plan.write_text(plan.read_text().replace('"stale-reads"', '"none"'))
+    shutil.rmtree(saved.parent)
+    code, out, _ = told(capsys, str(run))
+    assert code == 2
+    assert "nothing to shrink" in out
+    assert not saved.parent.exists()

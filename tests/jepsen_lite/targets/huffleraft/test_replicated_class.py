@@ -1,0 +1,74 @@
+"""A cluster of a user's class under faults: its callers are told what the class alone answers."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from pathlib import Path
+
+import pytest
+
+from jepsen_lite.outcome.verdict import Check, Verdict
+from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
+from jepsen_lite.targets.huffleraft.replicated_class.observed import FILE
+from jepsen_lite.targets.huffleraft.simulation.subprocesses import simulate_in_subprocess
+from tests.jepsen_lite.targets.huffleraft.simulation.test_runs import run
+
+
+def broken(folder: Path, kind: str, *, seed: int, seconds: float, faults: str = "all") -> Check:
+    plan = Plan(
+        seed=seed,
+        nodes=3,
+        faults_seconds=seconds,
+        faults=(faults,),
+        simulated=True,
+        replicated_class=f"tests.huffleraft.machine.classes:{kind}",
+    )
+    asyncio.run(simulate_in_subprocess(plan, folder, print))
+    (check,) = check_calls(folder)
+    return check
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(300)
+def test_a_wrong_answer_or_an_old_one_is_found(tmp_path: Path) -> None:
+    check = broken(tmp_path, "Counter", seed=4, seconds=1)
+    assert check.valid is Verdict.TRUE, check.message
+    assert "raised an exception" in check.message
+
+    kind, *lines = (tmp_path / FILE).read_text().splitlines()
+    calls = [json.loads(line) for line in lines]
+    reads = [number for number, one in enumerate(calls) if one["method"] == "read"]
+
+    def judged(number: int, **told: object) -> Check:
+        changed = [*calls]
+        changed[number] = {**calls[number], "told": {**calls[number]["told"], **told}}
+        written = "\n".join([kind, *map(json.dumps, changed)]) + "\n"
+        (tmp_path / FILE).write_text(written)
+        return check_calls(tmp_path)[0]
+
+    wrong = judged(reads[-1], result="-99")
+    assert wrong.valid is Verdict.FALSE
+    assert "returned -99 at" in wrong.message
+    old = judged(reads[-1], index=calls[reads[0]]["told"]["index"])
+    assert old.valid is Verdict.FALSE
+    assert "was invoked after a client had seen index" in old.message
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(300)
+def test_a_class_that_saves_too_little_is_found(tmp_path: Path) -> None:
+    """A restarted node must lead and respond, which a few random faults do not ensure."""
+    check = broken(tmp_path, "Forgetful", seed=3, seconds=5, faults="crash")
+
+    assert check.valid is Verdict.FALSE
+    assert check.message.startswith("count() at ")
+
+
+@pytest.mark.deep
+def test_what_is_no_class_to_replicate_is_refused(tmp_path: Path) -> None:
+    for name, words in (("nowhere:Class", "there is no class"), ("json:JSONDecoder", "no method")):
+        told = run("--machine", name, runs=tmp_path)
+        assert told.returncode == 254
+        assert words in told.stderr

@@ -1,0 +1,1 @@
+"""Tests of the documentation, the help, CI, the public API and generated files."""

@@ -1,1 +1,0 @@
-"""Programs that check huffleraft. README.md says which question each one answers."""

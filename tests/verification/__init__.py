@@ -1,0 +1,1 @@
+"""Simulators, searches, and the tests of the specification and the proof."""

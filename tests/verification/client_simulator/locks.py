@@ -1,0 +1,181 @@
+"""A workload in which clients take locks, time out and are cancelled.
+
+One more client tampers with the keys that represent the locks.
+"""
+
+import asyncio
+import math
+import time
+from contextlib import suppress
+
+from huffleraft.client import Compare, Delete, End, OperationFailed, Patience, Put
+from huffleraft.errors import LockLost
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.verification.client_simulator.faults import Severity
+from tests.verification.client_simulator.lock_checks import (
+    GUARDED,
+    TAMPERED,
+    TTL_MAX,
+    Attempt,
+    LockChecks,
+)
+from tests.verification.client_simulator.world import (
+    PROMPT,
+    Host,
+    any_duration,
+    cancel_after,
+    with_new_clients,
+)
+
+KEYS = ("lock/a", "lock/b")
+
+
+class _OldLock:
+    def __init__(self, number, until):
+        self.number = number
+        self.until = until
+
+    @property
+    def is_held(self):
+        return time.monotonic() < self.until
+
+
+class Locks:
+    def __init__(self, world):
+        self._world = world
+        self._checks = LockChecks(world, KEYS)
+
+    def start(self, rng):
+        world = self._world
+        Host(world, [self._contend] * rng.choice([1, 7]))
+        Host(world, [self._contend], Patience(sessions=rng.random() < 0.5))
+        for _ in range(2):
+            Host(world, [with_new_clients(world, self._attempt)])
+        if rng.random() < 0.5:
+            Host(world, [self._contend_as_old_release])
+        if rng.random() < 0.7:
+            Host(world, [self._tamper])
+        if world.level < 5 and rng.random() < 0.5:
+            Host(world, [self._upgrade])
+
+    async def _upgrade(self, client, rng):
+        await asyncio.sleep(rng.uniform(0, 20))
+        with suppress(OperationFailed):
+            await client.upgrade()
+            self._world.counts["lock: cluster upgraded meanwhile"] += 1
+
+    async def _contend(self, client, rng):
+        while True:
+            await self._attempt(client, rng)
+
+    def _new_attempt(self, rng, **fields):
+        world, key = self._world, rng.choice(KEYS)
+        ttl = rng.randint(2, TTL_MAX)
+        attempt = Attempt(key, world.unique(key), ttl, NODE.get(), world.now, **fields)
+        self._checks.add(attempt)
+        return attempt
+
+    async def _attempt(self, client, rng):
+        world = self._world
+        timeout = rng.choice([None, None, None, 0, any_duration(rng, 0.005, 3)])
+        cancel = any_duration(rng, 0.002, 5) if rng.random() < 0.4 else 1_000
+        patience = cancel if timeout is None else min(timeout, cancel)
+        attempt = self._new_attempt(rng, gives_up=world.now + 0.9 * patience)
+        releasing = asyncio.get_running_loop().create_future()
+        taking = self._take(client, rng, attempt, timeout, releasing)
+        if rng.random() < 0.15:
+            await cancel_after(rng, any_duration(rng, 0.0001, 0.01), taking, releasing)
+        else:
+            await cancel_after(rng, cancel, taking)
+        attempt.finished = world.now
+        await asyncio.sleep(rng.choice([0.01, 0.3, 2]) * rng.random())
+
+    async def _take(self, client, rng, attempt, timeout, releasing):
+        world = self._world
+        options = {"ttl": attempt.ttl, "value": attempt.value, "timeout": timeout}
+        try:
+            async with client.lock(attempt.key, **options) as lock:
+                world.counts["lock: granted"] += 1
+                self._checks.grant(attempt, lock)
+                self._check_not_late(attempt, timeout)
+                await self._hold(rng, attempt, lock)
+                releasing.set_result(None)
+        except LockLost:
+            world.counts["lock: lost"] += 1
+            is_excused = attempt.tampered < math.inf
+            is_excused |= not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
+            world.require(is_excused, "lock-kept", f"{attempt} lost its lock")
+        except OperationFailed as error:
+            world.counts["lock: no node answered"] += 1
+            is_excused = not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
+            is_excused |= not error.definite and not client._state.has_sessions
+            # So few sessions are kept here that one may be evicted before its request is repeated.
+            is_excused |= not error.definite and error.code == "session-unknown"
+            world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
+        except TimeoutError:
+            world.counts["lock: timed out"] += 1
+            is_early = world.now - attempt.asked < 0.9 * timeout
+            world.require(not is_early, "lock-timeout", f"{attempt} gave up before {timeout} s")
+            self._check_not_late(attempt, timeout)
+        except asyncio.CancelledError:
+            stage = "waiting" if attempt.lock is None else "holding or releasing"
+            world.counts[f"lock: cancelled while {stage}"] += 1
+            raise
+
+    def _check_not_late(self, attempt, timeout):
+        world = self._world
+        if timeout is not None and world.faults.none(attempt.asked):
+            is_late = world.now - attempt.asked > 1.1 * timeout + PROMPT
+            world.require(not is_late, "lock-timeout", f"{attempt} outlasted {timeout} s")
+
+    async def _hold(self, rng, attempt, lock):
+        seconds = rng.choice([0, 0.01, 0.01, 0.1, 0.1, 0.5, 1, 2 * attempt.ttl]) * rng.random()
+        steps = rng.choice([0, 1, 4])
+        for _ in range(steps):
+            await asyncio.sleep(seconds / steps)
+            step = Put(GUARDED + attempt.key, b"%d" % lock.number)
+            if rng.random() < 0.1:
+                self._world.counts["lock: holder wrote its key"] += 1
+                step = Put(attempt.key, attempt.value)
+            with suppress(OperationFailed):
+                await lock.transact(step)
+        await asyncio.sleep(0 if steps else seconds)
+
+    async def _contend_as_old_release(self, client, rng):
+        """Take locks as older releases do, without queueing: create the key with a TTL."""
+        while True:
+            attempt = self._new_attempt(rng, is_old=True, gives_up=0)
+            key, until = attempt.key, time.monotonic() + attempt.ttl
+            with suppress(OperationFailed):
+                put = Put(key, attempt.value, ttl=attempt.ttl)
+                if taken := await client.transact(put, when=[Compare(key, of="created", to=0)]):
+                    self._world.counts["lock: granted to an old client"] += 1
+                    made = taken.steps[0].keys[0]
+                    self._checks.grant(attempt, _OldLock(made.created, until))
+                    await asyncio.sleep(rng.uniform(0, 0.5))
+                    attempt.lock.until = 0
+                    await client.transact(End(made.lease))
+            attempt.finished = self._world.now
+            await asyncio.sleep(rng.uniform(0, 0.5))
+
+    async def _tamper(self, client, rng):
+        """Delete or replace the key of a held lock, or revoke its lease."""
+        world = self._world
+        while True:
+            await asyncio.sleep(rng.uniform(0, 3))
+            key = rng.choice(KEYS)
+            owner, state = self._checks.owner(key), world.log.current(key)
+            if owner is None or owner.is_old or not state.lease:
+                continue
+            steps = {"key deleted": Delete(key), "lease ended": End(state.lease)}
+            steps["key given another lease"] = Put(key, b"other", ttl=2)
+            if world.level >= 5 or world.worst is Severity.NONE:
+                # At level 4 only the holder removes such a key, so it must not be disturbed.
+                steps["key replaced"] = Put(key, b"other")
+            what = rng.choice(list(steps))
+            mark = Put(TAMPERED + key, b"%d" % state.created)
+            unchanged = Compare(key, of="index", to=state.index)
+            with suppress(OperationFailed):
+                done = await client.transact(mark, steps[what], when=[unchanged])
+                world.counts[f"lock: {what}"] += done.succeeded
+                world.faults.maybe_kill(owner.life.node)

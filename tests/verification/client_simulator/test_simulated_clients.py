@@ -1,0 +1,51 @@
+"""The Python clients keep their guarantees under simulated faults, and planted bugs are caught."""
+
+from functools import partial
+
+import pytest
+
+from tests.bugs.known_bugs.catalogue import BUGS
+from tests.verification.client_simulator.planted_bugs import seed_that_catches
+from tests.verification.search.testing import search
+
+pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
+
+
+simulate = partial(search, program="client_simulator")
+
+
+@pytest.mark.deep
+@pytest.mark.repeat  # of `make simulation`
+def test_locks_watches_and_requests_pass_all_checks_under_faults():
+    ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    for situation in ("fault: ", "lock: granted", "watch: change delivered", "SyncClient: "):
+        assert situation in ran.stdout
+
+
+@pytest.mark.deep
+def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed():
+    bug = "--bug=write-is-repeated-without-a-session"
+    first = simulate(
+        bug, "--check=at-most-once", "--workload=requests", "--faults=any", "--count=20"
+    )
+    failure, _, rest = first.stdout.rpartition("\nto repeat: python -m tests.verification.search ")
+    second = search(*rest.splitlines()[0].split(), hash_seed=1)
+
+    assert first.returncode == second.returncode == 1
+    assert "at-most-once: " in failure
+    assert failure.endswith(second.stdout.partition("\n")[2].partition("\nto repeat")[0])
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    "name",
+    [
+        "transact-ignores-a-replaced-key",
+        "sync-watch-starts-at-first-next",
+        "pipelined-answers-are-swapped",
+    ],
+)
+def test_a_planted_bug_is_caught(name):
+    assert seed_that_catches(BUGS[name], *BUGS[name].checks) is not None

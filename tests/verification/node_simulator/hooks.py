@@ -1,0 +1,87 @@
+"""Hooks that notify the checks and the fault injector of a node's disk and snapshot activity."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from huffleraft.core import Effect, Persist, Server, Snapshot
+from huffleraft.errors import HuffleraftError
+from huffleraft.machine.engine import Engine
+from huffleraft.ports import Recovered, SnapshotCopy
+from huffleraft.raftstore.lifecycle import opening
+from huffleraft.runtime.requests.api import RequestApi
+from huffleraft.runtime.requests.pending import Answer
+from huffleraft.runtime.step_log import StepLog
+from huffleraft.store.identity import Founding
+from huffleraft.store.sqlite import SqliteStore
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.verification.node_simulator.records import Records
+
+
+class Moments:
+    """Lets a fault wait until a node starts to `copy`, `verify` or `restore` a snapshot."""
+
+    def __init__(self) -> None:
+        self._awaited: dict[str, asyncio.Future[str]] = {}
+
+    async def next(self, work: str) -> str:
+        """Wait until a node is about to start *work*, and return its name."""
+        future = asyncio.get_running_loop().create_future()
+        return await asyncio.shield(self._awaited.setdefault(work, future))
+
+    def begins(self, work: str) -> None:
+        """Report that the current node is starting *work*."""
+        if (awaited := self._awaited.pop(work, None)) is not None:
+            awaited.set_result(_running())
+
+
+def _running() -> str:
+    life = NODE.get()
+    assert life is not None, "a node does it"
+    return life.node
+
+
+def listen(records: Records, moments: Moments) -> None:
+    """Install hooks that report to *records* and *moments*, for the rest of this process."""
+    write, verify, restore = SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore
+    open_sqlite, begin, propose = opening.open_sqlite, StepLog.recovered, RequestApi.write
+    copy = Engine.copy
+
+    async def written(store: SqliteStore, writes: Sequence[Persist]) -> None:
+        await write(store, writes)
+        records.written(_running(), writes)
+
+    async def copied(machine: Engine, *how: Callable) -> SnapshotCopy:
+        moments.begins("copy")
+        return await copy(machine, *how)
+
+    async def verified(store: SqliteStore) -> None:
+        moments.begins("verify")
+        await verify(store)
+
+    async def restored(store: SqliteStore, snapshot: Snapshot) -> None:
+        moments.begins("restore")
+        await restore(store, snapshot)
+
+    async def opened(folder: Path, *, found: Founding | None) -> tuple[SqliteStore, Recovered]:
+        store, recovered = await open_sqlite(folder, found=found)
+        records.opened(recovered)
+        return store, recovered
+
+    def begun(log: StepLog, server: Server, effects: tuple[Effect, ...], now: float) -> None:
+        records.begins(server, effects)
+        begin(log, server, effects, now)
+
+    async def proposed(api: RequestApi, command: bytes, *seconds: float, **how: bool) -> Answer:
+        own = records.attempts.begin(command)
+        try:
+            return await propose(api, own, *seconds, **how)
+        except HuffleraftError as error:
+            records.attempts.failed(own, error)
+            raise
+
+    SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore = written, verified, restored
+    opening.open_sqlite, StepLog.recovered, RequestApi.write = opened, begun, proposed
+    Engine.copy = copied

@@ -1,0 +1,289 @@
+"""Records each node's writes and timers, and checks that no node claims more than is durable.
+
+The core's effects say what must be written, held back and timed, and the store reports what it has
+done. This module compares the two. It also runs the core's cluster invariants on the actual
+contents of the disks.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from huffleraft.codec.peer_messages import SnapshotOffer, SnapshotWanted, Standing
+from huffleraft.core import (
+    CancelTimer,
+    ClientRequested,
+    Effect,
+    Entry,
+    Event,
+    Leader,
+    Log,
+    LogIndex,
+    Message,
+    NodeId,
+    Persist,
+    Persisted,
+    ResetTimer,
+    Send,
+    SendSnapshot,
+    Server,
+    SnapshotSent,
+    Timer,
+    TimerExpired,
+)
+from huffleraft.core.invariants import (
+    Cluster,
+    History,
+    Image,
+    check_cluster,
+    disk_will_agree,
+    replay,
+    require,
+)
+from huffleraft.core.types import replace
+from huffleraft.ports import Recovered
+from huffleraft.settings import NodeSettings
+from tests.verification.node_simulator.attempts import Attempts
+from tests.verification.node_simulator.restored import CommittedFrom
+
+LOOK_EVERY = 32
+"""The number of steps between checks of the whole cluster."""
+LATE = 0.002
+"""Seconds that a timer may be late. Code takes no simulated time, but a sleep takes 1 ms."""
+
+
+@dataclass(slots=True)
+class NodeRecord:
+    """One node's actual disk contents, its pending writes and its timers."""
+
+    disk: Image
+    boot: int
+    server: Server | None = None
+    under_way: list[Persist] = field(default_factory=list)
+    durable: int = 0
+    held: list[tuple[Message, int]] = field(default_factory=list)
+    """Messages that may not leave yet, and the write that each waits for."""
+    timers: dict[Timer, float] = field(default_factory=dict)
+    """When each running timer was started, by the node's clock."""
+    orders: Counter[NodeId] = field(default_factory=Counter)
+    """For each peer, the number of `SendSnapshot` effects that have no `SnapshotSent` yet."""
+    may_campaign_late: bool = False
+    """Whether the node was installing a snapshot when its election timer started."""
+    awake_since: float = 0.0
+    """When the node's last pause ended, by its clock."""
+
+
+class Records:
+    """The records of all nodes. *now* returns the time on a node's own clock.
+
+    *restored* is the entry with which the log of a restored cluster starts.
+    """
+
+    def __init__(
+        self, settings: NodeSettings, now: Callable[[NodeId], float], restored: Entry | None
+    ) -> None:
+        self.nodes: dict[NodeId, NodeRecord] = {}
+        self.attempts = Attempts()
+        self.steps = 0
+        self.applied: Callable[[NodeId], LogIndex] = lambda _: 0
+        """Returns the index of a node's state machine, or 0 if that is unknown."""
+        self._settings = settings
+        self._now = now
+        self._history = History(committed=CommittedFrom(restored) if restored else [])
+        self._offered: dict[tuple[NodeId, int], LogIndex] = {}
+
+    # Events of one node.
+
+    def opened(self, found: Recovered) -> None:
+        """Check that a disk which a node has opened holds all acknowledged writes, in order."""
+        image = Image(found.vote, found.snapshot, Log(found.base, found.entries))
+        before = self.nodes.get(found.node_id)
+        if before is not None:
+            may_be, images = before.disk, [before.disk]
+            for write in before.under_way:
+                may_be = replay(write, may_be)
+                images.append(may_be)
+            require(image in images, "KeptInOrder", "{} holds {}", found.node_id, image)
+            require(found.boot > before.boot, "BootRises", "{} {}", found.node_id, found.boot)
+        self.nodes[found.node_id] = NodeRecord(image, found.boot)
+
+    def begins(self, server: Server, effects: tuple[Effect, ...]) -> None:
+        """Record that a node has started, with these initial *effects*."""
+        self.nodes[server.id].server = server
+        self._asked(server.id, effects)
+
+    def observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
+        """Record and check one step of a node."""
+        one = self.nodes[new.id]
+        one.server = new
+        if new.commit_index > len(self._history.committed):
+            self._history.learn(new)  # before a snapshot can replace the entries
+        if isinstance(event, Persisted):
+            told = event.write
+            require(told <= one.durable, "OnlyDurableIsTold", "{} {}", told, one.durable)
+        if isinstance(event, TimerExpired):
+            self._expired(one, event.timer, old)
+        else:
+            self._require_none_due(one, old)
+        if isinstance(event, ClientRequested):
+            for entry in new.log.between(old.log.last_index + 1, new.log.last_index):
+                self.attempts.appended(entry)
+        if isinstance(event, SnapshotSent):
+            one.orders[event.to] -= 1
+            left = one.orders[event.to]
+            require(left >= 0, "OneEndForEachOrder", "{} to {}: {}", new.id, event.to, left)
+        _matches_never_fall(old, new)
+        self._asked(new.id, effects)
+        self.steps += 1
+        if self.steps % LOOK_EVERY == 0:
+            self.look()
+
+    def _asked(self, node: NodeId, effects: tuple[Effect, ...]) -> None:
+        one, now = self.nodes[node], self._now(node)
+        for effect in effects:
+            match effect:
+                case Persist():
+                    one.under_way.append(effect)
+                case Send(message=message, after=int(after)) if after > one.durable:
+                    one.held.append((message, after))
+                case SendSnapshot(to=to):
+                    one.orders[to] += 1
+                case ResetTimer(timer):
+                    one.timers[timer] = now
+                    if timer is Timer.ELECTION and (snapshot := one.server.snapshot):
+                        one.may_campaign_late = self.applied(node) < snapshot.last_included_index
+                case CancelTimer(timer):
+                    one.timers.pop(timer, None)
+                case _:
+                    pass
+
+    def written(self, node: NodeId, writes: Sequence[Persist]) -> None:
+        """Record that the store of *node* has reported *writes* as durable."""
+        one = self.nodes[node]
+        first, one.under_way = one.under_way[: len(writes)], one.under_way[len(writes) :]
+        require(list(writes) == first, "WrittenInOrder", "{}, not {}", writes, first)
+        for write in writes:
+            one.disk = replay(write, one.disk)
+        one.durable = writes[-1].write
+
+    def sent(self, node: NodeId, to: NodeId, message: object) -> None:
+        """Check that *node* may send *message* now."""
+        one = self.nodes[node]
+        if isinstance(message, SnapshotOffer):
+            self._offered[node, message.number] = message.install.snapshot.last_included_index
+        elif isinstance(message, SnapshotWanted):
+            damaged = message.standing is Standing.DAMAGED
+            require(not damaged, "NothingIsDamaged", "{} says {}", node, message)
+            if message.standing is Standing.DONE:
+                self._is_installed(one, self._offered.get((to, message.number), 0))
+        one.held = [(held, after) for held, after in one.held if after > one.durable]
+        early = [after for held, after in one.held if held is message]
+        require(not early, "SentWhenDurable", "{} says {} before write {}", node, message, early)
+
+    def _is_installed(self, one: NodeRecord, index: LogIndex) -> None:
+        """Check that a node whose log starts after a snapshot has that snapshot on its disk."""
+        begins_there = one.server is not None and one.server.log.base.index >= index
+        held = one.disk.log.last_index
+        require(not begins_there or held >= index, "DoneWhenDurable", "{}, not {}", held, index)
+
+    def times_committed(self, value: bytes) -> int:
+        """Return the number of committed entries that contain *value*."""
+        payloads = (entry.payload for entry, _ in self._history.committed)
+        return sum(isinstance(one, bytes) and value in one for one in payloads)
+
+    def woke(self, node: NodeId) -> None:
+        """Record that *node* has resumed after a pause."""
+        if node in self.nodes:
+            self.nodes[node].awake_since = self._now(node)
+
+    def ended(self, node: NodeId) -> None:
+        """Record that *node* has stopped."""
+        if node in self.nodes:
+            self.nodes[node].server = None
+
+    # Invariants.
+
+    def look(self) -> None:
+        """Check the cluster-wide invariants."""
+        running = {node: one.server for node, one in self.nodes.items() if one.server is not None}
+        servers = {node: self._awake(server) for node, server in running.items()}
+        disks = {node: one.disk for node, one in self.nodes.items()}
+        check_cluster(Cluster(servers, disks), self._history)
+        for node, server in servers.items():
+            disk_will_agree(server, disks[node], self.nodes[node].under_way)
+
+    def _awake(self, server: Server) -> Server:
+        """Return *server* without its lease, if that has expired unnoticed during a pause."""
+        role, started = server.role, self.nodes[server.id].timers.get(Timer.LEASE, 0.0)
+        if not isinstance(role, Leader) or self._now(server.id) - started < self._settings.lease:
+            return server
+        return replace(server, role=replace(role, lease=None))
+
+    def look_at_timers(self, node: NodeId) -> None:
+        """Check that *node* has the timers that its role needs, and that none is overdue."""
+        one, now = self.nodes[node], self._now(node)
+        if one.server is None:
+            return
+        for timer, started in one.timers.items():
+            _, most = self._bounds(timer, one.server)
+            due = max(started + most, one.awake_since)
+            require(now <= due + LATE, "TimersFire", "{} of {}", timer, node)
+        needed = {Timer.HEARTBEAT, Timer.CHECK_QUORUM}
+        if not isinstance(one.server.role, Leader):
+            waits = Timer.STICKINESS if Timer.STICKINESS in one.timers else Timer.ELECTION
+            needed = {waits} if one.server.configuration.has_vote(node) else set()
+        missing = needed - set(one.timers)
+        require(not missing, "RolesHaveTimers", "{} {} lacks {}", node, one.server.role, missing)
+
+    def _require_none_due(self, one: NodeRecord, server: Server) -> None:
+        """Check that a timer that is due fires before any other event does (rule O4)."""
+        now = self._now(server.id)
+        for timer, started in one.timers.items():
+            _, most = self._bounds(timer, server)
+            require(now <= started + most + 1e-6, "DueTimersFirst", "{} of {}", timer, server.id)
+
+    def _expired(self, one: NodeRecord, timer: Timer, server: Server) -> None:
+        started, now = one.timers.get(timer), self._now(server.id)
+        require(started is not None, "OnlyRunningTimersFire", "{} of {}", timer, server.id)
+        least, most = self._bounds(timer, server)
+        assert started is not None
+        del one.timers[timer]
+        late = now - max(started + most, one.awake_since)
+        require(late <= LATE, "TimersFire", "{} of {}, {:.3f} s late", timer, server.id, late)
+        require(now - started >= least - 1e-6, "TimersLast", "{} {}", timer, now - started)
+
+    def _bounds(self, timer: Timer, server: Server) -> tuple[float, float]:
+        settings = self._settings
+        if timer is Timer.HEARTBEAT:
+            return settings.heartbeat, settings.heartbeat
+        if timer is Timer.CHECK_QUORUM:
+            return settings.check_quorum, settings.check_quorum
+        if timer is Timer.TRANSFER:
+            return settings.transfer, settings.transfer
+        if timer is Timer.LEASE:
+            return settings.lease, settings.lease
+        alone = server.configuration.is_quorum({server.id})
+        # Without leases, a lost connection to the leader shortens both timers.
+        least = settings.election_min if settings.lease_reads else 2 * settings.heartbeat
+        most = settings.stickiness if timer is Timer.STICKINESS else settings.election_max
+        if timer is Timer.ELECTION and (one := self.nodes[server.id]).may_campaign_late:
+            # The extension starts when the node notices the expiry, which a pause delays.
+            most = max(most, one.awake_since - one.timers[timer]) + LATE + 2 * most
+        return (0.0 if alone else least), most
+
+
+def _matches_never_fall(old: Server, new: Server) -> None:
+    """Check that a peer's match index never decreases under the same leader."""
+    if (
+        not isinstance(old.role, Leader)
+        or not isinstance(new.role, Leader)
+        or old.current_term != new.current_term
+        or old.role.progress is new.role.progress
+    ):
+        return
+    before = {peer: progress.match_index for peer, progress in old.role.progress}
+    for peer, progress in new.role.progress:
+        match = before.get(peer, 0)
+        require(progress.match_index >= match, "MatchMonotone", "{} {}", peer, progress)

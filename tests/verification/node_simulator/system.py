@@ -1,0 +1,80 @@
+"""Replaces time, randomness and size limits. This must happen before the product is imported.
+
+A limit that is never reached is never tested. So pages, chunks and caches hold only a few rows
+here, and even a small state needs several of each.
+"""
+
+from __future__ import annotations
+
+import logging
+import random
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from jepsen_lite.targets.huffleraft.simulation import system
+
+if TYPE_CHECKING:
+    from sqlalchemy import Connection
+
+    from huffleraft.core import Entry
+    from huffleraft.store.raft_log import Tail
+
+
+def install() -> system.Clock:
+    """Switch this process to simulated time permanently, and return the clock."""
+    clock = system.install()
+    system.reseed(0)  # some modules draw random numbers on import
+    logging.getLogger("huffleraft").addHandler(logging.NullHandler())  # faults are expected
+    _make_bounds_small()
+    _replace_thread()
+    return clock
+
+
+def _make_bounds_small() -> None:
+    from huffleraft.runtime.peers import message_frames  # noqa: PLC0415 - by now time is replaced
+    from huffleraft.store.snapshots import format as pages  # noqa: PLC0415
+
+    message_frames.CHUNK_BYTES = 300
+    pages.PAGE_BYTES = 500
+    from huffleraft.machine import engine  # noqa: PLC0415
+    from huffleraft.runtime.requests import admission  # noqa: PLC0415
+    from huffleraft.store.snapshots import restore  # noqa: PLC0415
+    from tests.verification.node_simulator.limits import small_bounds  # noqa: PLC0415
+
+    restore._BATCH_PAGES = 1
+    admission._IN_FLIGHT_MIN, admission._INITIAL_THROUGHPUT = 4_000, 40_000.0
+    engine.Engine._default_bounds = property(lambda _: small_bounds(random.Random()))
+
+
+def _replace_thread() -> None:
+    from huffleraft.store import raft_log, sqlite  # noqa: PLC0415
+    from huffleraft.store.database import Database  # noqa: PLC0415
+    from tests.verification.node_simulator.disks import SimulatedWriter, disk_in_use  # noqa: PLC0415
+
+    wrote, transaction, append = Database.wrote, Database.transaction, raft_log.append
+
+    @contextmanager
+    def begun(database: Database, frames: int) -> Iterator[Connection]:
+        with transaction(database, frames) as connection:
+            yield connection
+            disk_in_use().require_room()  # as late as possible, just before the commit
+
+    def appended(database: Database, tail: Tail, entries: tuple[Entry, ...]) -> tuple[Tail, int]:
+        if not database._driver.in_transaction:
+            disk_in_use().require_room()
+        return append(database, tail, entries)
+
+    def committed(database: Database, frames: int) -> None:
+        wrote(database, frames)
+        disk_in_use().committed()
+
+    async def digest(store: sqlite.SqliteStore) -> bytes:
+        return await store._run(store._rows.digest)
+
+    sqlite.Writer = SimulatedWriter
+    Database.transaction = begun
+    raft_log.append = appended
+    Database.wrote = committed
+    Database.require_room = lambda *_: disk_in_use().require_room()  # for the files beside it
+    sqlite.SqliteStore.digest = digest

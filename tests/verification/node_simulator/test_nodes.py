@@ -1,0 +1,65 @@
+"""Simulated nodes pass all checks, and a seed gives the same run in any process."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import fields
+from functools import partial
+
+import pytest
+
+from tests.verification.node_simulator.limits import NOT_SIMULATED, SETTINGS
+from tests.verification.search.testing import search
+
+pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
+
+
+run = partial(search, program="node_simulator")
+
+
+@pytest.mark.deep
+def test_a_run_passes_and_does_not_depend_on_the_hash_seed_or_earlier_runs() -> None:
+    some, one = run("--seed=3", "--count=3"), run("--seed=5", hash_seed=1)
+
+    assert some.returncode == 0, some.stdout
+    assert some.stdout.splitlines()[3] == one.stdout.splitlines()[1]
+    assert re.search(r"seed 5 passed: \d+ steps", one.stdout)
+
+
+@pytest.mark.deep
+def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
+    told = run("--seed=7", "--bug=N06")
+
+    assert told.returncode == 1
+    assert "OnlyRunningTimersFire" in told.stdout
+    assert "python -m tests.verification.search nodes --seed 7 --count 1 --bug N06\n" in told.stdout
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("kind", [(), ("--alone",)], ids=["cluster", "alone"])
+@pytest.mark.repeat
+def test_the_simulations_reach_every_configured_limit(kind: tuple[str, ...]) -> None:
+    told = run("--limits", "--count=40", *kind)
+
+    assert told.returncode == 0, told.stdout
+
+
+@pytest.mark.deep
+def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
+    told = run("--limits", "--count=1")
+
+    assert told.returncode == 1
+    assert "nodes: never reached: " in told.stdout
+
+
+def test_a_healed_quorum_makes_progress() -> None:
+    ran = search("--simulator=nodes", "--seed=7", "--count=1", "--verbose", program="progress")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert "seed 7 passed: " in ran.stdout, "the run left no fault in place; choose another seed"
+
+
+def test_every_integer_setting_is_listed_as_simulated_or_as_not_simulated() -> None:
+    limits = {one.name for kind in SETTINGS for one in fields(kind) if one.type == "int"}
+
+    assert limits == set(NOT_SIMULATED).union(*SETTINGS.values())

@@ -1,0 +1,50 @@
+"""The progress check and the simulated hosts fail when a protection is taken out."""
+
+import re
+import subprocess
+import sys
+from itertools import pairwise
+
+import pytest
+
+from tests.bugs.known_bugs.catalogue import select
+from tests.bugs.known_bugs.checks import Hosts, Progress
+from tests.verification.search.testing import ROOT, search
+
+SEEDS_TRIED = 150
+
+
+def search_of(check):
+    return "hosts" if isinstance(check, Hosts) else f"progress-{check.simulator}"
+
+
+def find_failure(bug, check):
+    """Return the first seed that fails with the message of *check*, or None."""
+    command = [sys.executable, "-m", "tests.verification.search", search_of(check)]
+    command += [f"--bug={bug.name}", f"--seed={check.seed}", f"--count={SEEDS_TRIED}"]
+    command += ["--keep-going"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=ROOT) as child:
+        try:
+            for line, reason in pairwise(child.stdout):
+                if (failure := re.search(r"seed (\d+) FAILED", line)) and check.message in reason:
+                    return int(failure[1])
+        finally:
+            child.terminate()
+            child.stdout.read()
+    return None
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    "bug, check",
+    [
+        pytest.param(bug, one, id=f"{search_of(one)}-{bug.name}")
+        for bug, one in (*select(Progress), *select(Hosts))
+    ],
+)
+def test_a_run_fails_with_the_bug_and_passes_without_it(bug, check):
+    seed = find_failure(bug, check)
+    assert seed is not None, f"none of {SEEDS_TRIED} runs failed with {check.message!r}"
+    correct = search(search_of(check), f"--seed={seed}", "--count=1")
+    assert correct.returncode == 0, correct.stdout + correct.stderr

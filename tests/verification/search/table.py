@@ -1,0 +1,55 @@
+"""The table of all searches. To add one, write an adapter and add a row."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+
+from tests.verification.search import adapters
+from tests.verification.search.result import Prepared
+
+
+@dataclass(frozen=True, slots=True)
+class Search:
+    name: str
+    about: str
+    prepare: Callable[..., Prepared]
+    options: tuple[str, ...] = ()
+    """The command-line options that are passed to `prepare`, if they are given."""
+
+    @property
+    def has_own_bugs(self) -> bool:
+        """Whether `--bug` names a planted bug of jepsen-lite, and not one of `known_bugs`."""
+        return "bug" in self.options
+
+
+_ROWS = (
+    Search("core", "a cluster of cores", adapters.core, ("judge", "steps")),
+    Search("hosts", "a cluster of Replica hosts", adapters.hosts),
+    Search("nodes", "a cluster of whole nodes on SQLite", adapters.nodes),
+    Search("operators", "whole nodes that are wiped, copied and added again", adapters.operators),
+    Search("alone", "one state machine and its store", partial(adapters.nodes, alone=True)),
+    Search(
+        "clients",
+        "the clients' locks, watches and retries",
+        adapters.clients,
+        ("workload", "faults", "duration", "check", "logs"),
+    ),
+    Search(
+        "progress-core",
+        "a healed quorum of cores",
+        partial(adapters.progress, "tests.verification.core_simulator.progress"),
+    ),
+    Search(
+        "progress-hosts",
+        "a healed quorum of Replica hosts",
+        partial(adapters.progress, "tests.huffleraft.driver.progress"),
+    ),
+    Search("progress-nodes", "a healed quorum of whole nodes", adapters.progress_of_nodes),
+    Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),
+    Search("power-loss", "restarts from the disk images of power losses", adapters.power_loss),
+    Search("conformance", "correct hosts under the conformance check", adapters.conformance),
+    Search("traces", "traces of cores against the specification; needs Java", adapters.traces),
+    Search("chaos", "jepsen-lite campaign --simulated", adapters.chaos, ("bug",)),
+    Search("twice", "a simulated chaos run, which must repeat exactly", adapters.twice, ("bug",)),
+)
+SEARCHES = {search.name: search for search in _ROWS}

@@ -1,0 +1,54 @@
+"""Every seed that has failed in a search now passes."""
+
+import pytest
+
+from tests.verification.core_simulator.progress import run_progress
+from tests.verification.search.testing import search
+
+FAILED_SEEDS = {
+    "a watch that cancelled its waits got no changes": (
+        "clients --seed 2014 --duration 3",
+        "limit: long polls of a process",
+    ),
+    "a lease invariant took a reminder for a heartbeat": (
+        "core --seed 33790232 --steps",
+        "read-index! t2 2.0 at 25; reset lease",
+    ),
+    "a trace lost the read round that a retiring leader started": (
+        "traces --seed 33789999",
+        "joint",
+    ),
+    "SyncClient polled a simulated socket with the real select": (
+        "clients --seed 1 --workload requests --duration 4",
+        "SyncClient: request",
+    ),
+    "a leader whose flush found the disk full never stepped down": (
+        "progress-nodes --seed 2156277393",
+        "full disk",
+    ),
+    "a refused start was taken for the halt of the next one": (
+        "operators --seed 2089115912",
+        "wipe a member",
+    ),
+    "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
+}
+"""For each failure, the arguments that repeat it, and text that the run must still print.
+
+The text names a situation that the failure needed. If the run no longer reaches it, undo the fix
+and search for another seed that fails.
+"""
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(700)
+@pytest.mark.parametrize("arguments,situation", FAILED_SEEDS.values(), ids=FAILED_SEEDS)
+def test_a_seed_that_once_failed_passes(arguments, situation):
+    ran = search(*arguments.split(), "--count=1", "--verbose")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert any(situation in line and " 0  " not in line for line in ran.stdout.splitlines())
+
+
+@pytest.mark.long
+def test_a_quorum_that_needs_a_snapshot_after_a_wipe_recovers():
+    assert "snapshot after a wipe" in run_progress(994105105)

@@ -1,0 +1,29 @@
+"""Validates recorded traces with TLC."""
+
+from pathlib import Path
+
+from huffleraft.cli.spec.trace import reasons
+from huffleraft.spec import Checker, find_specification
+from huffleraft.spec.traces import Tally, follow
+from tests.verification.trace_check.recording import record, rewritten
+
+
+def validate(seeds: range) -> tuple[Tally, list[int]]:
+    """Record a trace for each of *seeds*, and validate it against the TLA+ specification.
+
+    Return statistics on the traces, and the seeds whose traces were rejected.
+    """
+    traces = [rewritten(seed) for seed in seeds]
+    total = sum((one.tally for one in traces), Tally())
+    with Checker() as checker:
+        rejected, _ = follow(checker, find_specification(), traces)
+    return total, [seeds[place] for place in rejected]
+
+
+def explain(seed: int, folder: Path) -> str:
+    """Save the trace of *seed*, and return why it was rejected."""
+    folder.mkdir(exist_ok=True)
+    file = folder / f"trace-{seed}.jsonl"
+    file.write_text(record(seed), encoding="utf-8")
+    lines = reasons(find_specification(), rewritten(seed))
+    return "\n  ".join([f"trace {seed} was rejected; see: huffleraft spec trace {file}", *lines])
