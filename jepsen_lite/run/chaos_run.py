@@ -62,8 +62,8 @@ class ChaosRun(Run[ClusterT]):
         )
         self.workload, self.fault_names, self.replay = workload, faults, replay
         self.fail_on_gaps, self._keep_going = fail_on_gaps, keep_going
-        overtime = replay.seconds + TIME_LIMIT if replay else 0
-        self.overtime_factor = max(OVERTIME_FACTOR_MAX, overtime / time_limit)
+        needed = (replay.seconds + TIME_LIMIT) / time_limit if replay else 0
+        self.overtime_factor = max(OVERTIME_FACTOR_MAX, needed)
         self.wants_faults = faults != ("none",)
         self.faults_begin_ns = 0
         self.without_effect: tuple[str, ...] = ()

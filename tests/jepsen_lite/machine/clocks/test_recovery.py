@@ -3,13 +3,13 @@
 import msgspec
 import pytest
 
-from jepsen_lite import Verdict
+from jepsen_lite import Gap, GapCode, Verdict
 from jepsen_lite.nemeses import FaultRecord, Journal
 from jepsen_lite.nemeses.faults import ClockJump, PowerLoss
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run.stages import write_ending
 from jepsen_lite.run_checks import check_run
-from jepsen_lite.run_checks.record import FAULTS, HISTORY, STOPPED, NoRecovery, TargetEnd
+from jepsen_lite.run_checks.record import FAULTS, HISTORY, NoRecovery, TargetEnd
 
 SECOND = 10**9
 HINT = "a clock jump may be the cause"
@@ -51,6 +51,6 @@ def test_a_jump_that_left_no_such_time_is_no_excuse(tmp_path, offset, was_read):
     assert check_recovery(tmp_path, offset, was_read, **NO_RETURN).valid is Verdict.FALSE
 
 
-@pytest.mark.parametrize("problem", [{}, {"unwritten": STOPPED}])
+@pytest.mark.parametrize("problem", [{}, {"gaps": (Gap(GapCode.STOPPED, "run"),)}])
 def test_a_run_that_recovered_or_was_stopped_does_not_mention_the_jump(tmp_path, problem):
     assert HINT not in check_recovery(tmp_path, 600, **problem).message
