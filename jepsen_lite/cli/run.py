@@ -135,12 +135,12 @@ def run(
         if thorough and replay is None:
             perform = partial(_test_part, runs=runs, console=console, keep=keep)
             test = Thorough(load_target(target, options)[1], create, perform)
-            return _print_result(partial(test.run, chosen))[0]
+            return _print_result(partial(test.run, chosen))
     except InvalidPlan as error:
         raise UsageError(str(error)) from None
     if not simulated:
         folder = _new_folder(chosen, runs, console)
-        return _test(chosen, folder, _perform_with_status(chosen, folder, console), keep=keep)[0]
+        return _test(chosen, folder, _perform_with_status(chosen, folder, console), keep=keep)
 
     from jepsen_lite.cli.simulated import is_reproducible, plan_of, simulate  # noqa: PLC0415
 
@@ -148,10 +148,15 @@ def run(
     if keep:
         console.print("--keep has no data to keep: the disks of simulated nodes are in memory")
     folder = _new_folder(chosen, runs, console)
-    code, checked = _test(chosen, folder, simulate(plan, folder, console), keep=keep)
-    if checked and twice and not is_reproducible(plan, folder, console):
-        return Verdict.UNKNOWN.exit_code
-    return code
+    is_confirmed = not twice
+
+    async def simulate_and_compare() -> None:
+        nonlocal is_confirmed
+        await simulate(plan, folder, console)
+        is_confirmed = is_confirmed or await is_reproducible(plan, folder, console)
+
+    code = _test(chosen, folder, simulate_and_compare(), keep=keep)
+    return code if is_confirmed else Verdict.UNKNOWN.exit_code
 
 
 def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
@@ -172,8 +177,8 @@ def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
 
 def _test(
     chosen: "Run[Any]", folder: Path, performing: Coroutine[Any, Any, None], *, keep: bool
-) -> tuple[int, bool]:
-    """Run *performing* and print the results. Return the exit code, and whether there were any."""
+) -> int:
+    """Run *performing* and print the results. Return the exit code."""
     return _print_result(partial(_result_of, chosen, folder, performing, keep=keep))
 
 
@@ -182,7 +187,7 @@ def _test_part(part: "Run[Any]", *, runs: Path, console: "Console", keep: bool) 
     return _result_of(part, folder, _perform_with_status(part, folder, console), keep=keep)
 
 
-def _print_result(test: "Callable[[], RunResult]") -> tuple[int, bool]:
+def _print_result(test: "Callable[[], RunResult]") -> int:
     from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
     from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
 
@@ -191,9 +196,9 @@ def _print_result(test: "Callable[[], RunResult]") -> tuple[int, bool]:
     except (ClusterNotReady, NodeNotStarted) as failure:
         reason = " ".join(str(failure).split())
         print(f"jepsen-lite: the cluster failed to start: {reason}", file=sys.stderr)
-        return Verdict.UNKNOWN.exit_code, False
+        return Verdict.UNKNOWN.exit_code
     print(result)
-    return result.verdict.exit_code, True
+    return result.verdict.exit_code
 
 
 def _result_of(

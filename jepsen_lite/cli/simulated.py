@@ -1,15 +1,19 @@
 """The parts of `jepsen-lite run` that only `--simulated` needs."""
 
-import asyncio
 import shutil
 import sys
 from pathlib import Path
 
+import msgspec
 from rich.console import Console
 
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run.stages import write_ending
+from jepsen_lite.run_checks.record import read_ending
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run import MixedRun
+from jepsen_lite.targets.huffleraft.run_checks.run_data import Ending
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     first_difference,
     simulate_in_subprocess,
@@ -28,20 +32,23 @@ async def simulate(plan: Plan, folder: Path, console: Console) -> None:
         await simulate_in_subprocess(plan, folder, status.update)
 
 
-def is_reproducible(plan: Plan, folder: Path, console: Console) -> bool:
+async def is_reproducible(plan: Plan, folder: Path, console: Console) -> bool:
     """Simulate *plan* again, and return whether every event matches the run in *folder*.
 
-    If the two runs differ, print the first difference.
+    If the two runs differ, print the first difference, and add a gap to the run.
     """
     again = new_temporary_folder("twice")
     try:
         with console.status("simulating again") as status:
-            asyncio.run(simulate_in_subprocess(plan, again, status.update, hash_seed=1))
+            await simulate_in_subprocess(plan, again, status.update, hash_seed=1)
         difference = first_difference(folder, again)
     finally:
         shutil.rmtree(again)
     if difference is not None:
         print(f"jepsen-lite: the second run diverged at {difference}", file=sys.stderr)
+        gap = Gap(GapCode.UNDECIDED, "--twice", "the second run diverged", "report this as a bug")
+        ending = read_ending(folder, Ending)
+        write_ending(folder, msgspec.structs.replace(ending, gaps=(*ending.gaps, gap)))
         return False
     console.print("the second run was identical, event for event")
     return True

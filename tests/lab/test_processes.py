@@ -41,7 +41,7 @@ def test_a_machine_without_disks_leaves_out_power_losses_and_reports_it(tmp_path
     ]  # They are slow.
     result = run_target(target, time_limit=1, seed=1, runs=tmp_path / "runs")
     assert result.passed, result
-    assert "not tested: The fault power-loss was left out, because" in result.summary
+    assert "gap: power-loss: this machine cannot" in result.summary
     assert "--faults partition " in result.repeat
 
 

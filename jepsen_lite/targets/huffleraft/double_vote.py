@@ -175,7 +175,10 @@ async def _request_both_votes(
     summary = f"{node} voted for {first} in term {term} and was killed; when {second} asked, it"
     if again is None:
         return None, f"{summary} did not respond"
-    return again, f"{summary} voted again" if again else "a restarted node refused to vote twice"
+    return (
+        again,
+        f"{summary} voted again" if again else f"{node} refused to vote twice after a restart",
+    )
 
 
 async def _request_vote(

@@ -1,5 +1,5 @@
 # For `promtool test rules`: which of docs/operate/alerts.yml fire for a cluster that is ill.
-rule_files: [../../docs/operate/alerts.yml]
+rule_files: [../../../docs/operate/alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m

@@ -103,8 +103,9 @@ def test_a_bypass_stops_the_run_and_makes_it_unknown(tmp_path, leak, reason):
     result = run_target(Star(leak), time_limit=3600, rate=10, runs=tmp_path)
 
     assert result.verdict is Verdict.UNKNOWN
-    assert re.search(reason, result.headline)
-    assert re.search(reason, result.check("faults").message)
+    [gap] = result.check("faults").gaps
+    assert gap.reason in result.headline
+    assert re.search(reason, f"{gap.reason}; {gap.remedy}")
 
 
 @pytest.mark.deep

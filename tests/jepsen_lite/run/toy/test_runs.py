@@ -308,4 +308,4 @@ def test_a_fault_that_was_asked_for_but_cannot_have_an_effect_makes_the_run_unkn
     result = run_target(targets.Toy, faults="isolate", time_limit=SECONDS, runs=tmp_path)
 
     assert result.verdict is Verdict.UNKNOWN  # the toy's nodes never talk to each other
-    assert "no partition had an effect" in result.check("faults").message
+    assert {gap.code for gap in result.check("faults").gaps} == {"no-peer-traffic"}

@@ -166,7 +166,7 @@ SMALL = "run --simulated --values --seed 1 --nodes 3 --rate 20"
 @pytest.mark.deep
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
-    "faults", ["bridge,transfer-leader", "replace-member", "kill-all", "fall-behind"]
+    "faults", ["bridge,transfer-leader", "replace-member", "kill-all-together", "fall-behind"]
 )
 def test_a_run_injects_only_the_chosen_faults_and_has_all_checks(cli, tmp_path, faults):
     code, output = cli(f"{SMALL} --time-limit 12 --workload mixed --faults {faults}")
@@ -185,8 +185,19 @@ def test_a_chosen_kind_that_there_was_no_time_for_makes_the_run_unknown(cli):
     code, output = cli(f"{SMALL} --time-limit 1 --faults partition --twice")
 
     assert code == 2, output
-    assert "faults that never had an effect" in output
+    assert "faults never had an effect" in output
     assert "the second run was identical" in output
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(300)
+def test_a_run_that_diverges_does_not_claim_to_have_passed(cli, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.cli.simulated.first_difference", lambda *_: "line 1")
+
+    code, output = cli(f"{SMALL} --time-limit 2 --faults none --twice")
+
+    assert code == 2, output
+    assert "The run is inconclusive: the second run diverged." in output
 
 
 @pytest.mark.deep

@@ -183,9 +183,7 @@ async def test_a_run_that_is_stopped_undoes_its_faults_and_judges_what_there_is(
     results = check_run(tmp_path)
     assert faults
     assert all(fault.end_ns is not None for fault in faults)
-    assert results.check("load").message.startswith(
-        "the schedule was cut short: the run was stopped"
-    )
+    assert results.check("load").message.startswith("the run was stopped")
     for check in results.checks:
         expected = Verdict.UNKNOWN if check.name in WANT_OPERATIONS else Verdict.TRUE
         assert check.valid is expected, check
@@ -241,7 +239,7 @@ async def test_a_run_with_a_ruined_node_and_a_bypass_is_judged(tmp_path: Path) -
 
     # A second vote is asked of a node that did not end by itself.
     assert harmed.check("leaders").valid is Verdict.TRUE, harmed.check("leaders")
-    assert "; n2 voted for n3 in term " in harmed.check("leaders").message
+    assert "; n2 refused to vote twice" in harmed.check("leaders").message
 
     # A run that asks for a second vote is not taken for left behind.
     assert ended_by_another_run == {}, harmed.check("leaders")
@@ -250,4 +248,4 @@ async def test_a_run_with_a_ruined_node_and_a_bypass_is_judged(tmp_path: Path) -
     check = harmed.check("proxied")
 
     assert check.valid is Verdict.UNKNOWN
-    assert check.message.startswith("inconclusive: n9 (boot 1) connected to n3 from port ")
+    assert check.message.startswith("n9 (boot 1) connected to n3 from port ")

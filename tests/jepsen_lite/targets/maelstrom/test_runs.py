@@ -28,7 +28,7 @@ def test_raft_has_no_violation_under_network_faults_and_kills(run):
     assert result.verdict is not Verdict.FALSE, result
     assert kinds & {"halves", "bridge", "isolate-one"}
     assert "kill-one" in kinds
-    assert "No fault was aimed at a leader" in str(result)
+    assert "not tested: faults aimed at a leader" in str(result)
     assert "Add isolate to the faults" in str(result)
 
 
