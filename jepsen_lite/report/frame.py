@@ -44,12 +44,12 @@ def heading(
 ) -> Iterator[Element]:
     """Yield the badge of *verdict* with *phrases* on what was tested, and then *headline*."""
     subject = (el("span", phrase) for phrase in phrases)
-    badge = el("b", _BADGES[verdict], class_="badge")
+    badge, color = _BADGES[verdict], ""
     if verdict is Verdict.TRUE and with_effect(gaps, GapEffect.NARROWS):
-        badge = el("b", "Passed in part", class_="badge verdict-unknown")
-    yield el("p", badge, *subject, class_="subject")
-    is_long = len(headline) > _LONG_HEADLINE
-    yield el("h1", headline, class_="long" if is_long else "short")
+        badge, color = "Passed in part", " verdict-unknown"
+    yield el("p", el("b", badge, class_=f"badge{color}"), *subject, class_="subject")
+    size = "long" if len(headline) > _LONG_HEADLINE else "short"
+    yield el("h1", headline, class_=size + color)
 
 
 def gap_list(gaps: Iterable[Gap]) -> Element:
