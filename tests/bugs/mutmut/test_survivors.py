@@ -26,6 +26,8 @@ def test_the_mutation_report_names_only_core_modules_that_exist() -> None:
     text = section_in(PAGE.read_text("utf-8"), PARTS["core"])
     modules = set(re.findall(r"^\| (\w+) \| \d", text, re.MULTILINE))
 
+    if not modules:
+        pytest.skip("the page gives no rate, because the core has changed since the last sample")
     assert modules <= {file.stem for file in CORE.glob("*.py")}, ADVICE.format("core")
 
 
