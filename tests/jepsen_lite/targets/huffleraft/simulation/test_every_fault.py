@@ -119,7 +119,8 @@ def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_pat
     result = simulate(tmp_path, "--seed 1 --time-limit 30 --rate 20")
     faults = read_faults(result.folder / "faults.jsonl")
 
-    assert "All 12 checks passed" in result.output
+    assert result.code == 0
+    assert "[not-reached]" in result.output, "only a whole minute waits for every kind"
     assert {one.kind for one in faults if one.did_bite} > SERIES
     overlaps = [{a.kind, b.kind} for a, b in combinations(faults, 2) if a.is_on(b.begin_ns)]
     assert all(one in ({"freeze"}, {"churn", "slow"}) for one in overlaps if one & SERIES)
