@@ -26,6 +26,7 @@ if __name__ == "__main__":
     for library in LIBRARIES.split():
         import_module(library)
     sysconfig.get_config_vars()
+    import_module("asyncio").new_event_loop().close()  # The first loop decides the kind of all.
     sys.modules.update(dict.fromkeys(MODULES.split()))
     for module, names in NAMES.items():
         for name in names.split():

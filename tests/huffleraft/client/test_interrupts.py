@@ -15,8 +15,9 @@ def get_with_interrupt(client, at):
     """Raise KeyboardInterrupt when built-in call number *at* returns. Return whether it did."""
     calls = count()
 
-    def interrupt(_frame, event, _argument):
-        if event == "c_return" and next(calls) == at:
+    def interrupt(_frame, event, function):
+        # Newer Pythons report this call too, but handle no signal before the `with` block begins.
+        if event == "c_return" and function.__name__ != "__enter__" and next(calls) == at:
             raise KeyboardInterrupt
 
     with suppress(KeyboardInterrupt):

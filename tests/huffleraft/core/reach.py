@@ -13,7 +13,7 @@ from coverage.plugin_support import Plugins
 from coverage.types import TConfigurable
 
 WAYS_IN = {"step", "recover"}
-OF_VALUES = {"__post_init__", "of", "address_of", "outrun_peers", "explain_outrun"}
+OF_VALUES = {"__post_init__", "of", "address_of", "storage_of", "outrun_peers", "explain_outrun"}
 
 
 class Reach(CoveragePlugin):

@@ -25,6 +25,7 @@ from huffleraft.core import (
     Entry,
     Follower,
     Halt,
+    HaltCause,
     Leader,
     Limits,
     NodeId,
@@ -42,6 +43,7 @@ from huffleraft.core import (
     Server,
     Snapshot,
     SnapshotTaken,
+    StopRequested,
     StorageFailed,
     Timer,
     TimerExpired,
@@ -49,6 +51,7 @@ from huffleraft.core import (
     Vote,
     recover,
 )
+from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.core.in_force import may_campaign
 from huffleraft.scripts.cluster import addressed
 from tests.huffleraft.core.building import (
@@ -691,3 +694,21 @@ def test_w13_a_leader_that_fails_while_removing_a_member_does_nothing_after_halt
     for server in stages:
         for cause in causes:
             assert isinstance(take(server, cause)[1][-1], Halt)
+
+
+def test_identities_remember_a_removed_member_and_keep_its_id_out() -> None:
+    known = Identities(ClusterIdentity(7, 2), (("n1", 11),))
+    server, _ = take(with_learner(), replace(ask_for(2, "n1 n2 n3"), identities=known))
+    server, _ = acked(durable(server), 4, "n2", "n3")
+
+    assert [server.configuration.identities.storage_of(node) for node in ("n1", "n2")] == [11, 0]
+    assert refusals(take(server, ask_for(3, "n1 n2 n3", "n4"))[1]) == [Reason.CONFIGURATION_INVALID]
+    assert refusals(take(server, ask_for(3, "n1 n2 n3", "n5"))[1]) == []
+
+
+def test_a_requested_stop_halts_and_leaves_a_pending_change_unknown() -> None:
+    _, effects = take(joint("n1 n2 n4"), StopRequested("maintenance"))
+
+    assert [effect.cause for effect in effects if isinstance(effect, Halt)] == [HaltCause.STOPPED]
+    replies = [effect for effect in effects if isinstance(effect, Reply)]
+    assert [(reply.ref, type(reply.outcome)) for reply in replies] == [(2, Unknown)]

@@ -18,6 +18,7 @@ from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.plan import CrashModel
 
 SET_CHILD_SUBREAPER = 36
+PIDFD_OPEN = 434  # Some builds of Python, such as conda's, lack `os.pidfd_open`.
 calls = []
 
 
@@ -58,7 +59,7 @@ def run(program, directory, mounts):
         finally:
             traceback.print_exc()
             os._exit(1)
-    poller.register(os.pidfd_open(child), select.EPOLLIN)
+    poller.register(ctypes.CDLL(None).syscall(PIDFD_OPEN, child, 0), select.EPOLLIN)
     while [descriptor for descriptor, _ in poller.poll()] == [drive.device]:
         drive.serve()
     drive.abort()

@@ -89,7 +89,11 @@ class Player:
 
     def do_copy(self):
         source, destination, start = self.file(), self.file(), self.choose(OFFSETS)
-        return os.copy_file_range(source, destination, self.choose(LENGTHS), 0, start)
+        offsets = (ctypes.byref(ctypes.c_int64(offset)) for offset in (0, start))
+        length = ctypes.c_size_t(self.choose(LENGTHS))
+        copied = LIBC.copy_file_range(source, next(offsets), destination, next(offsets), length, 0)
+        checked(min(copied, 0))
+        return copied
 
     def do_truncate(self):
         os.ftruncate(self.file(), self.choose(OFFSETS))
@@ -172,3 +176,13 @@ def contents(root):
             content = hash(path.read_bytes()) if stat.S_ISREG(status.st_mode) else None
         found[path.name] = describe(status), content
     return found
+
+
+PWRITEV2 = """
+def pwritev2(file, data, offset, flags):  # Some builds of Python, such as conda's, lack it.
+    buffer = ctypes.create_string_buffer(data)
+    vector = (ctypes.c_size_t * 2)(ctypes.addressof(buffer), len(data))
+    assert libc.pwritev2(file, vector, 1, ctypes.c_int64(offset), flags) == len(data)
+RWF_DSYNC, RWF_SYNC = 2, 4
+"""
+"""The source of a function for test programs, which must also define `libc`."""

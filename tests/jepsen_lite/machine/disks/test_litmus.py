@@ -4,6 +4,7 @@ import pytest
 
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.machine.disks.machine import machine_in
+from tests.jepsen_lite.machine.disks.operations import PWRITEV2
 
 pytestmark = [pytest.mark.anyio, pytest.mark.long]
 
@@ -16,6 +17,7 @@ def opened(flags=0): return os.open("file", os.O_RDWR | flags)
 def mapped(): return mmap.mmap(opened(), len(new))
 def aligned(): buffer = mmap.mmap(-1, len(new)); buffer[:] = new; return buffer
 libc = ctypes.CDLL(None)
+{PWRITEV2}
 """
 
 SYNCED = {
@@ -26,12 +28,13 @@ SYNCED = {
     "mmap and syncfs": "m = mapped(); m[:] = new; assert libc.syncfs(opened()) == 0",
     "O_SYNC": "os.write(opened(os.O_SYNC), new)",
     "O_DSYNC": "os.write(opened(os.O_DSYNC), new)",
-    "RWF_DSYNC": "os.pwritev(opened(), [new], 0, os.RWF_DSYNC)",
+    "RWF_DSYNC": "pwritev2(opened(), new, 0, RWF_DSYNC)",
     "O_DIRECT with O_DSYNC": "os.write(opened(os.O_DIRECT | os.O_DSYNC), aligned())",
     "msync": "m = mapped(); m[:] = new; m.flush()",
     "mmap and fsync": "m = mapped(); m[:] = new; os.fsync(opened())",
     "copy_file_range and fsync": "t = os.open('.', os.O_TMPFILE | os.O_RDWR); os.write(t, new)\n"
-    "f = opened(); os.copy_file_range(t, f, len(new), 0, 0); os.fsync(f)",
+    "f = opened(); os.lseek(t, 0, 0)\n"
+    "assert libc.copy_file_range(t, None, f, None, len(new), 0) == len(new); os.fsync(f)",
 }
 UNSYNCED = {
     "write": "os.write(opened(), new)",

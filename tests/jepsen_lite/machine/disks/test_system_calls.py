@@ -8,12 +8,14 @@ import pytest
 
 from tests.jepsen_lite.machine.disks import logged
 from tests.jepsen_lite.machine.disks.machine import TIMEOUT, require_disks
+from tests.jepsen_lite.machine.disks.operations import PWRITEV2
 
 pytestmark = pytest.mark.long
 
-PREPARE = """
+PREPARE = f"""
 import contextlib, ctypes, mmap, os
 libc = ctypes.CDLL(None)
+{PWRITEV2}
 def opened(flags=0): return os.open("file", os.O_RDWR | os.O_CREAT | flags)
 def sync_range(file, offset, length, flags):
     return libc.sync_file_range(file, ctypes.c_int64(offset), ctypes.c_int64(length), flags)
@@ -38,7 +40,7 @@ CASES = {
     "assert os.system('sync -f file') == 0": "sync",
     "assert libc.syncfs(os.open('/proc', 0)) == 0 and libc.syncfs(-1) == -1": "",
     "d = opened(os.O_DSYNC); os.pwrite(d, b'x', 5); os.fsync(d)": "write 5, fsync 5-6, fsync",
-    "os.pwritev(f, [b'x'], 5, os.RWF_SYNC)": "write 5, fsync 5-6",
+    "pwritev2(f, b'x', 5, RWF_SYNC)": "write 5, fsync 5-6",
     "os.write(opened(os.O_SYNC), bytes(2 << 20))": "write 0, fsync 0-2097152",
     "m = mmap.mmap(opened(os.O_DSYNC), 0); m[0] = 1; m.flush()": "write 0, fsync",
     "os.write(opened(os.O_DIRECT), mmap.mmap(-1, 512))": "write 0, out 0-512",
