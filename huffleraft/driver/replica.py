@@ -164,15 +164,20 @@ class Replica:
     ) -> Ref:
         """Request a change to exactly these members. A new voter must be a learner first.
 
-        *voters* and *learners* map node ids to addresses.
+        *voters* and *learners* map node ids to addresses. If *learners* is omitted, a call that
+        promotes a learner keeps the other learners, and any other call removes them all.
         """
-        learners = learners or {}
-        for members in (voters, learners):
+        for members in (voters, learners or {}):
             if not isinstance(members, Mapping):
                 raise TypeError(
                     f"voters and learners must map ids to addresses, but got {members!r}; "
                     "look the addresses up in dict(replica.server.configuration.addresses)"
                 )
+        current = self.server.configuration
+        if learners is None and any(node in voters for node in current.learners):
+            addresses = dict(current.addresses)
+            learners = {node: addresses[node] for node in current.learners if node not in voters}
+        learners = learners or {}
         check_text(*voters, *voters.values(), *learners, *learners.values())
         ref, pairs = next(self._refs), (tuple(voters.items()), tuple(learners.items()))
         return self._request((ref,), core.ConfigurationRequested(ref, *pairs, force), now)
