@@ -8,7 +8,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not responding"
+          summary: "{{ $labels.instance }} is not responding; read its exit code before you replace it"
       - alert: HuffleraftNoLeader
         expr: max by (job) (huffleraft_leader_known) == 0
         for: 30s
@@ -26,6 +26,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses a peer, or is refused; run huffleraft cluster status"
+      - alert: HuffleraftSeveralClusters
+        expr: count by (job) (count by (job, cluster_id) (huffleraft_info)) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the nodes of {{ $labels.job }} belong to {{ $value }} clusters; keep every data directory"
       - alert: HuffleraftDiskFull
         # A nearly full disk accepts a write now and then, which must not reset the alert.
         expr: max_over_time(huffleraft_disk_full[2m]) > 0
@@ -56,9 +62,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no known leader"
       - alert: HuffleraftNodeBehind
+        # The indexes of different clusters cannot be compared.
         expr: >
           max by (job) (huffleraft_commit_index)
           - on (job) group_right () huffleraft_applied_index > 10000
+          unless on (job) count by (job) (count by (job, cluster_id) (huffleraft_info)) > 1
         for: 5m
         labels: {severity: warning}
         annotations:

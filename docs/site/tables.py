@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from docs.site.paths import ROOT, SiteError
+from huffleraft.errors.exits import Exit
 from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.model_table import CHECKERS, Checker
 from jepsen_lite.nemeses.built_in import BUILT_IN
@@ -88,6 +89,20 @@ def _gaps() -> Cells:
         yield f"`{code}`", code.effect, _as_sentence(code.meaning), _as_sentence(code.remedy)
 
 
+def _exits() -> Cells:
+    yield "Code", "Cause", "Restarted", "Mark", "What to do"
+    for row in Exit:
+        mark = f"`{row.mark.value}`" if row.mark else ""
+        advice = row.advice.format(node_id="ID").replace("in docs/operate/recovery.md", "below")
+        yield (
+            str(row.code),
+            _as_sentence(row.meaning),
+            row.restart.value,
+            mark,
+            _as_sentence(advice),
+        )
+
+
 def _as_code(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
@@ -104,6 +119,7 @@ TABLES: Final[Mapping[str, Callable[[], Cells]]] = {
     "models": _models,
     "workloads": _workloads,
     "gaps": _gaps,
+    "exits": _exits,
 }
 
 

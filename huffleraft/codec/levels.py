@@ -29,3 +29,10 @@ NEWEST: Final = 7
 
 IDENTITIES_SINCE: Final = 7
 """The version from which peers introduce themselves, and leaders record identities."""
+
+IDENTITIES_OFF: Final = (
+    f"identities are off below cluster version {IDENTITIES_SINCE}, so a wiped or copied member may "
+    "go unnoticed; run `huffleraft cluster upgrade` once all nodes are upgraded and you will not "
+    "roll back"
+)
+"""The warning for the operator of a cluster with an earlier version."""

@@ -34,6 +34,7 @@ from huffleraft.errors.cluster import (
 from huffleraft.errors.requests import (
     BadRequest,
     ConditionFailed,
+    Contradicted,
     DiskFull,
     Forbidden,
     Halted,
@@ -59,11 +60,13 @@ from huffleraft.errors.requests import (
 )
 from huffleraft.errors.specification import CheckerMissing, SpecificationMissing, SpecificationWrong
 from huffleraft.errors.start import (
+    AddressUnavailable,
     ConfigurationInvalid,
     DataDirEmpty,
     EntriesLost,
     FounderDiskGone,
     MemberRemoved,
+    OtherCluster,
     PortInUse,
     SeedsSilent,
     UnsupportedPlatform,
@@ -83,12 +86,14 @@ from huffleraft.errors.storage import (
 )
 
 __all__ = [
+    "AddressUnavailable",
     "BackupUnusable",
     "BadRequest",
     "ChangePending",
     "CheckerMissing",
     "ConditionFailed",
     "ConfigurationInvalid",
+    "Contradicted",
     "DataDirEmpty",
     "DataDirLocked",
     "DataDirUnwritable",
@@ -115,6 +120,7 @@ __all__ = [
     "NoLeader",
     "NoSuchMember",
     "NotLeader",
+    "OtherCluster",
     "OutcomeUnknown",
     "Overloaded",
     "PortInUse",

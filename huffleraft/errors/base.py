@@ -5,13 +5,21 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import ClassVar
 
+from huffleraft.errors.exits import Exit
+
 
 class HuffleraftError(Exception):
     """The base class of all errors that huffleraft raises."""
 
     code: str = "error"
     definite: bool = True
-    exit_code: int = 1
+    exits_as: ClassVar[Exit] = Exit.OTHER
+    exit_code: int = exits_as.code
+
+    def __init_subclass__(cls, **options: object) -> None:
+        super().__init_subclass__(**options)
+        if isinstance(row := vars(cls).get("exits_as"), Exit):
+            cls.exit_code = row.code
 
 
 class StructuredError(HuffleraftError):

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from huffleraft.errors.base import PlainError, StructuredError
+from huffleraft.errors.exits import Exit
 
 
 @dataclass(eq=False)
@@ -24,7 +25,7 @@ class MemberRefused(PlainError):
     """A node cannot be added to the cluster, or cannot be removed from it."""
 
     code = "member-refused"
-    exit_code = 22
+    exits_as = Exit.JOIN_REFUSED
 
 
 class QuorumAtRisk(PlainError):

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar, Final
 
 from huffleraft.errors.base import StructuredError
+from huffleraft.errors.exits import Exit
 from huffleraft.errors.storage import StorageFull
 
 CANNOT_WRITE: Final = "cannot write to its disk"
@@ -121,7 +122,7 @@ class DiskFull(ReadTimedOut, StorageFull, NoLeader, Overloaded):
     """
 
     code = "disk-full"
-    exit_code = 1
+    exits_as = Exit.OTHER
     seconds: ClassVar[None] = None  # type: ignore[misc]  # not a field, unlike in ReadTimedOut
     node_id: str = "the node"
 
@@ -323,6 +324,19 @@ class Halted(StructuredError):
     """The node has stopped permanently, because it can no longer run Raft safely."""
 
     code = "halted"
-    exit_code = 20
+    exits_as = Exit.HALTED
     reason: str = "its disk failed"
     template = "this node has halted: {reason}; send the request to another node"
+
+
+class InternalError(Halted):
+    """The node has halted because of a bug. Its clients get a plain Halted."""
+
+    template = "this node has halted: {reason}; " + Halted.exits_as.advice
+
+
+class Contradicted(Halted):
+    """The node has halted, because its cluster has lost or replaced committed entries."""
+
+    exits_as = Exit.CONTRADICTED
+    template = "the cluster contradicts this node: {reason}; " + exits_as.advice

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from huffleraft.errors.base import StructuredError
+from huffleraft.errors.exits import Exit
 
 
 @dataclass(eq=False)
@@ -12,7 +13,7 @@ class DataDirLocked(StructuredError):
     """Another process is using this data directory. *pid* is its process id, if known."""
 
     code = "data-dir-locked"
-    exit_code = 10
+    exits_as = Exit.LOCKED
     path: str
     pid: int | None = None
 
@@ -20,7 +21,7 @@ class DataDirLocked(StructuredError):
         who = f"process {self.pid}" if self.pid is not None else "another process"
         return (
             f"{self.path} is in use by {who}, and only one process can use a data directory at a "
-            "time; stop that process, or give this node another directory"
+            f"time; {self.exits_as.advice}"
         )
 
 
@@ -29,13 +30,10 @@ class DataDirUnwritable(StructuredError):
     """The data directory cannot be created, read or written."""
 
     code = "data-dir-unwritable"
-    exit_code = 14
+    exits_as = Exit.UNWRITABLE
     path: str
     why: str
-    template = (
-        "{path} cannot be used as a data directory: {why}; use a directory that this user can "
-        "write to"
-    )
+    template = "{path} cannot be used as a data directory: {why}; " + exits_as.advice
 
 
 @dataclass(eq=False)
@@ -43,13 +41,12 @@ class IdentityMismatch(StructuredError):
     """The data directory belongs to another node or cluster. *what* says which id differs."""
 
     code = "identity-mismatch"
-    exit_code = 13
+    exits_as = Exit.IDENTITY_MISMATCH
     what: str
     found: str
     expected: str
     template = (
-        "the data directory has {what} {found!r}, but {expected!r} was given; start the node with "
-        "the stored value, or give the new node an empty directory"
+        "the data directory has {what} {found!r}, but {expected!r} was given; " + exits_as.advice
     )
 
 
@@ -58,15 +55,15 @@ class MachineMismatch(StructuredError):
     """The node was started with a state machine that differs from the cluster's."""
 
     code = "machine-mismatch"
-    exit_code = 23
+    exits_as = Exit.MACHINE_MISMATCH
     found: str
     expected: str
 
     def __str__(self) -> str:
         found, expected = (name or "the key-value store" for name in (self.found, self.expected))
         return (
-            f"the cluster replicates {found}, and this node was started with {expected}; start it "
-            "with the same state machine as the others (--machine names a class)"
+            f"the cluster replicates {found}, and this node was started with {expected}; "
+            f"{self.exits_as.advice}"
         )
 
 
@@ -75,12 +72,12 @@ class SchemaNewer(StructuredError):
     """The data directory was written by a newer release of huffleraft."""
 
     code = "schema-newer"
-    exit_code = 12
+    exits_as = Exit.SCHEMA_NEWER
     found: int
     known: int
     template = (
         "the data directory has schema version {found} and this huffleraft knows versions up to "
-        "{known}; run the newer huffleraft that wrote it"
+        "{known}; " + exits_as.advice
     )
 
 
@@ -93,14 +90,11 @@ class StorageCorrupt(StructuredError):
     """
 
     code = "storage-corrupt"
-    exit_code = 11
+    exits_as = Exit.CORRUPT
     file: str
     where: str
     what: str
-    template = (
-        "{file} is damaged at {where}: {what}; the node cannot run safely from it. Keep the "
-        "directory as evidence, remove the node from the cluster, and add a node with a new id"
-    )
+    template = "{file} is damaged at {where}: {what}; " + exits_as.advice
 
 
 @dataclass(eq=False)
@@ -112,14 +106,15 @@ class StorageFull(StructuredError):
     """
 
     code = "storage-full"
-    exit_code = 18
+    exits_as = Exit.FULL
     path: str
     why: str | None = None
 
     def __str__(self) -> str:
         if self.why is not None:
             return f"cannot write to {self.path} for now: {self.why}; writes will be retried"
-        return f"there is no space left for {self.path}; writes will wait until you free some"
+        advice = self.exits_as.advice
+        return f"there is no space left for {self.path}; writes will wait until you {advice}"
 
 
 @dataclass(eq=False)
@@ -144,11 +139,10 @@ class StorageFailed(StructuredError):
 
     code = "storage-failed"
     definite = False
-    exit_code = 20
+    exits_as = Exit.STORAGE_FAILED
     reason: str
     template = (
-        "the storage failed: {reason}; the last write may or may not be durable. Check the disk, "
-        "then restart the node"
+        "the storage failed: {reason}; the last write may or may not be durable; " + exits_as.advice
     )
 
 

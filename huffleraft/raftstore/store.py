@@ -75,12 +75,12 @@ class RaftStore(StoreOperations):
 
         Entering the block may raise DataDirLocked, DataDirUnwritable, StorageCorrupt, SchemaNewer,
         IdentityMismatch, PortInUse, ConfigurationInvalid, FounderDiskGone, SeedsSilent,
-        DataDirEmpty, EntriesLost, MemberRefused or MemberRemoved.
+        DataDirEmpty, EntriesLost, Contradicted, OtherCluster, MemberRefused or MemberRemoved.
 
         If the node stops on its own, the body of the block is cancelled, and leaving the block
         raises the cause. That is StorageFailed or Halted after a failure, MemberRemoved if the node
-        was removed from its cluster, MemberRefused if it was not allowed to join, or EntriesLost if
-        its directory is an old copy or not its own.
+        was removed from its cluster, MemberRefused if it was not allowed to join, EntriesLost if
+        its directory is an old copy or not its own, or Contradicted if its cluster has lost writes.
         """
         arguments = locals()
         options = {name: arguments[name] for name in OpenOptions.__annotations__}

@@ -23,23 +23,23 @@ from huffleraft.core import (
     AppendEntriesRequest,
     AppendEntriesResponse,
     Event,
-    HaltCause,
+    InstallSnapshotRequest,
     NodeId,
     Received,
-    Reminder,
     SnapshotTaken,
     StorageFailed,
 )
 from huffleraft.driver import Driver
-from huffleraft.errors import Halted, HuffleraftError, MemberRemoved
+from huffleraft.driver.loss import Loss, check_leader, mark_for
+from huffleraft.errors import HuffleraftError, MemberRemoved
 from huffleraft.ports import Snapshots, Storage
 from huffleraft.runtime.applier import Applier
 from huffleraft.runtime.clock import Alarm
 from huffleraft.runtime.context import Context
+from huffleraft.runtime.halts import halt_error
 from huffleraft.runtime.host import Host
 from huffleraft.runtime.identity_recorder import IdentityRecorder
 from huffleraft.runtime.log_writer import LogWriter
-from huffleraft.runtime.loss import Loss
 from huffleraft.runtime.peers.gate import Gate
 from huffleraft.runtime.readiness import ReadinessNotices
 from huffleraft.runtime.requests.admission import Admission
@@ -56,6 +56,8 @@ from huffleraft.runtime.spare_acks import SpareAcks
 from huffleraft.runtime.state_check.rounds import StateCheck
 
 _log = logging.getLogger("huffleraft.node")
+
+_FROM_A_LEADER = (AppendEntriesRequest, InstallSnapshotRequest)
 
 
 class MainLoop:
@@ -111,7 +113,7 @@ class MainLoop:
         self.messages_received = 0
         """The number of messages from peers that have been handled."""
         self.loss: Loss | None = None
-        """The evidence that the storage is out of date, if that is why the node exits."""
+        """The evidence of lost entries, if that is why the node exits."""
         self.exit_error: HuffleraftError | None = None
         """Code outside the main loop sets this to make the node exit with the given error."""
 
@@ -169,7 +171,7 @@ class MainLoop:
         if self._lost_leader is not None:
             host.leader_lost(self._lost_leader)
             self._lost_leader = None
-        self.transfers.deliver_events(host.handle)
+        self.transfers.deliver_events(self._deliver)
         now = host.tick()
         self._readiness.update(now)
         # Expire overdue requests first, so that no expired request is passed to the core.
@@ -182,9 +184,9 @@ class MainLoop:
         self._take_snapshot()
         self._write_and_apply()
         if self.loss is not None:
-            return self.loss.error(context.server.id)
-        if self._driver.halted is not None:
-            return broken or Halted(self._driver.halted)
+            return halt_error(self.loss.cause, context.server.id, self.loss.why)
+        if (cause := self._driver.halt_cause) is not None:
+            return broken or halt_error(cause, context.server.id, self._driver.halted or "")
         if context.server.id in context.machine.former_members:
             return MemberRemoved(context.server.id)
         if self.exit_error is not None:
@@ -236,7 +238,7 @@ class MainLoop:
                 case AppendEntriesResponse() if self._spare_acks.hold(message):
                     self.reads.heard(message, self._context.clock.now())
                 case AppendEntriesRequest() | AppendEntriesResponse():  # the most common case
-                    self.reads.heard(message, self.host.handle(Received(message)))
+                    self.reads.heard(message, self._deliver(Received(message)))
                 case Forward():
                     self.queue.offer(self.forwarding.taken(source, message, self.reads.serve))
                 case Forwarded():
@@ -247,15 +249,21 @@ class MainLoop:
                     self._readiness.receive(source, message)
                 case HashRequest() | HashResponse() | HashesCompared():
                     self.state_check.receive(source, message)
-                case Reminder():
-                    self._take_reminder(message)
                 case _:
-                    self.reads.heard(message, self.host.handle(Received(message)))
+                    self.reads.heard(message, self._deliver(Received(message)))
 
-    def _take_reminder(self, reminder: Reminder) -> None:
-        self.host.handle(Received(reminder))
-        if self._driver.halt_cause is HaltCause.ENTRIES_LOST:
-            self.loss = self.loss or Loss.of_entry(reminder.acknowledged, reminder.source)
+    def _deliver(self, event: Event) -> float:
+        """Deliver *event* unless there is evidence of a loss, and return the current time."""
+        driver = self._driver
+        message = event.message if type(event) is Received else None
+        if self.loss is None and isinstance(message, _FROM_A_LEADER):
+            self.loss = check_leader(driver.server, message)
+        if self.loss is not None:
+            return self._context.clock.now()
+        now = self.host.handle(event)
+        if driver.halted is not None and self.loss is None:
+            self.loss = mark_for(driver.halt_cause, driver.halted, driver.server, message)
+        return now
 
     def _take_commands(self) -> None:
         if self._recorder.holds_commands:

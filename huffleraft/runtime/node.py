@@ -30,8 +30,10 @@ from huffleraft.codec.peer_messages import Kind, PeerMessage
 from huffleraft.consistency import Consistency
 from huffleraft.core import Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
+from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
 from huffleraft.errors import DiskFull, Halted, HuffleraftError, MemberRemoved, Stopping
+from huffleraft.errors.requests import InternalError
 from huffleraft.ports import (
     Clock,
     Dice,
@@ -44,7 +46,6 @@ from huffleraft.ports import (
 from huffleraft.runtime.context import Context
 from huffleraft.runtime.findings import Findings
 from huffleraft.runtime.handover import hand_over_while_diverged
-from huffleraft.runtime.loss import Loss
 from huffleraft.runtime.main_loop import MainLoop
 from huffleraft.runtime.peers.gate import Gate
 from huffleraft.runtime.requests.api import RequestApi
@@ -205,7 +206,7 @@ class Node:
 
     @property
     def loss(self) -> Loss | None:
-        """The evidence that the node's storage is out of date, if there is any."""
+        """The evidence that this node or its cluster has lost entries, if there is any."""
         return self._loop.loss
 
     @property
@@ -403,14 +404,18 @@ class Node:
             except Exception as error:  # noqa: BLE001  # any error here is a bug in the node
                 # After a broken invariant or another bug, it is not safe to continue.
                 _log.critical("%s halts on an internal error", self.server.id, exc_info=error)
-                self._failure = Halted(f"{type(error).__name__}: {error}")
+                self._failure = InternalError(f"{type(error).__name__}: {error}")
                 self._loop.requests.abandon("the node halted on an internal error")
 
     def _end(self) -> None:
         requests = self._loop.requests
-        requests.closed = self._failure or Stopping()
-        if self._failure is not None and not isinstance(self._failure, Halted):
-            requests.closed = Halted(str(self._failure))
+        match self._failure:
+            case None:
+                requests.closed = Stopping()
+            case Halted(reason):
+                requests.closed = Halted(reason)
+            case failure:
+                requests.closed = Halted(str(failure))
         requests.abandon("the node stopped before the request finished")
         self._leadership.end()
         self._ended.set()

@@ -17,7 +17,7 @@ from huffleraft.runtime.peers.dialling import identify_newcomer
 from huffleraft.runtime.peers.handshake import VERSIONS, Member, Welcome
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
-from huffleraft.store.memory import MemoryStore
+from huffleraft.store.memory import MemoryDisk, MemoryStore
 from huffleraft.store.sqlite import SqliteStore
 from huffleraft.system.binding import bound_address
 from huffleraft.tls.credentials import Credentials
@@ -33,8 +33,7 @@ class OpenedNode:
     settings: NodeSettings
     machine: KvStateMachine | ClassMachine
     store: SqliteStore | MemoryStore
-    data_dir: Path | None
-    """The data directory, or None if the node uses a `MemoryDisk`."""
+    disk: Path | MemoryDisk
     network: PeerNetwork | None
     hub: MemoryHub | None
     listening: socket.socket | None
@@ -49,6 +48,11 @@ class OpenedNode:
         if isinstance(self.store, SqliteStore):
             node = self.node
             self.store.is_node_stopping = lambda: (node.closed or node.failure) is not None
+
+    @property
+    def data_dir(self) -> Path | None:
+        """The data directory, or None if the node uses a `MemoryDisk`."""
+        return self.disk if isinstance(self.disk, Path) else None
 
     @property
     def server(self) -> Server:

@@ -72,6 +72,7 @@ class MemoryDisk:
     diverged: bytes = b""
     storage: int = 0
     promise: float = 0.0
+    marks: dict[str, str] = field(default_factory=dict)
 
     async def wait(self) -> None:
         """Simulate disk latency. The store calls this before every operation and after writes."""

@@ -11,7 +11,7 @@ import socket
 from contextlib import suppress
 from typing import Any, TypeAlias
 
-from huffleraft.errors import ConfigurationInvalid, PortInUse
+from huffleraft.errors import AddressUnavailable, ConfigurationInvalid, PortInUse
 from huffleraft.naming import Address, stored_address
 from huffleraft.system.fork_safety import close_after_forks
 
@@ -25,8 +25,8 @@ _BACKLOG = 1024
 def bind(address: str) -> socket.socket:
     """Return a socket that listens on *address*, which is HOST:PORT. Port 0 picks a free port.
 
-    Raises PortInUse if the port is taken, and ConfigurationInvalid for any other failure, such as
-    an address that does not belong to this machine.
+    Raises PortInUse if the port is taken, and ConfigurationInvalid if this user may not bind it.
+    Any other failure may pass once the network is up, and raises AddressUnavailable.
     """
     failure: OSError | None = None
     try:
@@ -36,12 +36,16 @@ def bind(address: str) -> socket.socket:
             except OSError as error:
                 if error.errno == errno.EADDRINUSE:
                     raise PortInUse(address) from error
+                if isinstance(error, PermissionError):
+                    raise ConfigurationInvalid(
+                        f"cannot listen on {address}: {error.strerror}; use a port above 1023"
+                    ) from error
                 failure = failure or error
-    except socket.gaierror as error:
+    except OSError as error:
         failure = error
     assert failure is not None, "getaddrinfo returns at least one address"
-    raise ConfigurationInvalid(
-        f"cannot listen on {address}: {failure.strerror or failure}; use an address of this machine"
+    raise AddressUnavailable(
+        f"cannot listen on {address}: {failure.strerror or failure}"
     ) from failure
 
 

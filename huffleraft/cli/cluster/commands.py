@@ -81,8 +81,8 @@ def status(
     The exit code is 0 only if there is a leader, and it and a quorum respond and can write. A
     quorum is a majority of the voters and, during a membership change, also a majority of the old
     voters. The exit code is 31 if the cluster has detected that a member's state differs from
-    the others'. It is 32 if a node refuses a peer because of its identity, or if the nodes come
-    from separate bootstraps.
+    the others'. It is 32 if a node refuses a peer because of its identity, or if the nodes belong
+    to more than one cluster.
     """
     from huffleraft.cli.cluster.status import show_status
 

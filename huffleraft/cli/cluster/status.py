@@ -5,6 +5,7 @@ If a node belongs to a different cluster, its row says so, and it does not count
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection, Sequence
 from typing import Final
 
@@ -13,6 +14,7 @@ import anyio
 from huffleraft import wire
 from huffleraft.cli.cluster.replies import Reply, majority_statuses, most_up_to_date, query_cluster
 from huffleraft.cli.common.output import Output, print_members
+from huffleraft.codec.levels import IDENTITIES_OFF, IDENTITIES_SINCE
 from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.errors.cluster import divergence_advice
@@ -25,7 +27,7 @@ DIVERGED: Final = 31
 """The exit code if the cluster is available, but its members' states differ."""
 
 REFUSED: Final = 32
-"""The exit code if a node refuses a peer, or if the cluster was bootstrapped more than once."""
+"""The exit code if a node refuses a peer, or if the nodes belong to more than one cluster."""
 
 _HEADINGS: Final = (
     "ID",
@@ -47,7 +49,9 @@ def show_status(endpoints: Sequence[str], seconds: float, output: Output) -> int
     cluster = Cluster(anyio.run(query_cluster, endpoints, seconds, backend_options=ASYNCIO_OPTIONS))
     failure = cluster.verdict if cluster.exit_code else None
     print_members(cluster.document(), _HEADINGS, output, failure=failure)
-    cluster.require_one_cluster()
+    if output is not Output.JSON:
+        for warning in cluster.warnings:
+            print(f"huffleraft: warning: {warning}", file=sys.stderr)
     return cluster.exit_code
 
 
@@ -81,9 +85,21 @@ class Cluster:
         return reply.status is not None and reply.status not in self._majority
 
     @property
+    def _is_split(self) -> bool:
+        """Whether nodes of more than one cluster respond."""
+        return any(map(self._is_foreign, self._replies))
+
+    @property
+    def warnings(self) -> list[str]:
+        """The risks that do not change the exit code."""
+        latest = self._latest
+        is_off = latest is not None and latest.last_index and latest.level < IDENTITIES_SINCE
+        return [IDENTITIES_OFF] if is_off else []
+
+    @property
     def exit_code(self) -> int:
         """The exit code for the most serious problem, or 0 if there is none."""
-        if len(self._identities) > 1:
+        if self._is_split:
             return REFUSED
         if not self.serves:
             return NOT_SERVING
@@ -151,11 +167,11 @@ class Cluster:
     @property
     def verdict(self) -> str:
         """A sentence that describes the cluster's health, and what to do if something is wrong."""
-        if len(self._identities) > 1:
+        if self._is_split:
             return (
-                "the cluster was bootstrapped more than once, and its nodes hold unrelated data; "
-                "stop the clients, and find out which nodes have your data before you delete any, "
-                "because the majority may be the nodes that lost it"
+                "the nodes belong to more than one cluster, and each may have writes that the "
+                "others lack; unless the endpoints are wrong, stop the clients, keep every data "
+                'directory, and follow "When there are two clusters" in docs/operate/recovery.md'
             )
         if not self.diverged and self._refusing:
             nodes = ", ".join(self._refusing)
@@ -194,10 +210,16 @@ class Cluster:
         """Return a row for each member and each unresponsive address, sorted by id."""
         replies = sorted(self._replies, key=lambda one: one.status is not None)
         by_id = {
-            (one.member or one.address, self._is_foreign(one)): one
+            (one.member or one.address, self._foreign_cluster(one)): one
             for one in replies  # successful replies come last, so they replace failed ones
         }
         return [self._row(by_id[name]) for name in sorted(by_id)]
+
+    def _foreign_cluster(self, reply: Reply) -> tuple[str, ...]:
+        """Return what tells the cluster of *reply* from others, or nothing if it is this one."""
+        if reply.status is None or not self._is_foreign(reply):
+            return ()
+        return reply.status.cluster_id, reply.status.cluster_identity or ""
 
     def _with_notes(self, row: dict[str, object]) -> dict[str, object]:
         if row["why"] is not None:
@@ -250,9 +272,8 @@ class Cluster:
         if status.cluster_id == self._cluster_id:
             return f"comes from a separate bootstrap, with the identity {status.cluster_identity}"
         return (
-            f"belongs to cluster {status.cluster_id}, but the others belong to {self._cluster_id}: "
-            "it was bootstrapped with a different member list or cluster name; restart it with an "
-            "empty data directory and the same options as the others"
+            f"belongs to cluster {status.cluster_id}, not to {self._cluster_id}: one of them was "
+            "restored from a backup, or bootstrapped with a different member list or cluster name"
         )
 
     def document(self) -> dict[str, object]:
@@ -264,6 +285,7 @@ class Cluster:
             "leader": leader.id if leader is not None else None,
             "serves": self.serves,
             "verdict": self.verdict,
+            "warnings": self.warnings,
             "diverged": self.diverged,
             "members": [self._with_notes(row) for row in self.rows()],
         }

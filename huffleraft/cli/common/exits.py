@@ -14,36 +14,20 @@ from typing import TYPE_CHECKING, NoReturn
 import typer
 
 from huffleraft.errors import DiskFull, HuffleraftError, StorageFull
+from huffleraft.errors.exits import Exit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from huffleraft.client import OperationFailed
 
+
 EXIT_CODES: dict[int, str] = {
     0: "success; for a node, a clean shutdown after SIGTERM or Ctrl-C",
-    1: "an error that has no exit code of its own",
-    2: "usage error: an option is missing, unknown or malformed",
-    10: "the data directory is in use by another process",
-    11: "the stored state is corrupt",
-    12: "the stored state was written by a newer release of huffleraft",
-    13: "the data directory belongs to another node or cluster",
-    14: "the data directory cannot be created, read or written",
-    15: "the address is in use by another process",
-    16: "invalid configuration: the options conflict, or a value cannot be used",
-    17: "the data directory is empty, but the cluster already knows this node id",
-    18: "the disk is full, so the node cannot start",
-    19: "the node was removed from its cluster, and its id cannot be reused",
-    20: "the storage failed, and the node halted or did not start",
-    21: "the node could not join, because no member responded",
-    22: "the cluster refused to add the node",
-    23: "the node's state machine (--machine) differs from the cluster's",
-    24: "the data directory is an old copy, which lacks what the node has acknowledged",
-    25: "the data directory is empty or missing, and the node may not create a cluster",
+    **{row.code: row.meaning for row in reversed(Exit)},  # the first row of each code
     30: "the cluster has no leader, no quorum responds, or full or stalled disks stop all writes",
     31: "the members of the cluster hold different states",
-    32: "a node refuses a peer, or the cluster was bootstrapped more than once",
-    69: "the command does not work on Windows",
+    32: "a node refuses a peer, or the nodes belong to more than one cluster",
     130: "stopped immediately by a second Ctrl-C (143: SIGTERM), or 15 s after the first",
 }
 

@@ -42,7 +42,7 @@ from huffleraft.raftstore.lifecycle.bootstrap import (
 from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
 from huffleraft.raftstore.lifecycle.joining import find_cluster
 from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, record_start
-from huffleraft.raftstore.lifecycle.lost_entries import lift_mark, read_mark
+from huffleraft.raftstore.lifecycle.marks import lift_mark, read_loss
 from huffleraft.raftstore.lifecycle.promise import raise_promise
 from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.runtime.memory_network import MemoryHub, MemoryNetwork
@@ -131,8 +131,7 @@ async def open_node(
         check_encrypted(listen, credentials)
         rules = Access(access)
     node_id = choose_node_id(known, node_id, bootstrap)
-    directory = disk if isinstance(disk, Path) else None
-    mark = read_mark(directory, node_id) if directory else None
+    loss = read_loss(disk, node_id)
     for address in (*join, *([advertise] if advertise is not None else [])):
         check_advertised(address)
     if known is None and bootstrap is not None and len(bootstrap) > 1 and listens:
@@ -167,14 +166,14 @@ async def open_node(
         with anyio.CancelScope(shield=True):
             store, recovered = await _open_store(disk, founding)
         undo.push_async_callback(_close, store)
-        if directory and mark:
-            lift_mark(directory, mark, recovered)
+        if loss is not None:
+            lift_mark(disk, loss, recovered)
         if not join:  # a joining node need not know the cluster's name
             check_cluster_name(recovered, cluster)
         node = await _assemble_node(
             store,
             recovered,
-            data_dir=directory,
+            disk=disk,
             listening=listening,
             start=record_start(disk, options, recovered),
             differences=DivergedFile(disk),
@@ -262,7 +261,7 @@ async def _assemble_node(
     store: SqliteStore | MemoryStore,
     recovered: Recovered,
     *,
-    data_dir: Path | None,
+    disk: Path | MemoryDisk,
     listening: socket.socket | None,
     start: Start,
     differences: DivergedFile,
@@ -320,7 +319,7 @@ async def _assemble_node(
         settings=settings,
         machine=machine,
         store=store,
-        data_dir=data_dir,
+        disk=disk,
         network=network if isinstance(network, PeerNetwork) else None,
         hub=hub,
         listening=listening,

@@ -7,23 +7,27 @@ and the node's error is raised when the block exits.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 import anyio
 from anyio.abc import SocketListener, TaskGroup, TaskStatus
 
+from huffleraft.codec.levels import IDENTITIES_OFF, IDENTITIES_SINCE
 from huffleraft.errors import HuffleraftError, MemberRefused, MemberRemoved
 from huffleraft.http.access import Access
 from huffleraft.http.server.listener import Listener
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.raftstore.lifecycle.joining import Joining
 from huffleraft.raftstore.lifecycle.lease_expiry import expire_leases
-from huffleraft.raftstore.lifecycle.lost_entries import mark_directory
+from huffleraft.raftstore.lifecycle.marks import leave_mark
 from huffleraft.raftstore.lifecycle.promise import lower_promise
 from huffleraft.runtime.node import Node
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.service import Service
+
+_log = logging.getLogger("huffleraft.node")
 
 _GRACE = 0.8
 """The fraction of `stop_timeout` that a stopping node allows for sending its last responses."""
@@ -115,6 +119,8 @@ async def _start(
     block: anyio.CancelScope,
 ) -> None:
     node = opened.node
+    if node.level < IDENTITIES_SINCE and not node.is_empty:
+        _log.warning("%s", IDENTITIES_OFF)
     if opened.hub is not None:
         opened.hub.attach(node.server.id, node)
     if opened.network is not None:
@@ -149,10 +155,11 @@ async def _run_node(
     task_status: TaskStatus[None] = anyio.TASK_STATUS_IGNORED,
 ) -> None:
     try:
-        await opened.node.run(task_status=task_status)
+        try:
+            await opened.node.run(task_status=task_status)
+        finally:
+            leave_mark(opened)
     except HuffleraftError:
-        if opened.node.loss is not None and opened.data_dir is not None:
-            mark_directory(opened.data_dir, opened.server.id, opened.node.loss)
         # The error is kept in `Node.failure`. Give clients a moment to receive the node's last
         # responses, then cancel everything else.
         if listener is not None:

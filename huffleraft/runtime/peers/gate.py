@@ -23,8 +23,8 @@ from huffleraft.driver.identity import (
     passport_for,
     random_identity,
 )
+from huffleraft.driver.loss import Loss, lacks
 from huffleraft.ports import Clock
-from huffleraft.runtime.loss import Loss, lacks
 from huffleraft.runtime.peers.handshake import Hello, Introduction, Member, Refusal, Welcome
 from huffleraft.settings import NodeSettings
 
@@ -180,7 +180,7 @@ class Gate:
             entry = EntryId(*theirs.reminder)
             if lacks(last, entry):
                 self._lose(Loss.of_entry(entry, peer))
-        return str(self.loss.error(me.node_id)) if self.loss else None
+        return self.loss.explain(me.node_id) if self.loss else None
 
     def _mismatch(self, peer: NodeId, theirs: Introduction | None) -> Mismatch | None:
         if theirs is not None:

@@ -16,7 +16,7 @@ from subprocess import TimeoutExpired
 
 import pytest
 
-from huffleraft.cli.common.exits import EXIT_CODES
+from huffleraft.errors.exits import Exit, Restart
 from huffleraft.store.directory import DATABASE, WAL
 from tests.support.nodes import FAST, ask, founded, stop
 from tests.support.processes import PATIENCE, Running, run_for_text
@@ -80,11 +80,10 @@ def cluster(tmp_path):
         yield bootstrap
 
 
-def test_the_guide_quotes_the_unit_whose_exit_codes_exist():
-    guide = (ROOT / "docs/operate/deploy.md").read_text("utf-8")
-    for key in ("ExecStart", "Restart", "RestartPreventExitStatus"):
-        assert f"{key}={UNIT[key]}\n" in guide
-    assert EXIT_CODES.keys() >= FINAL
+def test_the_unit_restarts_exactly_the_exits_that_a_restart_may_cure():
+    assert {row.code for row in Exit if row.restart is Restart.NEVER} == FINAL
+    assert not {row.code for row in Exit if row.restart is Restart.MAY_HELP} & FINAL
+    assert (UNIT["Restart"], UNIT["StartLimitIntervalSec"]) == ("on-failure", "0")
 
 
 @pytest.mark.deep
@@ -106,6 +105,65 @@ def test_a_node_whose_files_changed_never_comes_back_empty(change, code, cluster
         assert node.start().key("GET") == (200, b"1")
     else:
         node.stays_down({code})
+
+
+@pytest.mark.deep
+def test_a_node_whose_files_were_replaced_with_older_ones_stays_down(cluster, tmp_path):
+    (node,) = cluster(1)
+    stop(node.running)
+    old = shutil.copytree(node.data, tmp_path / "old")
+    assert node.start().key("PUT", b"2")[0] == 200
+    node.running.send(signal.SIGSTOP)
+    shutil.rmtree(node.data)
+    old.rename(node.data)
+    node.running.send(signal.SIGCONT)
+    assert node.running.end() == 20
+    node.stays_down({24})
+
+
+@pytest.mark.deep
+def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path):
+    *majority, witness = cluster(3)
+    for node in majority:
+        node.running.send(signal.SIGSTOP)
+        os.waitpid(node.running.process.pid, os.WUNTRACED)
+        shutil.copytree(node.data, tmp_path / f"old-{node.name}")
+        node.running.send(signal.SIGCONT)
+    assert witness.key("PUT", b"2")[0] == 200
+    assert witness.key("GET") == (200, b"2")
+    stop(witness.running)
+    for node in majority:
+        node.kill()
+        shutil.rmtree(node.data)
+        (tmp_path / f"old-{node.name}").rename(node.data)
+    for node in majority:
+        node.start()
+    assert majority[0].key("GET") == (200, b"1")
+    assert witness.start().running.end() == 26
+    for node in majority:
+        node.kill()
+    witness.stays_down({26})
+
+    saved = tmp_path / "saved"
+    run_for_text(
+        "restore", "--from-data-dir", witness.data, "--data-dir", saved, "--id=m1", "--force"
+    )
+    assert witness.start("--data-dir", saved, "--id=m1").key("GET") == (200, b"2")
+
+
+@pytest.mark.deep
+def test_a_pod_without_an_id_in_its_command_returns_after_losing_its_volume(cluster):
+    first, _, pod = cluster(3)
+    pod.kill()
+    pod.config.write_text(pod.config.read_text().partition("\n")[2])
+    shutil.rmtree(pod.data)
+    assert pod.start().running.end() == 25
+    run_for_text("cluster", "remove", pod.name, "--endpoints", first.address)
+    pod.start("--id", "n3-b", "--join", first.address)
+    statuses = (json.loads(body) for _, body in pod.responses("GET", "/v1/status"))
+    assert any("n3-b" in status["configuration"]["voters"] for status in statuses)
+    pod.kill()
+    assert pod.start().key("GET") == (200, b"1")
 
 
 @pytest.mark.deep
@@ -168,5 +226,5 @@ def test_a_wiped_majority_stays_down_and_is_reported_if_it_is_bootstrapped_again
     assert any(b"huffleraft_refused_peers 2" in body for _, body in metrics)
     status = run_for_text("cluster", "status", "--endpoints", survivor.address, "--timeout", "20")
     assert status.returncode == 32, status
-    assert "bootstrapped more than once" in status.stderr
+    assert "more than one cluster" in status.stderr
     assert ask("GET", f"http://{survivor.address}/readyz")[0] == 503

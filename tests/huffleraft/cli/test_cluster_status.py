@@ -277,7 +277,7 @@ def test_a_second_bootstrap_with_the_same_cluster_id_fails_the_status(identity, 
     cluster = Cluster([said("n3", "follower", 3, cluster_identity=identity), *same])
     cluster.require_one_cluster()
     assert cluster.exit_code == code
-    assert ("more than once" in cluster.verdict) == bool(code)
+    assert ("more than one cluster" in cluster.verdict) == bool(code)
     assert [bool(row["why"]) for row in cluster.rows()] == [False, False, bool(code)]
 
 
@@ -300,7 +300,30 @@ def test_one_that_was_founded_apart_has_its_row_and_hides_nobody() -> None:
         ("n3", "leader", "voter"),
     ]
     assert [row["why"] is None for row in rows] == [True, True, False]
-    assert "belongs to cluster other, but the others belong to c" in str(rows[2]["why"])
+    assert "belongs to cluster other, not to c" in str(rows[2]["why"])
+    assert cluster.exit_code == 32
+
+
+@pytest.mark.parametrize("ids", ["n1 n2 n3", "n1 n1 n1"])
+def test_nodes_that_were_each_restored_all_have_a_row_and_fail_the_status(ids: str) -> None:
+    replies = []
+    for node, cluster_id in zip(ids.split(), "abc", strict=True):
+        single = Configuration(voters=[node], addresses={node: f"{cluster_id}:1"})
+        replies.append(said(node, "leader", 3, cluster_id=cluster_id, configuration=single))
+    cluster = Cluster(replies)
+    assert (cluster.exit_code, len(cluster.rows())) == (32, 3)
+    assert "keep every data directory" in cluster.verdict
+
+
+@pytest.mark.parametrize("level", [6, 7])
+@pytest.mark.parametrize("output", Output)
+def test_the_status_warns_while_identities_are_off(level, output, monkeypatch, capsys) -> None:
+    async def query_cluster(*_: object) -> list[Reply]:
+        return [said("n1", "leader", 3, level=level), said("n2", "follower", 3, level=level)]
+
+    monkeypatch.setattr(cluster_status, "query_cluster", query_cluster)
+    assert cluster_status.show_status([], 1, output) == 0
+    assert ("identities are off" in "".join(capsys.readouterr())) == (level == 6)
 
 
 @pytest.mark.long
@@ -315,7 +338,7 @@ def test_whoever_of_them_is_known_all_are_found_beside_one_founded_apart(tmp_pat
         for start in layout.addresses.values():
             members = documents("--endpoints", start)[2]
             assert set(members) == {"n1", "n2", "n3"}
-            assert [name for name, row in members.items() if row["why"]] == ["n3"]
+            assert [name for name, row in members.items() if row["lag"] is None] == ["n3"]
 
 
 @pytest.mark.long
@@ -326,8 +349,8 @@ def test_members_of_two_clusters_are_not_one(tmp_path: Path) -> None:
     ):
         run = status("--endpoints", f"{first},{second}")
 
-    assert run.returncode == 16
-    assert "belong to 2 clusters" in run.stderr
+    assert run.returncode == 32
+    assert "more than one cluster" in run.stderr
     assert "Traceback" not in run.stderr
     assert run.stdout.count("leader") == 2
 

@@ -1,11 +1,15 @@
 """Every way to fail has one number, and the help lists it."""
 
 import inspect
+import re
 
 import pytest
 
 from huffleraft import errors
 from huffleraft.cli.common import exits
+from huffleraft.core import HaltCause
+from huffleraft.errors.exits import Exit, Restart
+from huffleraft.runtime.halts import halt_error
 from huffleraft.system.standard_streams import exit_codes_text
 
 FACTS = [
@@ -19,6 +23,26 @@ FACTS = [
 def test_the_number_of_every_fact_is_in_the_help(fact: type[errors.HuffleraftError]) -> None:
     assert fact.exit_code in exits.EXIT_CODES
     assert f"{fact.exit_code:>3}  " in exit_codes_text(exits.EXIT_CODES)
+
+
+def test_each_error_takes_its_code_from_a_row_and_each_row_has_an_error() -> None:
+    assert [fact.exit_code for fact in FACTS] == [fact.exits_as.code for fact in FACTS]
+    assert {fact.exits_as for fact in FACTS} == set(Exit) - {Exit.USAGE}
+
+
+@pytest.mark.parametrize("cause", HaltCause)
+def test_a_halt_has_the_advice_of_its_row_and_a_mark_if_it_must_last(cause: HaltCause) -> None:
+    error = halt_error(cause, "n1", "a reason")
+    row = error.exits_as
+    codes = {HaltCause.WRONG_CLUSTER: 13, HaltCause.ENTRIES_LOST: 24, HaltCause.CONTRADICTION: 26}
+
+    assert error.exit_code == codes.get(cause, 20)
+    assert str(error).endswith(row.advice.format(node_id="n1"))
+    assert (row.restart is Restart.NEVER and row.mark is not None) == (cause in codes)
+
+
+def test_no_advice_destroys_data() -> None:
+    assert not [row for row in Exit if re.search(r"(?i)delete|wipe|erase|empty|\brm ", row.advice)]
 
 
 def test_a_group_of_facts_is_explained_by_the_first() -> None:

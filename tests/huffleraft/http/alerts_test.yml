@@ -67,7 +67,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: huffleraft, instance: n2}
-            exp_annotations: {summary: n2 is not responding}
+            exp_annotations: {summary: n2 is not responding; read its exit code before you replace it}
       - alertname: HuffleraftNodeBehind
         eval_time: 10m
         exp_alerts:
@@ -83,3 +83,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: huffleraft-b}
             exp_annotations: {summary: "huffleraft-b fails 50% of its key reads and writes"}
+  # n3 was restored from a backup, and leads a cluster of its own.
+  - interval: 1m
+    input_series:
+      - {series: 'huffleraft_info{job="huffleraft", instance="n1", cluster_id="a"}', values: "1x30"}
+      - {series: 'huffleraft_info{job="huffleraft", instance="n2", cluster_id="a"}', values: "1x30"}
+      - {series: 'huffleraft_info{job="huffleraft", instance="n3", cluster_id="b"}', values: "1x12 stale"}
+      - {series: 'huffleraft_applied_index{job="huffleraft", instance="n1"}', values: "7x30"}
+      - {series: 'huffleraft_commit_index{job="huffleraft", instance="n3"}', values: "5000000000x12 stale"}
+    alert_rule_test:
+      - alertname: HuffleraftSeveralClusters
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: huffleraft}
+            exp_annotations: {summary: "the nodes of huffleraft belong to 2 clusters; keep every data directory"}
+      - {alertname: HuffleraftSeveralClusters, eval_time: 20m, exp_alerts: []}
+      - {alertname: HuffleraftNodeBehind, eval_time: 10m, exp_alerts: []}

@@ -1,5 +1,6 @@
 """A node listens wherever this machine has the address, whatever other addresses it has."""
 
+import errno
 import os
 import socket
 
@@ -44,8 +45,22 @@ def test_a_name_that_nobody_knows_is_told(monkeypatch: pytest.MonkeyPatch) -> No
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    with pytest.raises(ConfigurationInvalid, match="cannot listen on n1:7201: Name or service"):
+    with pytest.raises(ConfigurationInvalid, match="cannot listen on n1:7201: Name or") as raised:
         bind("n1:7201")
+    assert raised.value.exit_code == 27
+
+
+@pytest.mark.parametrize(
+    "number, code", [(errno.EADDRNOTAVAIL, 27), (errno.ENODEV, 27), (errno.EACCES, 16)]
+)
+def test_only_a_forbidden_port_is_a_permanent_failure(number, code, monkeypatch) -> None:
+    def fail(*_: object) -> None:
+        raise OSError(number, os.strerror(number))
+
+    monkeypatch.setattr(socket.socket, "bind", fail)
+    with pytest.raises(ConfigurationInvalid) as raised:
+        bind("127.0.0.1:0")
+    assert raised.value.exit_code == code
 
 
 def test_a_forked_child_keeps_neither_the_port_nor_a_connection() -> None:

@@ -1,0 +1,158 @@
+"""Keeps the evidence for an exit in the data directory, and refuses to start while it applies.
+
+A service manager restarts a node that has exited, and by then its peers may have forgotten what
+they knew. `errors.exits` lists the exits that leave a mark.
+
+A mark's first line is for people. Its last line has the evidence, so that the mark lapses when the
+right files are copied over the directory. A mark without readable evidence, such as one of release
+0.4.0, never lapses.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from huffleraft.codec.fields import UNREADABLE
+from huffleraft.core import Log, NodeId
+from huffleraft.driver.loss import Loss, entry_at
+from huffleraft.errors import EntriesLost, HuffleraftError
+from huffleraft.errors.exits import MarkFile
+from huffleraft.ports import Recovered
+from huffleraft.runtime.halts import halt_error
+from huffleraft.service.parts import OpenedNode
+from huffleraft.store.identity import Identity, read_identity
+from huffleraft.store.memory import MemoryDisk
+from huffleraft.store.os_errors import directory_errors
+from huffleraft.system.file_sync import sync
+
+_log = logging.getLogger("huffleraft.node")
+
+_FILE_BYTES_MAX: Final = 8192
+
+_WITNESS: Final = "witness "
+"""Precedes a witness's evidence. Release 0.5.0 would lift the mark if it could read that line."""
+
+
+class Mark:
+    """The mark *file* on *disk*, which may not exist."""
+
+    def __init__(self, disk: Path | MemoryDisk, file: MarkFile) -> None:
+        self._disk, self._name = disk, file.value
+
+    def __str__(self) -> str:
+        return str(self._disk / self._name) if isinstance(self._disk, Path) else self._name
+
+    def read(self) -> str | None:
+        """Return the text, or None if there is no mark. Raises DataDirUnwritable."""
+        if isinstance(self._disk, MemoryDisk):
+            return self._disk.marks.get(self._name)
+        with directory_errors(self._disk):
+            try:
+                with (self._disk / self._name).open("rb") as file:
+                    return file.read(_FILE_BYTES_MAX).decode(errors="replace")
+            except (FileNotFoundError, NotADirectoryError):
+                return "" if os.path.lexists(self._disk / self._name) else None
+
+    def write(self, text: str, *, or_empty: bool = True) -> None:
+        """Store *text* durably, or log the failure.
+
+        A full disk usually has room for an empty file, which is left instead if *or_empty*.
+        """
+        if isinstance(self._disk, MemoryDisk):
+            self._disk.marks[self._name] = text
+            return
+        path, draft = self._disk / self._name, self._disk / f"{self._name}.draft"
+        try:
+            draft.write_text(text, "utf-8", errors="replace")
+            sync(draft)
+            draft.replace(path)
+            sync(self._disk)
+        except OSError as failure:
+            _log.error("could not write %s, so a restart may forget this exit: %s", path, failure)
+            with suppress(OSError):
+                draft.unlink(missing_ok=True)
+                if or_empty:
+                    path.touch()
+                    sync(self._disk)
+
+    def remove(self) -> None:
+        """Remove the mark, which no longer applies."""
+        _log.info("%s no longer applies, and is removed", self)
+        if isinstance(self._disk, MemoryDisk):
+            del self._disk.marks[self._name]
+            return
+        with suppress(OSError):  # the next start tries again
+            (self._disk / self._name).unlink()
+
+
+def leave_mark(opened: OpenedNode) -> None:
+    """Write the mark for the exit of the node *opened*, if that exit has one."""
+    server, loss = opened.server, opened.node.loss
+    # A node that is stopped or cancelled may have found evidence, and not have failed yet.
+    error = halt_error(loss.cause, server.id, loss.why) if loss else opened.node.failure
+    if error is None or error.exits_as.mark is None:
+        return
+    mark = Mark(opened.disk, error.exits_as.mark)
+    if loss is not None:
+        mark.write(_text(str(error), loss))
+    elif _is_own_directory(opened):
+        # The files may have been replaced with older ones, which only this process can know.
+        stored = entry_at(server.log, min(server.commit_index, server.disk.last_index))
+        why = f"{server.id} had stored entry {stored.index} when its storage failed"
+        summary = f"{why}, and starts again only if it still has that entry"
+        mark.write(_text(summary, Loss(why, stored)), or_empty=False)
+
+
+def _is_own_directory(opened: OpenedNode) -> bool:
+    """Return whether the path still leads to this member's data, of whatever age."""
+    own = Identity(opened.server.id, opened.cluster_id)
+    with suppress(HuffleraftError):
+        return opened.data_dir is not None and read_identity(opened.data_dir) == own
+    return False
+
+
+def _text(summary: str, loss: Loss) -> str:
+    prefix = "" if loss.held is None else _WITNESS
+    return f"{summary}\n{prefix}{msgspec.json.encode(loss).decode()}\n"
+
+
+def read_loss(disk: Path | MemoryDisk, node_id: NodeId) -> Loss | None:
+    """Return the evidence in the mark, if there is a mark. Raise EntriesLost if it has none."""
+    mark = Mark(disk, MarkFile.ENTRIES)
+    if (text := mark.read()) is None:
+        return None
+    last_line = text.rstrip().rpartition("\n")[2]
+    try:
+        return msgspec.json.decode(last_line.removeprefix(_WITNESS), type=Loss)
+    except UNREADABLE:
+        why = f"an earlier start wrote {mark}, and its log shows who has lost entries"
+        raise EntriesLost(node_id, why) from None
+
+
+def lift_mark(disk: Path | MemoryDisk, loss: Loss, recovered: Recovered) -> None:
+    """Remove the mark, or raise its error if *loss* still applies to the *recovered* state."""
+    mark = Mark(disk, MarkFile.ENTRIES)
+    if loss.applies_to(recovered.storage, Log(recovered.base, recovered.entries)):
+        why = f"an earlier start found that {loss.why}, and wrote {mark}"
+        raise halt_error(loss.cause, recovered.node_id, why)
+    mark.remove()
+
+
+def describe_marks(data_dir: Path) -> list[str]:
+    """Return a sentence for each mark in *data_dir*."""
+    sentences = []
+    for file in MarkFile:
+        try:
+            text = Mark(data_dir, file).read()
+        except HuffleraftError as error:
+            text = str(error)
+        if text is not None:
+            summary = text.partition("\n")[0] or "the node does not start; its log has the cause"
+            sentences.append(f"the directory is marked with {file.value}: {summary}")
+    return sentences
