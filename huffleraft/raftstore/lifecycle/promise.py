@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from contextlib import suppress
 
 import anyio
@@ -11,6 +12,8 @@ from huffleraft.ports import Recovered
 from huffleraft.service.parts import OpenedNode
 from huffleraft.store.memory import MemoryStore
 from huffleraft.store.sqlite import SqliteStore
+
+_log = logging.getLogger("huffleraft.node")
 
 
 async def raise_promise(
@@ -22,8 +25,17 @@ async def raise_promise(
 
 
 async def lower_promise(opened: OpenedNode) -> None:
-    """Store this start's shorter promise, once those of earlier starts have expired."""
+    """Wait out the promises of earlier starts, log a long wait, and store the shorter promise."""
     node = opened.node
+    left = node.promised_until - node.now()
+    is_only_voter = node.server.configuration.electors == (node.server.id,)
+    if left > opened.settings.election_max and not is_only_voter:
+        _log.warning(
+            "%s takes no part in elections for %.1f s, because a leader's lease may rely on the "
+            "longer election timeout of its earlier start; a restart begins this wait again",
+            node.server.id,
+            left,
+        )
     while (left := node.promised_until - node.now()) > 0:  # noqa: ASYNC110  # two clocks
         await anyio.sleep(left + opened.settings.heartbeat)
     # It is safe to keep the longer promise, and the store reports its own failure.

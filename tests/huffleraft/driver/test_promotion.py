@@ -7,7 +7,7 @@ from tests.huffleraft.driver.instant_cluster import addresses, working
 
 
 @pytest.mark.parametrize(
-    ("voters", "learners", "remaining"),
+    "voters, learners, remaining",
     [
         ("abc", None, "de"),
         ("abcd", None, "e"),
