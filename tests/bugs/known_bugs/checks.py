@@ -93,6 +93,17 @@ class Hosts(Check):
 
 
 @dataclass(frozen=True)
+class Leases(Check):
+    """The search `leases` must fail with a first line that contains *message*.
+
+    Seeds are tried in order, starting at *seed*. The one that fails must pass without the bug.
+    """
+
+    message: str
+    seed: int = 1
+
+
+@dataclass(frozen=True)
 class Spec(Check):
     """The bug breaks *rule*, and the comparison with the TLA+ specification must detect it."""
 

@@ -8,13 +8,15 @@ from itertools import pairwise
 import pytest
 
 from tests.bugs.known_bugs.catalogue import select
-from tests.bugs.known_bugs.checks import Hosts, Progress
+from tests.bugs.known_bugs.checks import Hosts, Leases, Progress
 from tests.verification.search.testing import ROOT, search
 
 SEEDS_TRIED = 150
 
 
 def search_of(check):
+    if isinstance(check, Leases):
+        return "leases"
     return "hosts" if isinstance(check, Hosts) else f"progress-{check.simulator}"
 
 
@@ -40,7 +42,7 @@ def find_failure(bug, check):
     "bug, check",
     [
         pytest.param(bug, one, id=f"{search_of(one)}-{bug.name}")
-        for bug, one in (*select(Progress), *select(Hosts))
+        for bug, one in (*select(Progress), *select(Hosts), *select(Leases))
     ],
 )
 def test_a_run_fails_with_the_bug_and_passes_without_it(bug, check):
