@@ -6,7 +6,16 @@ The mark is what tells a damaged, shortened or deleted journal from one whose la
 
 The mark advances only after the journal is synced, so it needs no sync of its own. A power loss may
 leave an older mark, which is still true. Only replacing the journal would make it false, so the
-mark is first reset to the empty prefix, durably.
+mark is first reset to the empty prefix, durably. An older mark misses the writes of the last
+seconds (about 30 on Linux), so damage to those may be taken for a torn write.
+
+Without a mark, only the checksums of the records remain. They do not reveal a change to the last
+record, an end that was cut off or overwritten, or an older copy. A torn write is mistaken for
+damage in one case: its header was lost, and a command in it contains a journal record.
+
+A replacement is written to ``NAME.new`` first. If a start finds a whole one there that supersedes
+the journal, it finishes the replacement. After a crash, either file would be safe to use. But in a
+folder that mixes several moments, the replacement may be the only one with acknowledged writes.
 """
 
 from __future__ import annotations
@@ -24,9 +33,13 @@ from threading import Lock
 from typing import Final, NamedTuple, Self
 from zlib import crc32
 
+from huffleraft.driver import leftovers
+from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationError
+from huffleraft.driver.file_names import parse_name
 from huffleraft.driver.frames import HEADER_SIZE, frame, unframe
-from huffleraft.snapshot_files import SnapshotFiles
+from huffleraft.driver.journal import decode_journal
+from huffleraft.snapshot_files import SnapshotFiles, list_snapshots
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.fork_safety import protect_from_forks
 from huffleraft.system.paths import exists
@@ -38,7 +51,6 @@ if sys.platform != "win32":
 __all__ = ["JournalFile"]
 
 _MARK: Final = struct.Struct(">QI")
-_REPLACE_MEMBER: Final = "remove this member from the cluster, and add one with a new id"
 
 
 class _Mark(NamedTuple):
@@ -58,7 +70,8 @@ class JournalFile:
     that a lost folder or an unmounted disk is not mistaken for a first start.
 
     Raises BlockingIOError if the journal is in use, FileNotFoundError if it was lost or the path
-    has a dangling symbolic link, and DecodeError if bytes that were synced have changed.
+    has a dangling symbolic link, and DecodeError if bytes that were synced have changed or a
+    snapshot file is newer than the journal. No file is changed in these cases.
     """
 
     def __init__(self, path: str | os.PathLike[str], *, create: bool = True) -> None:
@@ -79,11 +92,14 @@ class JournalFile:
         try:
             target.parent.mkdir(parents=True, exist_ok=True)
             self._lock_path = target.with_name(f"{target.name}.lock")
-            self._lock = self._files.open(self._lock_path, os.O_CREAT)
+            self._temporary = target.with_name(f"{target.name}.new")
+            # The journal is locked too, so a missing lock file is not needed until the first write.
+            has_lock = os.path.lexists(self._lock_path)
+            self._lock = self._files.open(self._lock_path) if has_lock else None
             self._file = self._files.open(target) if exists(target) else None
             self._size = 0 if self._file is None else os.fstat(self._file.fileno()).st_size
-            self._mark = _read_mark(self._lock)
-            self.read()
+            self._mark = _read_mark(self._lock) if self._lock else None
+            self._recover(self.read())
             _sync_folders(target)
         except BaseException:
             self._files.close()
@@ -102,7 +118,7 @@ class JournalFile:
                 problem = f"its first {mark.size} bytes are not those that were synced"
                 raise DecodeError(
                     f"the journal {self.path} is damaged or was replaced, because "
-                    f"{problem if data else 'it is empty'}; {_REPLACE_MEMBER}"
+                    f"{problem if data else 'it is empty'}; {leftovers.ADVICE}"
                 )
             return data
 
@@ -156,6 +172,34 @@ class JournalFile:
                     error.filename = error.filename or str(self.path)
                 raise
 
+    def _recover(self, data: bytes) -> None:
+        """Check the files beside the journal, which holds *data*, and finish a replacement."""
+        sizes = list_snapshots(self._target)
+        replacement = self._temporary.read_bytes() if self._temporary.is_file() else b""
+        if (new := _decode(replacement)) and _is_ahead(new, data):
+            self._refuse_if(leftovers.explain_newer_file(new, sizes))
+            if missing := leftovers.explain_missing_file(new, sizes):
+                self._refuse_if(f"{self._temporary.name} is newer, but {missing}")
+            self._move_into_place(self._files.open(self._temporary), replacement)
+        elif not data:
+            for name in sizes:
+                if (file := parse_name(name)) and file.boot:  # an import precedes its journal
+                    raise _missing(self.path, f"was lost, since it has the snapshot file {name}")
+            self._lock_file()
+        # A journal cannot contain the name of a later file, so it rarely has to be decoded here.
+        elif any(name.encode() not in data for name in sizes) and (disk := _decode(data)):
+            self._refuse_if(leftovers.explain_newer_file(disk, sizes))
+
+    def _refuse_if(self, problem: str | None) -> None:
+        if problem is not None:
+            raise DecodeError(f"cannot use the journal {self.path}: {problem}; {leftovers.ADVICE}")
+
+    def _lock_file(self) -> FileIO:
+        """Return the lock file, which is created if it is missing."""
+        if self._lock is None:
+            self._lock = self._files.open(self._lock_path, os.O_CREAT)
+        return self._lock
+
     def _append(self, data: bytes) -> None:
         assert self._file is not None
         assert self._mark is not None
@@ -165,34 +209,39 @@ class JournalFile:
         self._set_mark(self._mark.after(data))
 
     def _replace(self, data: bytes) -> None:
-        temporary = self._target.with_name(f"{self._target.name}.new")
-        temporary.unlink(missing_ok=True)
-        new = self._files.open(temporary, os.O_CREAT | os.O_EXCL)
+        self._temporary.unlink(missing_ok=True)
+        new = self._files.open(self._temporary, os.O_CREAT | os.O_EXCL)
         try:
             _write_at(new, 0, data)
-            sync_file(new.fileno())
-            if self._file is not None:
-                self._set_mark(_Mark())
-                sync_file(self._lock.fileno())
-            self._check_files()  # do not overwrite a file that has appeared in the meantime
-            temporary.replace(self._target)
+            self._move_into_place(new, data)
         except OSError:
-            with suppress(OSError):  # give the space back, in case the disk is full
-                if _is_at(new, temporary):
-                    temporary.unlink()
-            self._files.release(new)
+            if new is not self._file:
+                with suppress(OSError):  # give the space back, in case the disk is full
+                    if _is_at(new, self._temporary):
+                        self._temporary.unlink()
+                self._files.release(new)
             raise
+        self._may_append = True
+
+    def _move_into_place(self, new: FileIO, data: bytes) -> None:
+        """Make the temporary file *new*, which holds *data*, the journal."""
+        lock = self._lock_file()
+        sync_file(new.fileno())
+        if self._file is not None:
+            self._set_mark(_Mark())
+            sync_file(lock.fileno())
+        self._check_files()  # do not overwrite a file that has appeared in the meantime
+        self._temporary.replace(self._target)
         old, self._file, self._size = self._file, new, len(data)
         sync(self._target.parent)
         self._set_mark(_Mark().after(data))
         if old is None:
-            sync_file(self._lock.fileno())  # from now on, a missing journal is a lost one
+            sync_file(lock.fileno())  # from now on, a missing journal is a lost one
         else:
             self._files.release(old)
-        self._may_append = True
 
     def _set_mark(self, mark: _Mark) -> None:
-        _write_at(self._lock, 0, frame(_MARK.pack(*mark)))
+        _write_at(self._lock_file(), 0, frame(_MARK.pack(*mark)))
         self._mark = mark
 
     def _check_files(self) -> None:
@@ -202,7 +251,7 @@ class JournalFile:
         else:
             found, own = self.path.stat(), os.fstat(self._file.fileno())
             is_intact = os.path.samestat(found, own) and own.st_size == self._size
-        if not is_intact or not _is_at(self._lock, self._lock_path):
+        if not is_intact or (self._lock and not _is_at(self._lock, self._lock_path)):
             raise OSError(
                 errno.ESTALE,
                 f"another program replaced or changed the journal {self.path} or its lock file",
@@ -253,6 +302,21 @@ class _LockedFiles:
             self._open.pop().close()
 
 
+def _decode(data: bytes) -> DiskImage | None:
+    try:
+        return decode_journal(data)
+    except DecodeError:
+        return None
+
+
+def _is_ahead(new: DiskImage, journal: bytes) -> bool:
+    """Return whether the replacement *new* holds state that *journal* lacks."""
+    if not journal:
+        return new.boot > 0  # an unfinished import is simply run again
+    old = _decode(journal)
+    return old is not None and leftovers.supersedes(new, old)
+
+
 def _resolve(path: Path) -> Path:
     """Follow the symbolic links in *path*, and refuse one that leads nowhere."""
     for part in (path, *path.parents):
@@ -264,7 +328,7 @@ def _resolve(path: Path) -> Path:
 def _missing(path: Path, problem: str) -> FileNotFoundError:
     return FileNotFoundError(
         errno.ENOENT,
-        f"the journal {path} {problem}; check the path and the mounts, or else {_REPLACE_MEMBER}",
+        f"the journal {path} {problem}; check the path and the mounts; {leftovers.ADVICE}",
     )
 
 

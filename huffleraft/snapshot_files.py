@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import itertools
 import os
-import re
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -20,7 +19,7 @@ from huffleraft.driver import (
     WriteSnapshot,
 )
 from huffleraft.driver.drafts import Chunks, Draft, check_source
-from huffleraft.driver.file_names import generate_name, is_generated
+from huffleraft.driver.file_names import NAME, generate_name, parse_name
 from huffleraft.driver.readers import Verifier
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.paths import exists
@@ -31,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SnapshotFiles"]
 
-_NAME: Final = re.compile(r"[0-9]+-[0-9]+-[0-9]+")
+_INFIX: Final = ".snapshot-"
 # On many file systems, a sync of the journal has to wait for the unsynced data of other files.
 _UNSYNCED_BYTES_MAX: Final = 8 << 20
 
@@ -40,18 +39,21 @@ class SnapshotFiles:
     """The files ``JOURNAL.snapshot-*``, where *journal* is the path of the journal.
 
     Every method blocks, and any number of threads may call them at once.
+
+    Saving or restoring needs memory for one block of 1 MiB. With the default `Limits`, a replica
+    needs about 12 MiB for each peer that it sends a snapshot, and up to 24 MiB to receive one.
     """
 
     def __init__(self, journal: str | os.PathLike[str]) -> None:
         refuse_on_windows("SnapshotFiles")
-        path = Path(journal).resolve()
-        self._directory, self._prefix = path.parent, f"{path.name}.snapshot-"
+        self._journal = Path(journal).resolve()
+        self._directory = self._journal.parent
 
     def path(self, name: str) -> Path:
         """Return the path of the snapshot file that a task or a `SnapshotFile` calls *name*."""
-        if not _NAME.fullmatch(name):
+        if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not the name of a snapshot file")
-        return self._directory / (self._prefix + name)
+        return self._directory / (self._journal.name + _INFIX + name)
 
     def perform(self, task: SnapshotTask) -> bytes:
         """Perform *task*, and return the data for `Replica.task_done`.
@@ -69,7 +71,7 @@ class SnapshotFiles:
             case DeleteSnapshot():
                 self.path(task.name).unlink(missing_ok=True)
             case SweepSnapshots():
-                self._sweep(task.keep)
+                return self._sweep(task)
             case _:
                 assert_never(task)
         return b""
@@ -115,15 +117,28 @@ class SnapshotFiles:
             if isinstance(chunks, Generator):
                 chunks.close()
 
-    def _sweep(self, keep: str | None) -> None:
-        if keep is not None:
-            self.path(keep).stat()  # if it is missing, another file may be the last copy
+    def _sweep(self, task: SweepSnapshots) -> bytes:
         # A power loss must not bring back an earlier journal, which names another file.
         sync(self._directory)
-        for path in list(self._directory.iterdir()):
-            name = path.name.removeprefix(self._prefix)
-            if name not in (path.name, keep) and is_generated(name) and not path.is_dir():
-                path.unlink(missing_ok=True)
+        sizes = list_snapshots(self._journal)
+        if task.may_list:
+            return "\n".join(f"{name} {size}" for name, size in sizes.items()).encode() + b"\n"
+        if task.keep is not None:
+            self.path(task.keep).stat()  # if it is missing, another file may be the last copy
+        for name in sizes:
+            if name != task.keep and parse_name(name):
+                self.path(name).unlink(missing_ok=True)
+        return b""
+
+
+def list_snapshots(journal: Path) -> dict[str, int]:
+    """Return the name and the size of each snapshot file beside *journal*."""
+    sizes = {}
+    for path in journal.parent.iterdir():
+        name = path.name.removeprefix(journal.name + _INFIX)
+        if name != path.name and NAME.fullmatch(name) and path.is_file():
+            sizes[name] = path.stat().st_size
+    return sizes
 
 
 def _append(path: Path, offset: int, chunks: Iterator[bytes]) -> None:

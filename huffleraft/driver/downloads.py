@@ -1,4 +1,8 @@
-"""The receiver's side of a snapshot transfer: putting the chunks in order.  IS.2 to IS.4"""
+"""The receiver's side of a snapshot transfer: putting the chunks in order.  IS.2 to IS.4
+
+A download resumes after an interruption, unless the receiver has restarted or the leader has
+changed. Its partial file stays until a new term, a newer snapshot or a restart.
+"""
 
 from __future__ import annotations
 

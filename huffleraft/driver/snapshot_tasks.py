@@ -48,6 +48,12 @@ class SweepSnapshots:
     """Delete every file that a `WriteSnapshot` created, except *keep*, which the journal names."""
 
     keep: str | None
+    may_list: bool = False
+    """Whether the host may instead return a line ``NAME SIZE`` for each file, including *keep*.
+
+    The replica then halts if a file is newer than the journal, and otherwise has the leftovers
+    deleted. A list without files is one empty line.
+    """
 
 
 SnapshotTask: TypeAlias = WriteSnapshot | ReadSnapshot | DeleteSnapshot | SweepSnapshots

@@ -48,11 +48,15 @@ class Snapshots:
         is_new: bool,
     ) -> None:
         self._driver, self._store, self._send = driver, store, send
-        file = store.prepare(disk, is_new=is_new, migrated=self._migrated) if store else None
-        self.data: bytes | SnapshotFile = file or disk.snapshot_data
-        """The data that belongs to the server's current snapshot."""
         self.restoring: list[SnapshotFile] = []
         """The files that the state machine has yet to restore."""
+        file = None
+        if store:
+            file = store.prepare(
+                driver, disk, self.restoring, is_new=is_new, migrated=self._migrated
+            )
+        self.data: bytes | SnapshotFile = file or disk.snapshot_data
+        """The data that belongs to the server's current snapshot."""
         self.needs_image = False
         """Whether the journal must be replaced, because it names a file that has been replaced."""
         self._journaled = [self.data] if file else []  # what the journal on the disk may name
@@ -121,6 +125,8 @@ class Snapshots:
     def image_written(self) -> None:
         """Release the file that the previous journal named."""
         del self._journaled[:-1]
+        if self._store:
+            self._store.is_boot_durable = True
 
     def _stored_log(self) -> core.Log:
         """Return the log without most of the entries that are kept only for lagging peers.
@@ -190,7 +196,8 @@ class Snapshots:
         if download is None or _supersedes(chunk, download):
             if download and download.received == download.size:
                 return  # it is installed as soon as it is durable, which may be all that we need
-            draft = self._store.create(request.snapshot.id.index) if self._store else None
+            index = request.snapshot.last_included_index
+            draft = self._store.create(index, chunk.size) if self._store else None
             download = self._download = Download(chunk, draft)
         if _identify(request) != _identify(download.request) or not download.matches(chunk):
             self._acknowledge(chunk, 0, chunk.offset)

@@ -174,8 +174,8 @@ def test_a_fault_at_any_call_and_then_a_power_loss_in_the_restart_loses_nothing(
 PLANTED = {
     "append": ("sync_file(self._file.fileno())", "pass"),
     "new file": ("sync_file(new.fileno())", "pass"),
-    "reset mark": ("_Mark())\n                sync_file(self._lock.fileno())", "_Mark())"),
-    "first mark": ("sync_file(self._lock.fileno())  # from", "pass  # from"),
+    "reset mark": ("_Mark())\n            sync_file(lock.fileno())", "_Mark())"),
+    "first mark": ("sync_file(lock.fileno())  # from", "pass  # from"),
     "rename": ("sync(self._target.parent)", "pass"),
     "parents": ("for folder in path.parents:", "for folder in path.parents[:1]:"),
     "top folder": ("for folder in path.parents:", "for folder in path.parents[:2]:"),

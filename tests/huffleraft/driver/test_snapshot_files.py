@@ -260,13 +260,14 @@ def test_existing_data_may_be_added_as_bytes(sole):
 
 def test_leftovers_are_deleted_before_the_first_write_and_nothing_else_is(sole):  # Zeebe
     member = restarted(sole)
-    own = generate_name(9, 1, 7)
+    own = generate_name(6, 1, 7)
     endings = (f"{own}.bak", "2026-12-30", "9-1-7", "2026-12-301798610400", f"1{own}", "é" * 12)
     others = [f"other.snapshot-{own}", *(f"journal.snapshot-{one}" for one in endings)]
     for name in (f"journal.snapshot-{own}", *others):
         (sole.folder / name).write_bytes(name.encode())
-    assert member.replica.next_write() is None
-    member.perform(*member.replica.snapshot_tasks())
+    for task in member.replica.snapshot_tasks():
+        assert member.replica.next_write() is None
+        member.perform(task)
     assert member.contents() == sorted([*map(str.encode, others), b"state"])
     assert member.replica.next_write()
 

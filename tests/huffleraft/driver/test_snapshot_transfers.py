@@ -345,8 +345,8 @@ def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     cluster.write(3)
     cluster.catch_up()
     follower.crash()
-    if is_damaged:
-        follower.stored()[0].write_bytes(b"")
+    if is_damaged:  # with its full size, so that only the restore notices
+        follower.stored()[0].write_bytes(bytes(1000))
     follower.restore_time = 1
     follower.start()
     cluster.run(0.5)
