@@ -10,9 +10,10 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 
 from addresses import send
+from refusals import receive
 
 from huffleraft import conformance, core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.driver import ApplyCommand, Replica, now
 from huffleraft.journal_file import JournalFile as Journal
 
 
@@ -36,9 +37,8 @@ class Member(asyncio.DatagramProtocol):
         self.wakeup.set()
 
     def datagram_received(self, data: bytes, _: object) -> None:
-        """Pass a packet to the replica, and ignore it if it is malformed."""
-        with suppress(DecodeError):
-            self.replica.receive(data, now())
+        """Pass a packet to the replica, and log the reason if it is refused."""
+        receive(self.replica, data)
         self.wakeup.set()
 
     async def run(self, local: tuple[str, int], apply: Callable[[bytes], object]) -> str:

@@ -6,13 +6,13 @@ and membership changes, see over_tcp.py.
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 
 from addresses import send
 from gevent import event, get_hub, socket, spawn
+from refusals import receive
 
 from huffleraft import conformance, core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.driver import ApplyCommand, Replica, now
 from huffleraft.journal_file import JournalFile as Journal
 
 
@@ -64,6 +64,5 @@ class Member:
 
     def _receive(self, udp: socket.socket) -> None:
         while True:
-            with suppress(DecodeError):
-                self.replica.receive(udp.recv(65536), now())
+            receive(self.replica, udp.recv(65536))
             self.wakeup.set()

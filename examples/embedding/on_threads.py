@@ -14,9 +14,10 @@ from concurrent.futures import Future
 from contextlib import suppress
 
 from addresses import send
+from refusals import receive
 
 from huffleraft import conformance, core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.driver import ApplyCommand, Replica, now
 from huffleraft.journal_file import JournalFile
 
 
@@ -44,8 +45,8 @@ class Member:
         """Serve until the member halts, and return the reason. *apply* must not call the member."""
         while True:
             with self.lock:
-                with suppress(BlockingIOError, DecodeError):
-                    self.replica.receive(self.udp.recv(65536), now())
+                with suppress(BlockingIOError):
+                    receive(self.replica, self.udp.recv(65536))  # logs a refused packet
                 self.replica.tick(now())
                 # Proposals wait for the lock while the disk syncs, and then share the next write.
                 while write := self.replica.next_write():

@@ -10,9 +10,10 @@ from contextlib import suppress
 
 import trio
 from addresses import resolve
+from refusals import receive
 
 from huffleraft import conformance, core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, Write, now
+from huffleraft.driver import ApplyCommand, Replica, Write, now
 from huffleraft.journal_file import JournalFile as Journal
 
 
@@ -56,8 +57,8 @@ class Member:
                         self.replies.pop(result.ref).send_nowait(result.outcome)
                     elif isinstance(result, core.Halt):
                         return result.reason
-                with self.waiting, suppress(DecodeError):
-                    self.replica.receive(await udp.recv(65536), now())
+                with self.waiting:
+                    receive(self.replica, await udp.recv(65536))
 
     async def _write(self, write: Write) -> None:
         try:

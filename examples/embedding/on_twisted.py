@@ -13,10 +13,11 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from addresses import send
+from refusals import receive
 from twisted.internet import defer, error, protocol, task, threads
 
 from huffleraft import conformance, core
-from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
+from huffleraft.driver import ApplyCommand, Replica, now
 from huffleraft.journal_file import JournalFile as Journal
 
 
@@ -45,10 +46,9 @@ class Member(protocol.DatagramProtocol):
         self.replica.stop(now())
 
     def datagramReceived(self, datagram: bytes, _: object) -> None:  # noqa: N802
-        """Pass a packet to the replica, and ignore it if it is malformed."""
+        """Pass a packet to the replica, and log the reason if it is refused."""
         if self.ticker.running:
-            with suppress(DecodeError):
-                self.replica.receive(datagram, now())
+            receive(self.replica, datagram)
             self._work()
 
     def _work(self) -> None:

@@ -7,11 +7,11 @@ can delete them in production.
 
 import asyncio
 import json
-import logging
 from collections.abc import Callable
 from contextlib import closing, suppress
 
 from addresses import resolve
+from refusals import log_refusal, receive
 
 from huffleraft import conformance, core
 from huffleraft.driver import (
@@ -200,15 +200,15 @@ class Member:
                         packet = await outbox.get()
 
     async def _receive(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Pass incoming packets to the replica. Close the connection if a packet is malformed."""
+        """Pass incoming packets to the replica. Close the connection if the stream is invalid."""
         frames = FrameReader()
         self.connections.add(writer)
         with closing(writer), suppress(OSError):
             try:
                 while (data := await reader.read(65536)) and self.is_running:
                     for packet in frames.feed(data):
-                        self.replica.receive(packet, now())
+                        receive(self.replica, packet)
                     self.wakeup.set()
-            except DecodeError as error:  # this may reveal a wrong address or cluster name
-                logging.getLogger(__name__).warning("refused a packet: %s", error)
+            except DecodeError as error:
+                log_refusal(error)
         self.connections.discard(writer)

@@ -35,7 +35,7 @@ from addresses import parse
 
 from huffleraft.conformance import Recorder
 from huffleraft.core import Halt, HaltCause, Limits
-from huffleraft.driver import DATAGRAM_LIMITS, DecodeError, ObligationError, Replica, now
+from huffleraft.driver import DATAGRAM_LIMITS, ObligationError, Replica, now
 from huffleraft.journal_file import JournalFile
 
 STDIN = FileIO(0, closefd=False)  # unbuffered, so a thread that waits here does not block the exit
@@ -386,7 +386,7 @@ def main() -> int:
         ):
             setup = Setup(arguments.id, initial, address, journal, recorder, clients)
             reason = EXAMPLES[arguments.example](setup)
-    except (OSError, DecodeError) as error:  # an unusable journal, or an address that is not ours
+    except (OSError, ValueError) as error:  # unusable files, or an address that is not ours
         say(f"halted: {error}")
         return 1
     say(f"halted: {reason}")

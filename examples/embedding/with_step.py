@@ -12,9 +12,9 @@ import socket
 import threading
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from contextlib import suppress
 
 from addresses import send
+from refusals import log_refusal
 
 from huffleraft import conformance, core, driver
 from huffleraft.journal_file import JournalFile
@@ -80,8 +80,12 @@ class Member:
             # It is safe for a timer to fire late, so checking the deadlines every 20 ms is enough.
             select.select([self.udp], [], [], 0.02)
             event = None
-            with suppress(BlockingIOError, driver.DecodeError):
+            try:
                 event = core.Received(driver.decode_message(self.udp.recv(65536)))
+            except BlockingIOError:
+                pass
+            except driver.DecodeError as error:
+                log_refusal(error)
             with self.lock:
                 self._deliver(event)
         return self.halted

@@ -7,8 +7,10 @@ docs/embed/core.md for the loop in `advance`.
 
 import asyncio
 import json
+import logging
 import sys
 from base64 import b64decode, b64encode
+from functools import lru_cache
 from pathlib import Path
 
 # Find huffleraft even if it is not installed.
@@ -25,7 +27,7 @@ from node import (
 )
 
 from huffleraft.core import Halt, ReadReady, Rejected, Reply, Unknown
-from huffleraft.driver import ApplyCommand, Replica, now
+from huffleraft.driver import ApplyCommand, DecodeError, Replica, now
 from huffleraft.journal_file import JournalFile
 
 node = Node()
@@ -33,6 +35,7 @@ journal = JournalFile("journal")
 replica: Replica
 store: dict[int, int] = {}
 pending: dict[int, asyncio.Future[RequestError | None]] = {}
+warn_once = lru_cache(logging.getLogger(__name__).warning)
 
 
 @node.on
@@ -45,7 +48,10 @@ async def init(_: Body) -> None:
 @node.on
 async def packet(message: Body) -> None:
     """Receive a packet from a peer."""
-    replica.receive(b64decode(message["data"]), now())
+    try:
+        replica.receive(b64decode(message["data"]), now())
+    except DecodeError as error:
+        warn_once(f"refused a packet: {error}")
     advance()
 
 

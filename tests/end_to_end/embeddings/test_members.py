@@ -2,6 +2,7 @@
 
 import shutil
 import socket
+from functools import partial
 from itertools import repeat
 
 import pytest
@@ -44,9 +45,13 @@ def test_a_cluster_survives_garbage_a_killed_leader_and_a_failed_disk(example, t
         cluster.agree()
         for node in cluster.running:
             kind = socket.SOCK_STREAM if example in {"tcp", "sqlite"} else socket.SOCK_DGRAM
-            send_garbage(cluster.addresses[node], kind)
+            for _ in range(10):
+                send_garbage(cluster.addresses[node], kind)
         leader = cluster.commit()
         cluster.agree()
+        for process in cluster.running.values():
+            cluster.wait_for(partial(process.printed, "refused a packet"))
+            assert len(process.printed("refused a packet")) == 1
 
         cluster.kill(leader)
         cluster.commit(3)

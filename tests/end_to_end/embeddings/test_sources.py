@@ -9,6 +9,7 @@ import pytest
 from tests.end_to_end.embeddings.cluster import EXAMPLES
 
 SHORT = ["on_asyncio", "on_trio", "on_threads", "on_twisted", "on_gevent"]
+SHARED = ["addresses", "refusals", "over_tcp"]
 PACKAGES = {f"huffleraft.{name}" for name in ("conformance", "core", "driver", "journal_file")}
 
 
@@ -46,10 +47,10 @@ def test_a_member_has_at_most_50_lines_of_code(name):
     assert "fmt:" not in read(name), "the formatter must decide where lines end"
 
 
-@pytest.mark.parametrize("name", [*SHORT, "over_tcp", "with_sqlite", "with_step"])
-def test_a_member_uses_only_the_public_api_its_runtime_and_the_addresses(name):
+@pytest.mark.parametrize("name", [*SHORT, *SHARED, "with_sqlite", "with_step"])
+def test_a_member_uses_only_the_public_api_its_runtime_and_the_shared_modules(name):
     public = {f"{one}.{name}" for one in PACKAGES for name in import_module(one).__all__}
-    allowed = {*sys.stdlib_module_names, "addresses", "over_tcp", name.removeprefix("on_")}
+    allowed = {*sys.stdlib_module_names, *SHARED, name.removeprefix("on_")}
 
     used = set(used_names(read(name))) - public - PACKAGES
 
