@@ -9,4 +9,21 @@ Read the modules in this order:
    back, with the same result on every node.
 5. `changes` handles renames and removals between versions of a class, and `loading` finds a class
    by its name.
+
+A restart restores the same values, with the same types and the same shared objects. Values that
+have exactly their annotated types are saved fastest. These cannot be restored:
+
+- a value that does not fit its annotation, such as 2.5, True or None in an `int`;
+- an instance of a subclass of the annotated dataclass, or one with more attributes than fields;
+- an object that contains itself, an integer beyond 64 bits, a `datetime` with a named time zone, or
+  a type that msgspec cannot encode, such as a `deque`;
+- a `defaultdict` whose factory is not a type, unless ``__init__`` gives the attribute that factory.
+
+Converting an argument, a result or a row changes a `datetime` with a time zone to UTC. JSON cannot
+represent infinities, NaN, or dict keys that are tuples, booleans or None. A client refuses to send
+these. If a result has one, or does not fit its annotation, the caller gets `MethodRaised` although
+the method has run.
+
+`MethodRaised` has the exception's name in `error`, and up to 2,000 characters in `message`. The
+message is not replicated, so a retry lacks it. Nodes log the traceback at the level ``debug``.
 """

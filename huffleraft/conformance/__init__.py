@@ -4,6 +4,27 @@ Give a server a new `Recorder` every time it starts, and run your cluster. Then 
 of recordings to `check` or `assert_conforms`, or run ``python -m huffleraft.conformance DIR``. The
 check replays the recorded events through the core, and compares what the host did with what the
 core asked for. This package needs only the standard library.
+
+A host of `step` should pass its clock readings as ``now=``, or the check finds fewer mistakes. If
+it ends the timers early when the leader's connection closes, it must call
+`Recorder.leader_disconnected`. Refs must be from 0 to 2**63 - 1.
+
+The check cannot observe these mistakes:
+
+- Results: the same wrong state on every node; a read that is not reported where it is served;
+  results that are skipped at the very end; a wrong snapshot file that no node restores.
+- Writes: a sync that is missing or does not reach the disk.
+- Messages: one that is not reported, is lost or misdirected, or leaves after `Halt`.
+- Timers: one that is slightly late; a late election timer; a single old clock reading; clock drift
+  or a suspend that does not happen during the run.
+- Durations: with `step`, differences below 25% plus 20 ms. Calls of `Driver.peer_promised` are not
+  recorded, so give recorded drivers the same `Timing`.
+- Identity: a disk that was lost before the recording began. A backup from the node's latest boot is
+  reported as lost writes.
+
+The rest of a file is skipped after a step that began from a stale state, overlapped another step or
+followed `Halt`. A recording of an earlier release is judged only as far as this core replays it. A
+recording is not synced, so it may not survive a power loss.
 """
 
 from huffleraft.conformance.checker import assert_conforms, check

@@ -4,6 +4,17 @@
 an instance of your own class. For tests, `MemoryCluster` runs a cluster of such nodes in memory.
 This package also exports the types that their methods take and return.
 
+The operations differ from those of the clients in a few ways:
+
+- A failed request raises a specific error, such as `NoSuchMember`, where a client usually raises
+  `OperationFailed` with the same `code`. Locks raise `OperationFailed` here too.
+- `transfer_leadership` returns the new leader's id, and `remove` and `upgrade` return None.
+- Results have no `attempts`, and the result of `delete` has `existed`.
+- `renew` accepts a negative lease id.
+
+A closing node spends up to a tenth of `stop_timeout` on removing its waiters from the queues of
+locks. After the block of a synchronous store has exited, `Stopping` is also a RuntimeError.
+
 The modules `node`, `operations` and `machine_operations` define the async methods, which call
 `huffleraft.service`. The blocking versions in `sync` are generated from these three modules.
 `lifecycle` opens, runs and closes a node. `restore` builds a new cluster from a backup.

@@ -9,7 +9,7 @@ requirement. You can call them from any test runner, but not inside a running ev
     def test_my_storage():
         check_storage(MyDisk)  # each call of MyDisk() returns a new, empty disk
 
-The requirements are documented in `huffleraft.ports`, and `docs/embed/node.md` lists the checks.
+The requirements are documented in `huffleraft.ports`.
 """
 
 from huffleraft.testing.kills import check_kills
