@@ -29,11 +29,13 @@ from huffleraft.driver.frames import HEADER_SIZE, frame, frame_size, unframe
 from huffleraft.driver.legacy_messages import from_version_1, to_version_1
 from huffleraft.driver.values import decode, encode
 
-FORMAT: Final = 4
+FORMAT: Final = 5
 RELEASES: Final = {2: "0.3.0", 3: "0.4.0"}
-"""The release that wrote each earlier format."""
+"""The release that wrote each format whose core can be replayed only approximately."""
+_VALUE_VERSIONS: Final = {2: 1, 3: 1, 4: 2, 5: 3}
+"""The version of `huffleraft.driver.values` in each format."""
 _SIGNATURE: Final = b"huffleraft conformance recording, format %d\n"
-_FORMATS: Final = {_SIGNATURE % number: number for number in (*RELEASES, FORMAT)}
+_FORMATS: Final = {_SIGNATURE % number: number for number in _VALUE_VERSIONS}
 SIGNATURE: Final = _SIGNATURE % FORMAT
 SUFFIX: Final = ".rec"
 
@@ -232,7 +234,7 @@ def file_name(node_id: core.NodeId, start: int) -> str:
 
 def encode_record(record: Record) -> bytes:
     """Return the bytes to append to a file for *record*."""
-    return frame(encode(Record, record, version=2))
+    return frame(encode(Record, record, version=_VALUE_VERSIONS[FORMAT]))
 
 
 def read_records(path: Path) -> Generator[tuple[int, Record], None, None]:
@@ -270,7 +272,7 @@ def read_records(path: Path) -> Generator[tuple[int, Record], None, None]:
 def _decode_record(data: bytes, format_: int, *, is_first: bool) -> Record:
     if is_first and format_ == 2:
         return _decode_earlier_start(data)
-    record: Record = decode(Record, unframe(data), version=1 if format_ in RELEASES else 2)
+    record: Record = decode(Record, unframe(data), version=_VALUE_VERSIONS[format_])
     body = record.body
     if isinstance(body, Started) != is_first:
         raise DecodeError("a file must hold exactly one start, as its first record")

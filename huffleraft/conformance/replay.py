@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import sys
-from dataclasses import replace
 from typing import assert_never
 
 from huffleraft import core
 from huffleraft.conformance import records
 from huffleraft.conformance.clocks import Clock
+from huffleraft.conformance.earlier_cores import step_as_in_format
 from huffleraft.conformance.records import Origin
 from huffleraft.conformance.report import Evidence, Findings, Moment, Situation
 from huffleraft.conformance.results import Results
@@ -17,7 +16,6 @@ from huffleraft.conformance.stalls import Activity
 from huffleraft.conformance.states import States
 from huffleraft.conformance.timers import Bound, Timers
 from huffleraft.conformance.writes import Writes
-from huffleraft.core.roles import become_follower
 from huffleraft.core.state import Transition
 
 
@@ -40,7 +38,6 @@ class Replay:
         self._format = started.format
         if started.format in records.RELEASES:
             findings.earlier_releases[moment.file] = records.RELEASES[started.format]
-        self._step_core = _step_as_in_format_2 if started.format == 2 else core.step
         self.moment = moment
         self.server, effects = started.disk.recover(started.limits, started.last_applied)
         self.is_faithful = True
@@ -144,8 +141,6 @@ class Replay:
                     return False
             case _:
                 pass
-        if self._format in records.RELEASES:
-            old = _unpaced(old)
         try:
             self.server, effects = self._step_core(old, event)
         except AssertionError as error:
@@ -157,6 +152,11 @@ class Replay:
         self._check_entries()
         self._safety.stepped(old, self.server, moment)
         return True
+
+    def _step_core(self, server: core.Server, event: core.Event) -> Transition:
+        if self._format == records.FORMAT:
+            return core.step(server, event)
+        return step_as_in_format(self._format, server, event)
 
     def _note_effects(self, effects: tuple[core.Effect, ...], now: float | None) -> None:
         covered = self._findings.covered
@@ -195,25 +195,3 @@ class Replay:
                 (one for one in held if log.agrees_with(one.id)), server, self.moment
             )
             self._unchecked.clear()
-
-
-def _unpaced(server: core.Server) -> core.Server:
-    """Return *server* as in earlier releases, whose appends did not adapt to the link."""
-    if not isinstance(server.role, core.Leader):
-        return server
-    unlimited = core.Pace(sys.maxsize)
-    table = tuple((peer, replace(one, pace=unlimited)) for peer, one in server.role.progress)
-    return replace(server, role=replace(server.role, progress=table))
-
-
-def _step_as_in_format_2(server: core.Server, event: core.Event) -> Transition:
-    """Step like the release that wrote format 2, whose leaders waited one check for their disk."""
-    role, pending = server.role, server.disk.outstanding
-    if (
-        event == core.TimerExpired(core.Timer.CHECK_QUORUM)
-        and isinstance(role, core.Leader)
-        and pending
-        and pending[0].number == role.disk_witness
-    ):
-        return become_follower(server, leader=None, sticky=False)
-    return core.step(server, event)

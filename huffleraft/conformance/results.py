@@ -9,7 +9,7 @@ from huffleraft.conformance.records import Action, CarriedOut, Result, Started, 
 from huffleraft.conformance.report import Evidence, Findings, Moment
 from huffleraft.conformance.states import Lineage, Source, States
 from huffleraft.core.invariants.fast import refs_of_event
-from huffleraft.driver.readiness import HANDOVER_REF
+from huffleraft.core.policies.readiness import HANDOVER_REF
 
 _CHANGES_STATE = (Action.APPLY, Action.RESTORE)
 _FINAL_OUTCOMES = (core.Rejected(core.Reason.HALTED, None), core.Unknown(None))

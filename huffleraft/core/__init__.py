@@ -27,7 +27,7 @@ with the write's number, and must not be sent until that write is durable.  Thes
 
 *Snapshots.*  Entries that have been applied and are durable in the state machine can be dropped
 from the log, because a snapshot replaces them.  A peer that needs dropped entries is sent the
-snapshot instead, and the leader keeps the entries after that snapshot until the peer has them.
+snapshot instead.
 
 *Membership.*  The set of voters is changed by configuration entries in the log, each of which takes
 effect as soon as it is appended.  To move from one set of voters to another, the cluster goes
@@ -44,6 +44,10 @@ acknowledged the leader refuses to elect another server.
 *Transfer.*  A leader transfers leadership by bringing another voter's log up to date and asking it
 to campaign immediately.  During the transfer it accepts no new proposals, but it still replies to
 those it had already accepted.
+
+*Policies.*  Raft leaves some choices open, such as how much to send at once, or when a leader with
+a slow disk should step down.  The package `policies` makes them, and passes them to the rules as
+`Decisions`.  The rules import no policy and are safe for any decisions, so you can skip it.
 
 **The embedder's obligations.**  There are exactly seven:
 
@@ -63,12 +67,16 @@ those it had already accepted.
   lost.
 - O7  Deliver no events after `Halt`.
 
-**Reading order.**  Read the modules in import order: `types`, `queue`, `quorum`, `identities`,
-`configuration`, `log`, `messages`, `possible`, `effects`, `events`, `state`, then `roles`,
-`in_force`, `pace`, `progress`, `retention`, `lost_entries`, `batches`, `replication`, `commit`,
-`follower`, `election`, `quorum_check`, `snapshot`, `membership`, `lease`, `forwarded_reads`,
-`reads`, `transfer`, then `durability`, `recovery`, `step`, and finally `invariants`, which states
-what must always hold.
+**Reading order.**
+
+1. Figure 3.1: `state`, `election`, `follower`, `replication` and `commit`.  Look up their values in
+   `types`, `log`, `messages`, `events` and `effects` as you meet them.
+2. A whole step: `durability`, `rules`, `roles`, `progress` and `recovery`.
+3. The rest of the dissertation: `quorum_check`, `transfer`, `snapshot`, then `quorum`,
+   `configuration`, `in_force` and `membership`, then `reads`, `forwarded_reads` and `lease`.
+4. What must always hold: `invariants`.
+5. Beyond the dissertation: `decisions`, `batches`, `step`, `policies`, `possible`, `lost_entries`,
+   `identities` and `queue`.
 
 Section marks (§) refer to the Raft dissertation.  Rule ids such as AE.3 number the lines of its
 Figure 3.1, and IS.1 to IS.8 number those of its Figure 5.3.  W numbers refer to the durability
@@ -127,8 +135,9 @@ from huffleraft.core.messages import (
     RequestVoteResponse,
     TimeoutNow,
 )
+from huffleraft.core.policies.pace import Pace
+from huffleraft.core.policies.retention import Retention, explain_outrun, outrun_peers
 from huffleraft.core.recovery import recover
-from huffleraft.core.retention import explain_outrun, outrun_peers
 from huffleraft.core.state import (
     AskedReads,
     Candidate,
@@ -139,7 +148,6 @@ from huffleraft.core.state import (
     Lease,
     Membership,
     OutstandingWrite,
-    Pace,
     PreCandidate,
     Probe,
     Progress,
@@ -147,7 +155,6 @@ from huffleraft.core.state import (
     ReadRound,
     Reads,
     Replicate,
-    Retention,
     Role,
     Server,
     Transfer,

@@ -43,12 +43,14 @@ def timeout(server: Server) -> Transition:
     """
     if isinstance(server.role, Leader):
         return server, ()
-    if isinstance(server.role, Follower) and server.role.skips:  # see `quorum_check`
-        role = replace(server.role, skips=server.role.skips - 1)
-        return replace(server, role=role), (ResetTimer(Timer.ELECTION),)
     if isinstance(server.role, Follower) and not may_campaign(server):
         return _wait_for_a_leader(server)
     return _become_pre_candidate(server)
+
+
+def sit_out(server: Server) -> Transition:
+    """Restart the election timer without a campaign, as if the timeout had been longer."""
+    return server, (() if isinstance(server.role, Leader) else (ResetTimer(Timer.ELECTION),))
 
 
 def _become_pre_candidate(server: Server) -> Transition:

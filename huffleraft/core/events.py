@@ -20,9 +20,14 @@ class Received:
 
 @dataclass(frozen=True, slots=True)
 class TimerExpired:
-    """A timer expired.  This must be delivered before any event that happened later (O4)."""
+    """A timer expired.  This must be delivered before any event that happened later (O4).
+
+    At a quorum check, the embedder may list in ``advancing`` the peers that have taken more of a
+    snapshot since the last check. Only the policies read that field.
+    """
 
     timer: Timer
+    advancing: tuple[NodeId, ...] = field(default=(), repr=False, metadata={"since": 3})
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,12 +16,8 @@ from huffleraft.core.messages import (
     InstallSnapshotRequest,
     InstallSnapshotResponse,
 )
-from huffleraft.core.pace import delivered, load_of
 from huffleraft.core.state import Installing, Probe, Progress, Replicate
 from huffleraft.core.types import EntryId, Limits, LogIndex, replace
-
-STALLED_CHECKS = 16
-"""How many quorum checks a leader waits for a member that shows no progress."""
 
 
 def may_send(progress: Progress, log: Log, limits: Limits) -> bool:
@@ -51,16 +47,6 @@ def needs_snapshot(progress: Progress, log: Log) -> bool:
     return progress.next_index <= log.base.index
 
 
-def must_batch(progress: Progress) -> bool:
-    """Whether a partly filled request should wait, because another request is in flight.
-
-    Entries that arrive in the meantime join the batch. Requests therefore fill up under load, but a
-    request to an idle peer is never delayed. This is Nagle's algorithm. In measurements, it reduced
-    the cost per operation more than any other optimisation.
-    """
-    return isinstance(progress.mode, Replicate) and bool(progress.mode.in_flight)
-
-
 def must_announce(progress: Progress, commit_index: LogIndex) -> bool:
     """Whether the leader must send *commit_index* to the peer now, even with no new entries.
 
@@ -68,7 +54,7 @@ def must_announce(progress: Progress, commit_index: LogIndex) -> bool:
     index before then. It is also False while a request is in flight. When the response arrives, the
     leader sends the commit index with the next entries, or in an empty request if there are none.
     """
-    is_idle = isinstance(progress.mode, Replicate) and not must_batch(progress)
+    is_idle = isinstance(progress.mode, Replicate) and not progress.mode.in_flight
     return is_idle and progress.commit_sent < commit_index
 
 
@@ -107,8 +93,6 @@ def stream_ended(progress: Progress, log: Log, newest: LogIndex, *, ok: bool) ->
     heartbeat, so that the leader does not resend the snapshot in a tight loop while the peer is
     down.
     """
-    if not ok and progress.stalled_checks == STALLED_CHECKS:  # see `count_stall`
-        return replace(progress, stalled_checks=STALLED_CHECKS + 1)
     if not (ok and isinstance(progress.mode, Installing)):
         return progress
     next_index = max(progress.next_index, progress.mode.last_included_index + 1)
@@ -116,7 +100,7 @@ def stream_ended(progress: Progress, log: Log, newest: LogIndex, *, ok: bool) ->
     # embedder may have sent our newest snapshot instead, so probe just after the end of that one.
     if next_index <= log.base.index:
         next_index = newest + 1
-    return replace(progress, next_index=next_index, mode=Probe(), stalled_checks=0)
+    return replace(progress, next_index=next_index, mode=Probe())
 
 
 def allow_retry(progress: Progress, *, streaming: bool) -> Progress:
@@ -157,19 +141,6 @@ def _rejects_earlier_term(response: AppendEntriesResponse | InstallSnapshotRespo
     return not response.success and response.conflict is None
 
 
-def count_stall(progress: Progress, log: Log, *, streaming: bool) -> Progress:
-    """Count a quorum check against a peer that responds, but lacks entries.  §6.2
-
-    The count restarts whenever the peer stores something. A snapshot may take any time, and only
-    the embedder can see it advance. So the last check is put off until the stream fails.
-    """
-    checks = progress.stalled_checks
-    is_owing = progress.recently_active and progress.match_index < log.last_index
-    if not is_owing or (streaming and checks == STALLED_CHECKS):
-        return progress
-    return replace(progress, stalled_checks=checks + 1)
-
-
 def reset_activity(progress: Progress) -> Progress:
     """After a quorum check, start a new interval in which the peer must respond again.  §6.2"""
     return replace(progress, recently_active=False, active_before=progress.recently_active)
@@ -185,16 +156,10 @@ def agreed(progress: Progress, match: LogIndex, log: Log) -> Progress:
         return progress  # nothing new
     match = max(progress.match_index, match)
     next_index = max(progress.next_index, match + 1)
-    stored = match - progress.match_index
-    mode, pace = progress.mode, progress.pace
-    if isinstance(mode, Replicate):
-        size = sum([size for last, size in mode.in_flight if last <= match])
-        pace = delivered(pace, load_of(stored, size))
+    mode = progress.mode
     if not (isinstance(mode, Installing) and next_index <= log.base.index):
         in_flight = mode.in_flight if isinstance(mode, Replicate) else ()
         mode = Replicate(tuple(batch for batch in in_flight if batch[0] > match))
-    if (stored and progress.stalled_checks) or pace is not progress.pace:
-        progress = replace(progress, stalled_checks=0, pace=pace)
     return replace(progress, match_index=match, next_index=next_index, mode=mode)
 
 

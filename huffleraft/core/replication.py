@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from huffleraft.core.batches import next_batch
+from huffleraft.core.decisions import Decisions
 from huffleraft.core.effects import (
     Effect,
     Reason,
@@ -28,7 +29,6 @@ from huffleraft.core.messages import (
     AppendEntriesResponse,
     InstallSnapshotRequest,
 )
-from huffleraft.core.pace import pace_at_heartbeat
 from huffleraft.core.progress import (
     agreed,
     allow_retry,
@@ -40,7 +40,6 @@ from huffleraft.core.progress import (
     sent,
     stream_started,
 )
-from huffleraft.core.retention import start_retention
 from huffleraft.core.state import Leader, Progress, Replicate, Server, Transition
 from huffleraft.core.types import EntryId, NodeId, Ref, Timer, replace
 
@@ -121,14 +120,14 @@ def heartbeat(server: Server) -> Transition:
     if not isinstance(role, Leader):
         return server, ()
     progress = tuple(
-        (peer, allow_retry(pace_at_heartbeat(progress), streaming=peer in server.streams))
+        (peer, allow_retry(progress, streaming=peer in server.streams))
         for peer, progress in role.progress
     )
     server = replace(server, role=replace(role, progress=progress))
     return server, (ResetTimer(Timer.HEARTBEAT),)
 
 
-def append_entries(server: Server, *, broadcast: bool) -> Transition:
+def append_entries(server: Server, decisions: Decisions, *, broadcast: bool) -> Transition:
     """Send each peer the entries it lacks and the commit index, as far as flow control allows.
 
     If the *broadcast* flag is set, the leader also sends a heartbeat to each peer that would
@@ -141,10 +140,14 @@ def append_entries(server: Server, *, broadcast: bool) -> Transition:
     sends: list[Effect] = []
     table: list[tuple[NodeId, Progress]] = []
     for peer, progress in role.progress:
-        replicate = (
-            _replicate_snapshot if needs_snapshot(progress, server.log) else _replicate_entries
-        )
-        updated, effects = replicate(server, role, peer, progress, broadcast=broadcast)
+        if needs_snapshot(progress, server.log):
+            updated, effects = _replicate_snapshot(
+                server, role, peer, progress, broadcast=broadcast
+            )
+        else:
+            updated, effects = _replicate_entries(
+                server, role, peer, progress, decisions, broadcast=broadcast
+            )
         sends.extend(effects)
         table.append((peer, updated))
     if not sends:
@@ -155,11 +158,17 @@ def append_entries(server: Server, *, broadcast: bool) -> Transition:
 
 
 def _replicate_entries(
-    server: Server, role: Leader, peer: NodeId, progress: Progress, *, broadcast: bool
+    server: Server,
+    role: Leader,
+    peer: NodeId,
+    progress: Progress,
+    decisions: Decisions,
+    *,
+    broadcast: bool,
 ) -> tuple[Progress, list[Effect]]:
     sends: list[Effect] = []
     while may_send(progress, server.log, server.limits):
-        entries = next_batch(server, progress)
+        entries = next_batch(server, progress.next_index, decisions.budget(server, peer, progress))
         if not entries and isinstance(progress.mode, Replicate):
             break
         request = _request(server, role, progress, entries)
@@ -182,7 +191,7 @@ def _replicate_snapshot(
     if may_send(progress, server.log, server.limits):
         install = InstallSnapshotRequest(server.id, server.current_term, snapshot, role.reads.begun)
         sends.append(SendSnapshot(peer, install))
-        progress = start_retention(stream_started(progress, install))
+        progress = stream_started(progress, install)
     if broadcast:
         request = _request(server, role, progress, ())
         sends.append(Send(peer, request))

@@ -45,6 +45,13 @@ def become_follower(server: Server, *, leader: NodeId | None, sticky: bool) -> T
     return follower, _leave_role(server, leader, Reason.NOT_LEADER)
 
 
+def step_down(server: Server) -> Transition:
+    """Stop leading, and wait for another leader. This is safe at any time.  §6.2"""
+    if not isinstance(server.role, Leader):
+        return server, ()
+    return become_follower(server, leader=None, sticky=False)
+
+
 _RESET_FOLLOWER_TIMERS = (ResetTimer(Timer.ELECTION), ResetTimer(Timer.STICKINESS))
 
 

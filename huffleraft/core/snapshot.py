@@ -24,7 +24,6 @@ from huffleraft.core.events import SnapshotSent, SnapshotTaken
 from huffleraft.core.log import Log, Snapshot
 from huffleraft.core.messages import InstallSnapshotRequest, InstallSnapshotResponse
 from huffleraft.core.progress import agreed, answered, stream_ended
-from huffleraft.core.retention import retain_entries
 from huffleraft.core.roles import acknowledge_leader, halt
 from huffleraft.core.state import Leader, Server, Transition
 from huffleraft.core.types import EntryId, LogIndex, replace
@@ -32,23 +31,25 @@ from huffleraft.core.types import EntryId, LogIndex, replace
 # Taking a snapshot.
 
 
-def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
+def snapshot_taken(server: Server, event: SnapshotTaken, keep_from: LogIndex | None) -> Server:
     """Compact the log, now that the state machine is durable up to *event.index* (W11).
 
     The event is ignored if a newer snapshot was taken or installed while this one was being
     written.  Some trailing entries are kept, so that a peer that lags slightly does not need a
-    snapshot.  A leader also keeps entries for the peers that are catching up (see `retention`).
+    snapshot.  So are the entries from index *keep_from* on.
 
     §5.1.  Spec: ``TakeSnapshot``.
     """
     index = event.index
     assert index <= server.last_applied, "a snapshot cannot include unapplied entries"
-    if index <= _last_included(server):
+    if index <= last_included(server):
         return server
     term = server.log.term_at(index)
     assert term is not None, "entries applied since the last snapshot must be in the log"
     configuration = server.log.configuration_at(index, server.snapshot)
-    server, base_index = retain_entries(server, _compaction_base(server, index))
+    base_index = compaction_base(server, index)
+    if keep_from is not None:
+        base_index = max(min(base_index, keep_from - 1), server.log.base.index)
     base_term = server.log.term_at(base_index)
     assert base_term is not None, "the new base must be in the log or be its old base"
     return replace(
@@ -58,7 +59,7 @@ def snapshot_taken(server: Server, event: SnapshotTaken) -> Server:
     )
 
 
-def _compaction_base(server: Server, index: LogIndex) -> LogIndex:
+def compaction_base(server: Server, index: LogIndex) -> LogIndex:
     """Choose the last entry to drop from the log, given a snapshot that ends at *index*.
 
     The log keeps the last few entries up to *index*, even though the snapshot covers them.
@@ -70,7 +71,8 @@ def _compaction_base(server: Server, index: LogIndex) -> LogIndex:
     return base_index
 
 
-def _last_included(server: Server) -> LogIndex:
+def last_included(server: Server) -> LogIndex:
+    """Return the last index in the server's snapshot, or 0 if it has none."""
     return server.snapshot.last_included_index if server.snapshot else 0
 
 
@@ -156,7 +158,7 @@ def snapshot_sent(server: Server, event: SnapshotSent) -> Transition:
     server, role = replace(server, streams=streams), server.role
     if event.to in streams or not isinstance(role, Leader):
         return server, ()
-    newest = _last_included(server)
+    newest = last_included(server)
     progress = tuple(
         (
             peer,

@@ -2,12 +2,14 @@
 
 State that belongs to one role is stored in that role's value, so a vote tally or a table of match
 indexes cannot outlive the role.  Nothing here is ever mutated.  Handlers create new values.
+
+A few fields are notes of the policies. The rules never use them (see `policies.notes`).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.effects import Effect
@@ -31,7 +33,7 @@ class Probe:
     """The leader is searching for the point where the logs match, one request at a time.
 
     ``waiting`` is set while a request is in flight. If there is no response by the next heartbeat,
-    the leader retries. ``repeats`` marks such a retry, which carries few entries or none.
+    the leader retries. ``repeats`` marks such a retry.
     """
 
     waiting: bool = False
@@ -68,33 +70,6 @@ class Installing:
 
 
 @dataclass(frozen=True, slots=True)
-class Retention:
-    """The leader's record of a peer for which it keeps entries that a snapshot covers.  §5.1
-
-    - ``silent_checks``: the number of quorum checks in a row at which the peer had not responded.
-    - ``outrun``: whether the leader had to drop such entries, and the peer has not caught up since.
-    """
-
-    silent_checks: int = 0
-    outrun: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Pace:
-    """What the leader has measured of its link to a peer (see `pace`).  §10.2.2
-
-    - ``append_bytes``: how large an append may be.
-    - ``since_heartbeat``, ``since_check``: the bytes acknowledged since these timers last expired.
-    - ``due``: the leader's last index at the last quorum check.
-    """
-
-    append_bytes: int
-    since_heartbeat: int = 0
-    since_check: int = 0
-    due: LogIndex = 0
-
-
-@dataclass(frozen=True, slots=True)
 class Progress:
     """The leader's view of one peer. Figure 3.1, volatile state on leaders
 
@@ -105,10 +80,6 @@ class Progress:
     - ``recently_active``: whether the peer has responded since the last quorum check.
     - ``active_before``: whether the peer responded between the last two quorum checks, or voted for
       this leader. None if the peer is too new for the leader to know.
-    - ``retention``: None until this leader sends the peer a snapshot.
-    - ``stalled_checks``: the quorum checks, since the peer last stored something, at which it had
-      responded but lacked entries.
-    - ``pace``: None until the peer acknowledges an append that is large enough to measure.
     """
 
     next_index: LogIndex
@@ -118,9 +89,11 @@ class Progress:
     read_round: int = 0
     recently_active: bool = False
     active_before: bool | None = True
-    retention: Retention | None = field(default=None, repr=False)
+    # Notes of the policies.
+    retention: Any = field(default=None, repr=False)
     stalled_checks: int = field(default=0, repr=False)
-    pace: Pace | None = field(default=None, repr=False)
+    pace: Any = field(default=None, repr=False)
+    doubted_checks: int = field(default=0, repr=False)
 
     @property
     def is_heard(self) -> bool:
@@ -247,14 +220,13 @@ class Follower:
     ``sticky`` is set for a minimum election timeout after the server starts or hears from a leader.
     A sticky server ignores vote requests, so that it does not help to depose a working leader
     (§4.2.3). ``reads`` holds the pending reads, which the follower serves using a read index from
-    its leader. ``skips`` is the number of election timeouts at which the server will not campaign,
-    because it could not commit as leader.
+    its leader.
     """
 
     leader: NodeId | None = None
     sticky: bool = False
     reads: AskedReads = AskedReads()
-    skips: int = field(default=0, repr=False)
+    skips: int = field(default=0, repr=False)  # a note of the policies
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,8 +253,6 @@ class Leader:
       commit by counting replicas (§3.6.2).
     - ``proposals``: (index, ref) for each client request that awaits a reply, in ascending order.
     - ``uncommitted_bytes``: the total size of the commands after the commit index.
-    - ``disk_witness``: the oldest write that was not durable at the last quorum check.
-    - ``stalled_checks``: how many further checks have found that same write pending (W13).
     - ``transfer``: the leadership transfer in progress (§3.10), during which nothing is appended.
     - ``lease``: the lease that the leader holds or is acquiring.
     - ``may_lease``: whether the leader may acquire a lease. It is false for the rest of the term
@@ -295,11 +265,11 @@ class Leader:
     proposals: Waiting[tuple[LogIndex, Ref]] = EMPTY
     reads: Reads = Reads()
     uncommitted_bytes: int = 0
-    disk_witness: WriteNumber | None = None
+    disk_witness: WriteNumber | None = None  # a note of the policies
     transfer: Transfer | None = None
     lease: Lease | None = None
     may_lease: bool = True
-    stalled_checks: int = field(default=0, repr=False)
+    stalled_checks: int = field(default=0, repr=False)  # a note of the policies
 
 
 Role: TypeAlias = Follower | PreCandidate | Candidate | Leader

@@ -12,11 +12,11 @@ from typing import Final, Never, Protocol, TypeAlias, TypeVar, assert_never
 from huffleraft import core
 from huffleraft.core import Effect, Event, Limits, LogIndex, NodeId, Ref, Server, Timer, WriteNumber
 from huffleraft.core.invariants import check_step_fast
+from huffleraft.core.policies.readiness import HANDOVER_REF, Readiness
 from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.errors import ObligationError
 from huffleraft.driver.legacy_messages import from_version_1, to_version_1
 from huffleraft.driver.promises import Promises
-from huffleraft.driver.readiness import HANDOVER_REF, Readiness
 from huffleraft.driver.timers import NEVER, Timers, Timing, Uniform, seconds_until
 
 T = TypeVar("T")
@@ -94,14 +94,16 @@ class Driver:
         self.timing = timing or Timing()
         self.promised_until = now + disk.promise
         """When the promises of earlier starts end. Until then, the server does not vote."""
-        self._promises = Promises(self.timing)
+        self.promises = Promises(self.timing)
+        """The peers' promises not to vote."""
         self._protocol = protocol
         self._uniform = uniform
         self._observer = observer
         self._now = now
         self._stepping = Lock()
         self._timers = Timers()
-        self._readiness = Readiness(self.timing, self._timers)
+        self._readiness = Readiness(self.timing.election_min, self.timing.election_max)
+        self._advancing: set[NodeId] = set()
         self._unwritten: list[core.Persist] = []
         self._in_flight: Batch | None = None
         self._durable: WriteNumber = 0
@@ -192,7 +194,7 @@ class Driver:
         ReadIndex unless a quorum has promised at least this server's `election_min`. A peer for
         which this was never called is assumed to have the same `Timing`.
         """
-        self._promises.note(peer, seconds, now)
+        self.promises.note(peer, seconds, now)
 
     def set_ready(self, is_ready: bool, now: float) -> None:
         """Report whether the state machine can carry out results, or is restoring or stuck.
@@ -200,7 +202,9 @@ class Driver:
         A server that is not ready leads only while no other can. This call runs no step, but it may
         bring `deadline` forward.
         """
-        self._readiness.change(is_ready, now)
+        self._readiness.is_ready = is_ready
+        if is_ready and self._readiness.is_postponed(self._timers.deadline(Timer.ELECTION)):
+            self._timers.shorten(Timer.ELECTION, now)
 
     def peer_ready(self, peer: NodeId, is_ready: bool) -> None:
         """Report what *peer* last passed to `set_ready`. By default, a peer counts as ready.
@@ -211,6 +215,14 @@ class Driver:
             self._readiness.unready_peers.discard(peer)
         else:
             self._readiness.unready_peers.add(peer)
+
+    def snapshot_advanced(self, peer: NodeId) -> None:
+        """Report that *peer* has taken more of the snapshot that it is being sent.
+
+        This is optional, and runs no step. Without it, a leader that needs *peer* can mistake a
+        long stream that broke for one that stalled, and give way.
+        """
+        self._advancing.add(peer)
 
     def leader_disconnected(self, now: float, *, may_hold_lease: bool = True) -> None:
         """Report that the leader's connection closed, so that an election can start sooner.
@@ -308,7 +320,7 @@ class Driver:
         if type(request) is core.TransferRequested:
             return self._readiness.restrict(request)
         if type(request) is core.ReadRequested and request.lease:
-            is_unfounded = self._promises.is_lease_unfounded(self.server, self._now)
+            is_unfounded = self.promises.is_lease_unfounded(self.server, self._now)
             return core.ReadRequested(request.refs) if is_unfounded else request
         return request
 
@@ -325,15 +337,24 @@ class Driver:
     def _catch_up(self) -> None:
         """Deliver expired timers, earliest first (O4). Then deliver `Persisted`, if it is due."""
         if not self._readiness.is_ready:
-            self._readiness.postpone_campaign(self.server, self._now)
+            deadline = self._timers.deadline(Timer.ELECTION)
+            later = self._readiness.postpone_campaign(self.server, deadline, self._now)
+            if later is not None:
+                self._timers.set(Timer.ELECTION, later)
         while self.halted is None:
             if self._timers.earliest <= self._now:
-                self._step(core.TimerExpired(self._timers.pop_earliest()))
+                self._step(self._expired(self._timers.pop_earliest()))
             elif self._durable > self._reported:
                 self._reported = self._durable
                 self._step(core.Persisted(self._durable))
             else:
                 return
+
+    def _expired(self, timer: Timer) -> core.TimerExpired:
+        if timer is not Timer.CHECK_QUORUM:
+            return core.TimerExpired(timer)
+        advancing, self._advancing = self._advancing, set()
+        return core.TimerExpired(timer, tuple(sorted(advancing)))
 
     def _step_while_restoring(self, event: Event) -> None:
         if not (isinstance(event, core.Received) and isinstance(event.message, core.TimeoutNow)):

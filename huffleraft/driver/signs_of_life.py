@@ -12,8 +12,10 @@ extends no lease.
 from __future__ import annotations
 
 from huffleraft.core import AppendEntriesRequest, AppendEntriesResponse
-from huffleraft.core.progress import STALLED_CHECKS
 from huffleraft.driver.timers import Timing
+
+BUSY_TIMEOUTS = 16
+"""For how many election timeouts a busy follower repeats its acknowledgement."""
 
 
 class SignsOfLife:
@@ -34,7 +36,7 @@ class SignsOfLife:
             return None
         if self._first_append is None:
             self._first_append = now
-        longest = STALLED_CHECKS * timing.election_max
+        longest = BUSY_TIMEOUTS * timing.election_max
         return last if timing.election_min / 2 <= now - self._first_append < longest else None
 
     def finished(self) -> None:

@@ -297,7 +297,10 @@ class Snapshots:
             advice += ": its release cannot tell it from the lost one"
             self._cannot_send(ack.source, "old peer", advice)
         elif ack.digest in (b"", reader.digest):
+            before = upload.received
             upload.acknowledge(ack, now)
+            if upload.has_begun and upload.received > before:
+                self._driver.snapshot_advanced(ack.source)
             if upload.is_complete:
                 self._found_intact(now)
                 self._end_upload(ack.source, now, ok=True)

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from huffleraft.core import InstallSnapshotRequest, Limits
-from huffleraft.core.progress import STALLED_CHECKS
+from huffleraft.core.policies.giving_way import STREAM_CHECKS
 from huffleraft.driver.packets import ChunkReceived, SnapshotChunk
 from huffleraft.driver.timers import NEVER, Timing
 
@@ -35,6 +35,8 @@ class Upload:
         self._limits, self._timing = limits, timing
         self.received = 0
         """How many bytes the peer is known to have."""
+        self.has_begun = False
+        """Whether any data has been sent. Until then, answers show only where to resume."""
         self.is_complete = False
         self.is_probing = True
         """Whether no data may be sent until the peer answers."""
@@ -53,7 +55,7 @@ class Upload:
 
     def has_stalled(self, now: float) -> bool:
         """Return whether the peer has been silent for long, or answers but takes no more data."""
-        if now - self._last_advance >= STALLED_CHECKS * self._timing.election_max:
+        if now - self._last_advance >= STREAM_CHECKS * self._timing.election_max:
             return True
         return now - self._last_answer >= 3 * self._timing.election_max + 4 * self._round_trip
 
@@ -68,6 +70,7 @@ class Upload:
             yield SnapshotChunk(self.request, self.size, self._sent, data)
             self._in_flight[self._sent] = now, self._sent + len(data) - self.received
             self._sent += len(data)
+            self.has_begun = True
             self.deadline = now + max(heartbeat, 2 * self._round_trip)
         if self.deadline <= now:
             self.is_probing, self.deadline = True, now + max(heartbeat, self._round_trip / 2)

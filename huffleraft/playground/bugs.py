@@ -149,7 +149,7 @@ _ALL = (
         "Leader stickiness is disabled",
         "A server helps a candidate although it still hears from its leader, so one bad link can"
         " depose a healthy leader. Seen in hashicorp/raft (99125f5).",
-        _core("step", " and server.is_sticky and", " and False and"),
+        _core("rules", " and server.is_sticky and", " and False and"),
     ),
     Bug(
         "E20",
@@ -158,8 +158,8 @@ _ALL = (
         " election starts. Howard and Abraham (2020) describe why Raft needs this check.",
         _core(
             "quorum_check",
-            "    if disk_is_stalled or not server.configuration.is_quorum({server.id, *active}):\n",
-            "    if disk_is_stalled:\n",
+            "    if not server.configuration.is_quorum({server.id, *active}):\n",
+            "    if False:\n",
         ),
     ),
     Bug(

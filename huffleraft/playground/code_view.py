@@ -28,7 +28,7 @@ MAX_FUNCTIONS = 8
 
 _DISPATCHERS = ("_handle", "_receive", "_dispatch", "_expire")
 """The functions that only choose a handler."""
-_PLUMBING = ("step", "_finish_leader_step", "_finish_follower_step", *_DISPATCHERS)
+_PLUMBING = ("step", "apply_rules", "_finish_leader_step", "_finish_follower_step", *_DISPATCHERS)
 _DECIDERS = ("is_up_to_date", "spliced", "conflict_hint", "write_to_wait_for")
 """Functions that do not return a server, but whose result decides what a server does."""
 _RULES = {rule.id: rule.sentence for rule in RULES}

@@ -92,7 +92,9 @@ class MainLoop:
             without_flushes=self.writer.without_flushes,
             note_full=partial(context.space.note, "install"),
         )
-        self.transfers = Transfers(context, snapshots, self.writer.without_flushes)
+        self.transfers = Transfers(
+            context, snapshots, self.writer.without_flushes, driver.snapshot_advanced
+        )
         self._readiness = ReadinessNotices(context, driver)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
         self.host = Host(context, driver, self.applier, self.transfers.send, self._review)

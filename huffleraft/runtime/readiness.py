@@ -16,7 +16,7 @@ from huffleraft.runtime.stuck_leader import StuckLeader
 
 
 class ReadinessNotices:
-    """Sends and receives `Restoring`. `huffleraft.driver.readiness` has the rules."""
+    """Sends and receives `Restoring`. `huffleraft.core.policies.readiness` has the policy."""
 
     def __init__(self, context: Context, driver: Driver) -> None:
         self._context, self._driver = context, driver

@@ -8,8 +8,11 @@ no log write was pending when that began, the core sees a healthy, idle leader.
 from __future__ import annotations
 
 from huffleraft.core import Leader, LogIndex
-from huffleraft.core.quorum_check import PROMPT_TIMEOUTS
+from huffleraft.core.policies.giving_way import is_replaceable
 from huffleraft.runtime.context import Context
+
+_STUCK_TIMEOUTS = 3
+"""For how many election timeouts a leader may refuse writes and apply nothing."""
 
 
 class StuckLeader:
@@ -29,5 +32,5 @@ class StuckLeader:
             return False
         if applied != self._stuck_at:
             self._stuck_at = applied
-            self._deadline = now + PROMPT_TIMEOUTS * context.settings.election_max
-        return now >= self._deadline and server.configuration.is_quorum(set(server.peers))
+            self._deadline = now + _STUCK_TIMEOUTS * context.settings.election_max
+        return now >= self._deadline and is_replaceable(server)

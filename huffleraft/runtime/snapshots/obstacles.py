@@ -6,7 +6,7 @@ import logging
 from typing import Final
 
 from huffleraft.codec.peer_messages import Standing
-from huffleraft.core.retention import explain_outrun, outrun_peers
+from huffleraft.core.policies.retention import explain_outrun, outrun_peers
 from huffleraft.core.state import Leader, Progress, Replicate, Server
 from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.runtime.context import Context

@@ -13,7 +13,7 @@ from huffleraft.codec.peer_messages import SnapshotAsk, SnapshotOffer, SnapshotW
 from huffleraft.core.effects import SendSnapshot
 from huffleraft.core.events import SnapshotSent
 from huffleraft.core.messages import InstallSnapshotRequest
-from huffleraft.core.progress import STALLED_CHECKS
+from huffleraft.core.policies.giving_way import STREAM_CHECKS
 from huffleraft.core.state import Leader, Server
 from huffleraft.core.types import LogIndex, NodeId, replace
 from huffleraft.errors import HuffleraftError, StorageFailed, StorageFull
@@ -93,17 +93,26 @@ class OutgoingSnapshot:
 
 
 class SnapshotSender:
-    """Sends snapshots to peers. *report* queues the result of each transfer for the core."""
+    """Sends snapshots to peers. *report* queues the result of each transfer for the core.
+
+    *advanced* is called with a peer whenever that peer has taken more data.
+    """
 
     def __init__(
-        self, context: Context, copies: Copies, report: Callable[[SnapshotSent], None]
+        self,
+        context: Context,
+        copies: Copies,
+        report: Callable[[SnapshotSent], None],
+        advanced: Callable[[NodeId], None],
     ) -> None:
         self._context = context
         self._settings = settings = context.settings
         self._copies = copies
         # How long to wait for the peer's response before repeating a message.
         self._pause = min(settings.election_max, settings.link_dead / 4)
-        self._report = report
+        self._report, self._advanced = report, advanced
+        # The peers that took data and then discarded it. Sending it again may be no progress.
+        self._discarding: set[NodeId] = set()
         self._last_number = context.server.boot << _BOOT_BITS
         self._streams: dict[NodeId, OutgoingSnapshot] = {}
         self.obstacles = Obstacles(context)
@@ -218,7 +227,11 @@ class SnapshotSender:
                 if standing is Standing.DAMAGED:
                     self._copies.discard(kept)
         if standing in (Standing.NO_ROOM, Standing.DAMAGED):
+            if stream.advanced_at is not None:
+                self._discarding.add(stream.peer)
             await anyio.sleep(self._settings.election_max)  # an immediate retry would fail too
+        elif standing is Standing.DONE:
+            self._discarding.discard(stream.peer)
         return standing is Standing.DONE
 
     async def _offer(self, stream: OutgoingSnapshot, kept: KeptCopy) -> Standing | None:
@@ -295,7 +308,7 @@ class SnapshotSender:
             if response is not None:
                 answer, heard = response, now
                 if response.offset != wanted:
-                    stream.advanced_at = now
+                    self._note_advance(stream, now)
                     stream.in_flight = max(0, wanted + stream.in_flight - response.offset)
                     took, wanted, moved = now - moved, response.offset, now
                     is_quick = took < self._pause / _CHUNKS_IN_WINDOW and not is_repeating
@@ -313,6 +326,11 @@ class SnapshotSender:
                 timeout, is_repeating = 2 * timeout, True
         return answer.standing
 
+    def _note_advance(self, stream: OutgoingSnapshot, now: float) -> None:
+        stream.advanced_at = now
+        if stream.peer not in self._discarding:
+            self._advanced(stream.peer)
+
     def _has_stalled(self, stream: OutgoingSnapshot, begun: float, left: int) -> bool:
         """Return whether the peer has taken no data for long, although it may still respond.
 
@@ -320,7 +338,7 @@ class SnapshotSender:
         as long again for that as for the transfer.
         """
         settings, advanced_at = self._settings, max(stream.advanced_at or begun, begun)
-        limit = max(STALLED_CHECKS * settings.election_max, settings.link_dead)
+        limit = max(STREAM_CHECKS * settings.election_max, settings.link_dead)
         if left <= CHUNK_BYTES:
             limit += advanced_at - begun
         return self._context.clock.now() - advanced_at >= limit

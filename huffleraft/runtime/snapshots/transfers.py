@@ -37,7 +37,7 @@ Timeouts and failures at the sender:
   ``Ask`` or ``Offer``. It then resumes from the offset in the response. The protocol therefore
   tolerates the loss of any frame. It waits longer for a chunk if the link has proved to be slow.
 - The sender gives up (`ok` is false) after `link_dead` seconds without a response, or once the peer
-  has responded but taken no data for `STALLED_CHECKS` election timeouts.
+  has responded but taken no data for `STREAM_CHECKS` election timeouts.
 - If the connection is lost, a transfer that was advancing continues in a new stream, provided that
   the peer is soon reached again. Any other transfer fails.
 - The sender gives up immediately if it is no longer the leader in the request's term, or if the
@@ -101,7 +101,7 @@ class Transfers:
     """The main loop's interface to the node's outgoing and incoming snapshot transfers.
 
     *without_flushes* returns a context manager that postpones flushes of the state machine. Flushes
-    are postponed while the state machine is being copied.
+    are postponed while the state machine is being copied. *advanced* is `Driver.snapshot_advanced`.
     """
 
     def __init__(
@@ -109,11 +109,12 @@ class Transfers:
         context: Context,
         snapshots: Snapshots,
         without_flushes: Callable[[], AbstractContextManager[None]],
+        advanced: Callable[[NodeId], None],
     ) -> None:
         self._context = context
         self._events: list[SnapshotTaken | SnapshotSent] = []
         self._copies = Copies(context, snapshots, self._report, without_flushes)
-        self._sender = SnapshotSender(context, self._copies, self._report)
+        self._sender = SnapshotSender(context, self._copies, self._report, advanced)
         self._receiver = SnapshotReceiver(context, snapshots)
 
     @property

@@ -33,7 +33,7 @@ PARTS = {
     "core": Part(
         "The core",
         sources=("huffleraft/core/*.py",),
-        excluded=("huffleraft/core/invariants/*",),
+        excluded=("huffleraft/core/invariants/*", "huffleraft/core/policies/readiness.py"),
         deep=False,
         tests=(
             "tests/huffleraft/core",

@@ -61,8 +61,8 @@ _CORE: Reasons = {
         "return replace(server, membership=replace(membership, leaving=leaving), role=None), role",
     ): "the only caller replaces the role again before it is used",
     (
-        "if index <= _last_included(server):",
-        "if index < _last_included(server):",
+        "if index <= last_included(server):",
+        "if index < last_included(server):",
     ): "a second snapshot at the same index equals the first",
 }
 

@@ -69,7 +69,7 @@ def test_each_step_is_a_line_with_its_event_its_effects_and_the_server_after() -
     assert {(line["node"], line["boot"]) for line in lines} == {("n1", 4)}
     assert lines[0]["event"]["type"] == "Recovered"
     assert lines[0]["event"]["entries"][0]["payload"]["voters"] == ["n1"]
-    assert lines[2]["event"] == {"type": "TimerExpired", "timer": "election"}
+    assert lines[2]["event"] == {"type": "TimerExpired", "timer": "election", "advancing": []}
     assert lines[-1]["server"]["commit_index"] == last.commit_index == 3
     assert lines[-1]["server"]["role"]["type"] == "Leader"
     assert lines[-1]["server"]["log"]["last"] == {"type": "EntryId", "term": 2, "index": 3}

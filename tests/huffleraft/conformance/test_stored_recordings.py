@@ -78,6 +78,6 @@ def test_a_mistake_under_any_core_is_reported_in_an_earlier_format(tmp_path):
 
 
 def test_a_later_format_is_refused(tmp_path):
-    (tmp_path / FILE).write_bytes(records.SIGNATURE.replace(b"4", b"5"))
+    (tmp_path / FILE).write_bytes(records.SIGNATURE.replace(b"5", b"6"))
     with pytest.raises(RecordingError, match="not written by this release"):
         check(tmp_path)

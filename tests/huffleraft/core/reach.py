@@ -1,6 +1,7 @@
 """A coverage.py plugin that counts only the code reached through `step` and `recover`.
 
-Those are the core's only entry points. Code that runs on import also counts, as do the methods that
+Those are the only entry points, apart from `apply_rules`, which is a step with other decisions.
+Code that runs on import also counts, as do the methods that
 construct, compare, print and pickle the core's values, and the functions that report on a server.
 """
 
@@ -12,7 +13,7 @@ from coverage import CoveragePlugin
 from coverage.plugin_support import Plugins
 from coverage.types import TConfigurable
 
-WAYS_IN = {"step", "recover"}
+WAYS_IN = {"step", "apply_rules", "recover"}
 OF_VALUES = {"__post_init__", "of", "address_of", "storage_of", "outrun_peers", "explain_outrun"}
 
 
@@ -26,7 +27,7 @@ class Reach(CoveragePlugin):
             return None
         name = code.co_name
         if name in WAYS_IN:
-            return name
+            return "recover" if name == "recover" else "step"
         if name == "<module>":
             return "import"
         of_a_value = name in OF_VALUES or (name.startswith("__") and name.endswith("__"))

@@ -7,7 +7,9 @@ import pytest
 from huffleraft.core import ClientRequested, Entry, Probe, Progress, Replicate, Timer, TimerExpired
 from huffleraft.core.batches import next_batch
 from huffleraft.core.identities import REMOVED_MAX, ClusterIdentity, Identities
-from huffleraft.core.state import Membership, Pace
+from huffleraft.core.policies.batching import budget
+from huffleraft.core.policies.pace import Pace
+from huffleraft.core.state import Membership
 from huffleraft.driver import DATAGRAM_LIMITS
 from huffleraft.driver.values import encode
 from tests.huffleraft.core.building import appended, durable, leader, receive, sent, take
@@ -99,7 +101,7 @@ def check_configurations(mode, width):
     log = server.log.append(tuple(Entry(2, index, large) for index in range(3, 300)))
     server = replace(server, log=log, membership=Membership(large, log.last_index))
 
-    entries = next_batch(server, Progress(3, 2, mode, pace=Pace(1 << 30)))
+    entries = next_batch(server, 3, budget(server, "n2", Progress(3, 2, mode, pace=Pace(1 << 30))))
 
     assert entries or mode.repeats
     assert sum(len(encode(Entry, one, 2)) for one in entries) <= DATAGRAM_LIMITS.bytes_per_append

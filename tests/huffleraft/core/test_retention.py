@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import product
 
 from huffleraft.core import (
     ClientRequested,
@@ -15,8 +16,7 @@ from huffleraft.core import (
     explain_outrun,
     outrun_peers,
 )
-from huffleraft.core.pace import ENTRY_OVERHEAD
-from huffleraft.core.progress import STALLED_CHECKS
+from huffleraft.core.policies.retention import ENTRY_OVERHEAD, SILENT_CHECKS
 from tests.huffleraft.core.building import appended, durable, follower, receive, refused, take
 from tests.huffleraft.core.test_figure_5_3 import appends, compacted, streams
 
@@ -65,7 +65,7 @@ def test_5_1_retained_entries_are_dropped_as_the_peer_acknowledges_them() -> Non
 
 
 def test_5_1_nothing_is_retained_for_a_peer_that_stopped_responding() -> None:
-    server = checked(sending(), STALLED_CHECKS)
+    server = checked(sending(), SILENT_CHECKS)
 
     assert written(server, 10).log.base.index == 3
     server = written(checked(server, 1), 10)
@@ -73,8 +73,24 @@ def test_5_1_nothing_is_retained_for_a_peer_that_stopped_responding() -> None:
     assert outrun_peers(server) == ()
 
 
-def test_5_1_only_the_byte_limit_ends_the_wait_for_a_peer_that_stores_a_snapshot() -> None:
-    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 60)
+def test_5_1_the_wait_for_a_peer_that_stores_a_snapshot_is_longer_but_ends() -> None:
+    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 50)
+
+    assert written(server, 10).log.base.index == 3
+    assert written(checked(server, 1), 10).log.base.index == 14
+
+
+def test_5_1_further_streams_to_a_silent_peer_do_not_restart_the_wait() -> None:
+    for results in product((True, False), repeat=3):
+        server = checked(sending(), 51)
+        for ok in results:
+            server = written(take(server, SnapshotSent("n2", ok))[0], 10)
+            assert server.log.base.index == server.log.last_index - 1
+            server, _ = take(server, TimerExpired(Timer.HEARTBEAT))
+
+
+def test_5_1_the_byte_limit_also_ends_the_wait_for_a_peer_that_stores_a_snapshot() -> None:
+    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 40)
 
     assert written(server, 10).log.base.index == 3
     server, _ = take(written(server, 101), TimerExpired(Timer.HEARTBEAT))
@@ -89,7 +105,7 @@ def test_5_1_a_peer_that_needs_more_than_the_limit_is_reported_until_it_has_caug
 
     assert server.log.base.index == 15
     assert outrun_peers(checked(server, 1)) == ("n2",)
-    assert outrun_peers(checked(server, STALLED_CHECKS + 1)) == (), "it is down, not slow"
+    assert outrun_peers(checked(server, SILENT_CHECKS + 1)) == (), "it is down, not slow"
     assert "n2 cannot catch up" in explain_outrun(server, "n2")
     server, _ = receive(server, InstallSnapshotResponse("n2", 2, match=16))
     assert outrun_peers(checked(server, 1)) == ()

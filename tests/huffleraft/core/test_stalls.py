@@ -1,5 +1,7 @@
 """Tests of a leader whose peers respond, but store nothing (§6.2)."""
 
+import pytest
+
 from huffleraft.core import (
     ClientRequested,
     ConfigurationRequested,
@@ -23,14 +25,15 @@ from tests.huffleraft.core.test_retention import sending
 
 NOTHING_NEW = appended("1:1", 2, term=2)
 NEEDS_SNAPSHOT = refused("4:1", "1:1", term=2)
+N3_KEEPS_UP = appended("5:2", 5, term=2, source="n3")
 
 
-def checked(server, times, *responses):
+def checked(server, times, *responses, advancing=()):
     """Pass *times* quorum checks, with the same *responses* before each."""
     for _ in range(times):
         for response in responses:
             server, _ = receive(server, response)
-        server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
+        server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM, advancing))
     return server
 
 
@@ -92,6 +95,37 @@ def test_6_2_retrying_a_failed_snapshot_does_not_hide_a_stall():
 
     assert server.streams == ("n2",)
     assert not leads(checked(server, 1, NEEDS_SNAPSHOT))
+
+
+def retried(server):
+    server, _ = receive(take(server, SnapshotSent("n2", ok=False))[0], NEEDS_SNAPSHOT)
+    server, _ = take(server, TimerExpired(Timer.HEARTBEAT))
+    assert server.streams == ("n2",)
+    return server
+
+
+@pytest.mark.parametrize("before", [1, 15, 16, 17, 40])
+def test_6_2_a_broken_stream_is_not_a_stall_if_the_embedder_saw_it_advance(before):
+    server = checked(sending(), before, NEEDS_SNAPSHOT, advancing=("n2",))
+
+    assert leads(checked(retried(server), 20, NEEDS_SNAPSHOT))
+
+
+@pytest.mark.parametrize("before", [1, 15, 16, 17, 40])
+def test_6_2_a_broken_stream_is_not_a_stall_if_the_peer_was_silent(before):
+    server = checked(sending(), before, NEEDS_SNAPSHOT)
+
+    assert leads(checked(retried(checked(server, 1, N3_KEEPS_UP)), 20, NEEDS_SNAPSHOT))
+    assert leads(checked(checked(retried(server), 2, N3_KEEPS_UP), 20, NEEDS_SNAPSHOT))
+
+
+def test_6_2_a_stall_ends_when_the_retry_advances_or_outlasts_the_embedders_timeout():
+    server = retried(checked(sending(), 16, NEEDS_SNAPSHOT))
+
+    assert leads(checked(server, 20, NEEDS_SNAPSHOT, advancing=("n2",)))
+    assert not leads(checked(server, 1, NEEDS_SNAPSHOT, advancing=("n3",)))
+    assert not leads(checked(checked(server, 14, NEEDS_SNAPSHOT, N3_KEEPS_UP), 1, NEEDS_SNAPSHOT))
+    assert leads(checked(checked(server, 15, NEEDS_SNAPSHOT, N3_KEEPS_UP), 20, NEEDS_SNAPSHOT))
 
 
 def test_6_2_a_leader_that_gave_way_votes_at_once_but_campaigns_last():

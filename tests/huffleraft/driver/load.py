@@ -6,7 +6,7 @@ from dataclasses import replace
 from random import Random
 
 from huffleraft import core
-from huffleraft.core.retention import ENTRY_OVERHEAD
+from huffleraft.core.policies.retention import ENTRY_OVERHEAD
 from tests.huffleraft.driver.operators import IMPORT, Operator
 from tests.huffleraft.driver.world import World
 

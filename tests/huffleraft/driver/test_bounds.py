@@ -5,7 +5,6 @@ from zlib import crc32
 import pytest
 
 from huffleraft import core
-from huffleraft.core.progress import STALLED_CHECKS
 from huffleraft.driver import DecodeError, Replica, SnapshotFile, Timing, journal_from_state
 from huffleraft.driver.addresses import Addresses
 from huffleraft.driver.file_store import FileStore
@@ -13,7 +12,7 @@ from huffleraft.driver.frames import HEADER_SIZE, FrameReader, frame, torn_frame
 from huffleraft.driver.identity import Mismatch
 from huffleraft.driver.origins import hash_origin
 from huffleraft.driver.promises import Promises
-from huffleraft.driver.signs_of_life import SignsOfLife
+from huffleraft.driver.signs_of_life import BUSY_TIMEOUTS, SignsOfLife
 from huffleraft.driver.timers import seconds_until
 from tests.huffleraft.driver.instant_cluster import working
 
@@ -74,7 +73,7 @@ def test_the_address_that_was_heard_longest_ago_is_forgotten_first():
 def test_a_busy_follower_repeats_its_acknowledgement_for_a_limited_time_in_each_write():
     signs, at = SignsOfLife(Timing(election_min=2, election_max=3)), core.EntryId(1, 1)
     append, other_term = (core.AppendEntriesRequest("a", term, at, (), 0) for term in (2, 3))
-    signs.last, end = core.AppendEntriesResponse("b", 2, at, True, 1, None), 3 * STALLED_CHECKS
+    signs.last, end = core.AppendEntriesResponse("b", 2, at, True, 1, None), 3 * BUSY_TIMEOUTS
     for start in (10, 1000):
         answers = [signs.answer(append, start + delay) for delay in (0, 0.9, 1, end - 0.1, end)]
         assert answers == [None, None, signs.last, signs.last, None]

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from huffleraft import core
-from huffleraft.core.progress import STALLED_CHECKS
+from huffleraft.core.policies.giving_way import STREAM_CHECKS
 from huffleraft.driver import DiskImage, Driver, Timing, downloads, drafts
 from huffleraft.driver.downloads import Download
 from huffleraft.driver.drafts import Draft
@@ -123,7 +123,7 @@ def test_a_gap_causes_one_probe_at_once_and_a_stale_answer_none():
 def test_an_upload_stalls_if_the_peer_is_silent_or_takes_nothing():
     sender = Sender()
     sender.exchange(2)
-    silent, stuck = 102 + 3 * 10 + 4 * 2, 102 + STALLED_CHECKS * 10
+    silent, stuck = 102 + 3 * 10 + 4 * 2, 102 + STREAM_CHECKS * 10
     assert [sender.upload.has_stalled(silent - early) for early in (0.5, 0)] == [False, True]
     sender.answer(0, 1, after=stuck - 103)
     assert [sender.upload.has_stalled(stuck - early) for early in (0.5, 0)] == [False, True]

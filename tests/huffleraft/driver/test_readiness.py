@@ -3,8 +3,8 @@
 import pytest
 
 from huffleraft import conformance, core
+from huffleraft.core.policies.readiness import HANDOVER_REF
 from huffleraft.driver import DiskImage, Driver, Timing
-from huffleraft.driver.readiness import HANDOVER_REF
 from tests.huffleraft.driver.file_cluster import NAMES, Cluster
 from tests.huffleraft.driver.test_obligations import breaks
 from tests.huffleraft.driver.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401

@@ -62,6 +62,21 @@ def test_a_long_snapshot_keeps_the_leader_until_it_stops_advancing(tmp_path):
     cluster.until(lambda: cluster.leader.replica.server.leader is None, 25)
 
 
+def test_a_long_snapshot_that_resumes_after_a_failure_keeps_the_leader(tmp_path):
+    cluster = Cluster(tmp_path)
+    cluster.bandwidth, term = 20_000, term_of(cluster)
+    cluster.leave_follower_behind(700_000)
+    cluster.third.crash()
+    cluster.write(seconds=25)
+
+    cluster.follower.replica._snapshots.receive_chunk = lambda _chunk, _now: None
+    cluster.run(8)  # the stream times out, although the follower responds to heartbeats
+    del cluster.follower.replica._snapshots.receive_chunk
+    cluster.catch_up(20)
+
+    assert term_of(cluster) == term
+
+
 def test_a_leader_whose_large_packets_are_lost_gives_way_despite_its_longer_log(tmp_path):
     cluster = Cluster(tmp_path)
     send, term = cluster.send, term_of(cluster)

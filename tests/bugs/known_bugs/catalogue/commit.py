@@ -72,7 +72,7 @@ BUGS = (
              "    if index <= server.commit_index or server.log")),
     bug("C11", "an entry is applied before it is durable",
         safety("canonical/raft a3bc60b; camunda #30354"), RuleTest("W10", "durability", "w10"),
-        core("step", "upto = min(server.commit_index, server.disk.last_index)",
+        core("rules", "upto = min(server.commit_index, server.disk.last_index)",
              "upto = server.commit_index")),
     bug("C12", "an entry from an earlier term blocks the commit index", liveness("RaftOS #30"),
         core("commit", "    if index <= server.commit_index or server.log",

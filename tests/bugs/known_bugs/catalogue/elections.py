@@ -49,13 +49,13 @@ BUGS = (
              "ours = server.log.last_id\n"
              "    return last_log_id.term >= ours.term and last_log_id.index >= ours.index")),
     bug("E05", "votes from an earlier election are counted", safety("Xraft #33; aioraft-ng"),
-        core("step",
+        core("rules",
              "return (server, ()) if stale else handle_request_vote_response(server, message)",
              "return handle_request_vote_response(server, message)")),
     bug("E06", "a repeated vote is counted twice", safety("PySyncObj"),
         *playground("E06")),
     bug("E08", "a stale vote request lowers the term", safety("nebula #2405"),
-        core("step", "    server, more = _dispatch(server, message)\n",
+        core("rules", "    server, more = _dispatch(server, message)\n",
              "    if isinstance(message, RequestVoteRequest) and message.term <"
              " server.current_term:\n"
              "        from huffleraft.core.types import Vote\n"
@@ -70,7 +70,7 @@ BUGS = (
              "        server = replace(server, vote=later)\n"
              "    response = PreVoteResponse(server.id, server.current_term, granted)\n")),
     bug("E12", "a pre-vote is counted in the real election", safety("openraft 511f33c"),
-        core("step",
+        core("rules",
              "return (server, ()) if stale else handle_pre_vote_response(server, message)",
              "return handle_pre_vote_response(server, message)"),
         core("election",
@@ -129,7 +129,7 @@ BUGS = (
         core("follower", "return server, (*leader_effects, _rejection(server, request, conflict))",
              "return server, (_rejection(server, request, conflict),)")),
     bug("later-term-is-not-adopted", RuleTest("ALL.2", "figure_3_1", "all_2"),
-        core("step", "    if message.term > server.current_term:", "    if False:")),
+        core("rules", "    if message.term > server.current_term:", "    if False:")),
     bug("pre-vote-gets-no-response", RuleTest("F.1", "figure_3_1", "f_1"),
         core("election",
              "*effects)\n"
@@ -160,8 +160,8 @@ BUGS = (
         core("roles", "Follower(leader, _is_sticky_follower(server))", "Follower(leader)")),
     bug("quorum-check-never-resets-activity", RuleTest("§6.2", "beyond_the_figure", "6_2"),
         Script("§6.2", "leadership_a_leader_that_hears_no_majority_steps_down"),
-        core("quorum_check", "reset_activity(review_retention(server, progress))",
-             "review_retention(server, progress)")),
+        core("quorum_check", "reset_activity(progress)",
+             "progress")),
     bug("term-may-jump-any-distance",
         RuleTest("§3.3", "bad_messages", "3_3_a_message_with_an_implausibly"),
         core("possible", "message.term > min(term + MAX_JUMP, MAX_TERM_OR_INDEX)",
@@ -172,7 +172,7 @@ BUGS = (
     bug("half-is-a-majority", RuleTest("§3.6.1", "beginnings", "3_6_1_a_majority_is_more"),
         core("quorum", "    return voters // 2 + 1", "    return (voters + 1) // 2")),
     bug("earlier-term-is-adopted", RuleTest("§3.3", "beginnings", "3_3"),
-        core("step", "    if message.term > server.current_term:",
+        core("rules", "    if message.term > server.current_term:",
              "    if message.term != server.current_term:")),
     bug("leader-keeps-its-election-timer", RuleTest("§3.4", "beginnings", "3_4"),
         core("election",
@@ -182,7 +182,7 @@ BUGS = (
         core("election", "log=extended(server, [None]), role=role", "role=role")),
     bug("stale-pre-votes-are-counted",
         Script("§9.6", "pre_vote_late_responses_are_ignored"),
-        core("step",
+        core("rules",
              "return (server, ()) if stale else handle_pre_vote_response(server, message)",
              "return handle_pre_vote_response(server, message)")),
 )  # fmt: skip

@@ -52,7 +52,7 @@ BUGS = (
     bug("M12", "a promoted learner does not vote", liveness("etcd #10998; raft-rs #58"),
         RuleTest("§4.2.1", "membership", "4_2_1_a_learner_votes"),
         Script("§4.2.1", "membership_a_learner_that_was_promoted_must_vote"),
-        core("step", "    if isinstance(message, _VOTE_REQUESTS) and server.is_sticky and",
+        core("rules", "    if isinstance(message, _VOTE_REQUESTS) and server.is_sticky and",
              "    if isinstance(message, _VOTE_REQUESTS) and (\n"
              "        server.is_sticky or server.id in server.configuration.learners) and")),
     bug("M14", "a leader steps down as soon as its removal is appended", liveness("CCF #5973"),
@@ -85,9 +85,9 @@ BUGS = (
         RuleTest("§4.1", "membership", "4_1_a_leader_accepts"),
         core("membership", "    if server.commit_index < role.term_start:", "    if False:")),
     bug("configuration-effect-comes-last", RuleTest("§4.1", "membership", "4_"),
-        core("step", "    position = [*needs, True].index(True)", "    position = len(effects)")),
+        core("rules", "    position = [*needs, True].index(True)", "    position = len(effects)")),
     bug("configuration-effect-follows-halt", RuleTest("W13", "membership", "w13_a_leader"),
-        core("step", "isinstance(effect, Halt)", "False")),
+        core("rules", "isinstance(effect, Halt)", "False")),
     bug("change-is-pending-only-while-joint", RuleTest("§4.1", "membership",
                  "4_1_a_second_membership"),
         core("membership",
@@ -121,7 +121,7 @@ BUGS = (
              "")),
     bug("messages-from-non-members-are-dropped",
         RuleTest("§4.1", "membership", "4_1_requests_from_a_server"),
-        core("step", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
+        core("rules", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
              "    effects: tuple[Effect, ...] = ()\n"
              "    if message.source not in server.configuration.members:\n"
              "        return server, ()\n"
@@ -201,14 +201,14 @@ BUGS = (
         core("quorum_check", "server.configuration.is_quorum({server.id, *active}):",
              "len(active) > 1:")),
     bug("joint-configuration-is-never-left", RuleTest("§4.3", "membership", "4_3_the_final"),
-        core("step", "        new = leave_joint(advance_commit_index(new))",
+        core("rules", "        new = leave_joint(advance_commit_index(new))",
              "        new = advance_commit_index(new)")),
     bug("final-configuration-loses-the-pending-reply",
         RuleTest("§4.3", "membership", "4_3_a_membership"),
         core("membership", "replace(role, proposals=kept + moved)", "role")),
     bug("joint-configuration-is-left-only-at-a-new-commit",
         RuleTest("§4.3", "membership", "4_3_a_new_leader_leaves"),
-        core("step", "        new = leave_joint(advance_commit_index(new))",
+        core("rules", "        new = leave_joint(advance_commit_index(new))",
              "        new = advance_commit_index(new)\n"
              "        if new.commit_index > server.commit_index:\n"
              "            new = leave_joint(new)")),
@@ -245,7 +245,7 @@ BUGS = (
         core("in_force", "        if node not in current\n", "        if False\n")),
     bug("configuration-change-is-not-announced",
         RuleTest("§4.2.2", "membership", "4_2_2_a_removed_server_is_notified"),
-        core("step", "    if must_announce(old, new):\n        return True\n", "")),
+        core("rules", "    if must_announce(old, new):\n        return True\n", "")),
     bug("removed-peer-is-dropped-before-it-has-the-entry",
         RuleTest("§4.2.2", "membership", "4_2_2_replication_to_a_removed"),
         core("in_force",

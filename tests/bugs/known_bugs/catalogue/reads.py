@@ -26,7 +26,7 @@ BUGS = (
         History(seed=685),
         *playground("Q03")),
     bug("Q04", "a response from an earlier term confirms a read", safety("ra #340; etcd #20418"),
-        core("step",
+        core("rules",
              "return (server, ()) if stale else handle_append_entries_response(server, message)",
              "role = server.role\n"
              "            if stale and isinstance(role, Leader):\n"
@@ -87,7 +87,7 @@ BUGS = (
              "return server.configuration.leaving().reached_by_quorum(lambda")),
     bug("Q12", "a read index request from an earlier term is dropped",
         control("the follower resends it at the next heartbeat, in that heartbeat's term"),
-        core("step", "            return handle_read_index_request(server, message)",
+        core("rules", "            return handle_read_index_request(server, message)",
              "            return (server, ()) if stale else handle_read_index_request(server,"
              " message)")),
     bug("waiting-reads-join-the-open-round",
@@ -190,7 +190,7 @@ BUGS = (
              "        return server, (_send_response(server, ask, known),)\n"
              "    reads, ask =")),
     bug("lease-timer-starts-after-the-sends", RuleTest("W16", "leases", "w16_the_lease_timer"),
-        core("step", "(*lease_timers, *sends,", "(*sends, *lease_timers,")),
+        core("rules", "(*lease_timers, *sends,", "(*sends, *lease_timers,")),
     bug("silent-peers-confirm-a-lease", RuleTest("W16", "leases", "w16_a_leader_holds"),
         core("lease", "if progress.read_round >= lease.round}", "if progress.read_round or True}")),
     bug("every-round-restarts-the-lease", RuleTest("W16", "leases", "w16_later_heartbeat"),

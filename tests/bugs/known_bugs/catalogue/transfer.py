@@ -27,10 +27,10 @@ BUGS = (
         liveness("dragonboat #223; braft #262"),
         RuleTest("§3.10", "transfer", "3_10_a_follower_with_a_live_leader_still"),
         Schedules("transfers", "TransfersSucceed"),
-        core("step", " and not _by_transfer(message):", ":")),
+        core("rules", " and not _by_transfer(message):", ":")),
     bug("T06", "during a transfer, the leader handles only append responses",
         liveness("ra #228, #251, #610"),
-        core("step", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
+        core("rules", "    effects: tuple[Effect, ...] = ()\n    # ALL.2",
              "    if isinstance(server.role, Leader) and server.role.transfer and not (\n"
              "        isinstance(message, AppendEntriesResponse)\n"
              "    ):\n"
@@ -45,7 +45,7 @@ BUGS = (
     bug("nobody-is-told", "TimeoutNow is never sent",
         RuleTest("§3.10", "transfer", "3_10_an_up_to_date"),
         Schedules("transfers", "TransfersSucceed"),
-        core("step", "    new, timeout_now = send_timeout_now(new)", "    timeout_now = ()")),
+        core("rules", "    new, timeout_now = send_timeout_now(new)", "    timeout_now = ()")),
     bug("transfer-ignores-pending-proposals",
         RuleTest("§3.10", "transfer", "3_10_timeout_now_is_delayed"),
         core("transfer", "if role.proposals or dict", "if dict")),
@@ -144,12 +144,12 @@ BUGS = (
              "leadership_transfer: bool = True) ->")),
     bug("stickiness-applies-only-to-pre-votes",
         RuleTest("§3.10", "transfer", "3_10_a_follower_with_a_live_leader_ignores"),
-        core("step", " and not _by_transfer(message):",
+        core("rules", " and not _by_transfer(message):",
              " and isinstance(message, PreVoteRequest):")),
     bug("transfer-to-any-named-server", Script("§3.10", "transfer_only_to_a_voter"),
         core("transfer", "    if not others or event.to not in (None, *others):",
              "    if not others:")),
     bug("a-transfer-that-never-expires", Schedules("transfers", "TransfersEnd", seed=4),
-        core("step", "            return transfer_expired(server)",
+        core("rules", "            return transfer_expired(server)",
              "            return server, ()")),
 )  # fmt: skip

@@ -12,50 +12,70 @@ is longer than a round trip, so a long link is not mistaken for a slow one.
 
 from __future__ import annotations
 
-from huffleraft.core.state import Pace, Progress, Server
-from huffleraft.core.types import replace
+from dataclasses import dataclass
 
-ENTRY_OVERHEAD = 128
-"""The bytes that an entry is assumed to need apart from its command, in memory or on a link."""
+from huffleraft.core.state import Progress, Replicate, Server
+from huffleraft.core.types import LogIndex, replace
+
+SMALLEST_ENTRY_LOAD = 128
+"""The bytes that an entry is assumed to take on a link, however small its command is."""
 
 FIRST_APPEND_BYTES = 4096
 """The size of an append that any link is trusted to carry."""
 
 SMALL_APPEND_BYTES = FIRST_APPEND_BYTES // 2
-"""An append up to this size is cheap to repeat, and shows nothing about the link."""
+"""An append up to this size shows nothing about the link."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """What the leader has measured of its link to a peer.  §10.2.2
+
+    - ``append_bytes``: how large an append may be.
+    - ``since_heartbeat``, ``since_check``: the bytes acknowledged since these timers last expired.
+    - ``due``: the leader's last index at the last quorum check.
+    """
+
+    append_bytes: int
+    since_heartbeat: int = 0
+    since_check: int = 0
+    due: LogIndex = 0
 
 
 def load_of(count: int, size: int) -> int:
     """Return the bytes that *count* entries count as, if their commands have *size* bytes."""
-    return max(size, count * ENTRY_OVERHEAD)
+    return max(size, count * SMALLEST_ENTRY_LOAD)
 
 
 def append_bytes(progress: Progress) -> int:
     """Return the largest load for the next append to a peer."""
-    return progress.pace.append_bytes if progress.pace else FIRST_APPEND_BYTES
+    pace: Pace | None = progress.pace
+    return pace.append_bytes if pace else FIRST_APPEND_BYTES
 
 
-def delivered(pace: Pace | None, load: int) -> Pace | None:
-    """Record that the peer has acknowledged appends with this *load*."""
+def delivered(progress: Progress, match: LogIndex) -> Progress:
+    """Measure the appends in flight that the peer acknowledges with the index *match*."""
+    if not isinstance(progress.mode, Replicate):
+        return progress
+    command_bytes = sum([size for last, size in progress.mode.in_flight if last <= match])
+    load = load_of(match - progress.match_index, command_bytes)
     if load <= SMALL_APPEND_BYTES:
-        return pace
-    pace = pace or Pace(FIRST_APPEND_BYTES)
+        return progress
+    pace: Pace = progress.pace or Pace(FIRST_APPEND_BYTES)
     recent = pace.since_heartbeat + load
     # The first acknowledgement since a heartbeat may have taken any time.
     size = max(pace.append_bytes, recent) if pace.since_heartbeat else pace.append_bytes
-    return Pace(size, recent, pace.since_check + load, pace.due)
+    return replace(progress, pace=Pace(size, recent, pace.since_check + load, pace.due))
 
 
 def pace_at_heartbeat(progress: Progress) -> Progress:
-    """Start a new heartbeat interval."""
-    if progress.pace is None:
-        return progress
+    """Start a new heartbeat interval for a peer that has a pace."""
     return replace(progress, pace=replace(progress.pace, since_heartbeat=0))
 
 
 def pace_at_check(server: Server, progress: Progress) -> Pace | None:
     """Return the pace after a quorum check. A silent peer starts again with small appends."""
-    pace = progress.pace
+    pace: Pace | None = progress.pace
     if pace is None or not progress.recently_active:
         return None
     # An append must take at most half of the time between two checks, even if it is the only one

@@ -13,22 +13,45 @@ never more than `Limits.retained_bytes`. A peer that needs more has been *outrun
 
 from __future__ import annotations
 
-from huffleraft.core.pace import ENTRY_OVERHEAD
-from huffleraft.core.progress import STALLED_CHECKS
-from huffleraft.core.state import Installing, Leader, Probe, Progress, Retention, Server
+from dataclasses import dataclass
+
+from huffleraft.core.policies.notes import with_notes
+from huffleraft.core.snapshot import compaction_base, last_included
+from huffleraft.core.state import Installing, Leader, Probe, Progress, Server
 from huffleraft.core.types import LogIndex, NodeId, replace
+
+ENTRY_OVERHEAD = 128
+"""Roughly the bytes of memory that an entry takes in addition to its command."""
+
+SILENT_CHECKS = 16
+"""After this many quorum checks without a response, no entries are kept for a peer."""
+
+STORING_CHECKS = 50
+"""The same for a peer that has a whole snapshot, and cannot respond until that is durable (W11)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Retention:
+    """The leader's record of a peer for which it keeps entries that a snapshot covers.  §5.1
+
+    - ``silent_checks``: the number of quorum checks in a row at which the peer had not responded.
+    - ``outrun``: whether the leader had to drop such entries, and the peer has not caught up since.
+    """
+
+    silent_checks: int = 0
+    outrun: bool = False
 
 
 def start_retention(progress: Progress) -> Progress:
     """Start keeping entries for a peer that is being sent a snapshot, if or when it responds."""
-    silent_checks = 0 if progress.is_heard else STALLED_CHECKS
+    silent_checks = 0 if progress.is_heard else STORING_CHECKS
     retention = replace(progress.retention or Retention(), silent_checks=silent_checks)
     return replace(progress, retention=retention)
 
 
 def review_retention(server: Server, progress: Progress) -> Progress:
     """At a quorum check, record whether the peer has responded, and whether it has caught up."""
-    retention = progress.retention
+    retention: Retention | None = progress.retention
     if retention is None:
         return progress
     assert server.snapshot is not None, "the peer was sent a snapshot"
@@ -37,29 +60,29 @@ def review_retention(server: Server, progress: Progress) -> Progress:
     return replace(progress, retention=Retention(silent_checks, retention.outrun and is_behind))
 
 
-def retain_entries(server: Server, base: LogIndex) -> tuple[Server, LogIndex]:
-    """Lower *base*, the last index to drop from the log, so that peers can still catch up.
+def retain_entries(server: Server, role: Leader, index: LogIndex) -> tuple[Server, LogIndex | None]:
+    """Choose the first entry that the log keeps when a snapshot is taken at *index*.
 
-    Return the new base, and the server with a record of each peer that has been outrun.
+    Return the server, with a note on each peer that has been outrun, and that entry's index.
     """
-    role = server.role
-    if not isinstance(role, Leader):
-        return server, base
-    table, bases = dict(role.progress), [base]
+    if not last_included(server) < index <= server.last_applied:
+        return server, None
+    base = compaction_base(server, index)
+    table, bases = {}, [base]
     for peer, progress in role.progress:
         if progress.retention is None or not _is_waited_for(progress, progress.retention):
             continue
-        affordable = [one for one in _useful_bases(server, progress) if _fits(server, one, base)]
+        affordable = [at for at in _useful_bases(server, progress) if _fits(server, at, base)]
         bases += affordable
         if not affordable:
             table[peer] = replace(progress, retention=replace(progress.retention, outrun=True))
-    return replace(server, role=replace(role, progress=tuple(table.items()))), min(bases)
+    return with_notes(server, role, table), min(bases) + 1
 
 
 def _is_waited_for(progress: Progress, retention: Retention) -> bool:
-    # A peer that has a whole snapshot cannot respond until that is durable (W11), and is probed.
-    is_storing = isinstance(progress.mode, Probe)
-    return progress.recently_active or is_storing or retention.silent_checks < STALLED_CHECKS
+    # A peer is probed from the end of its stream until it acknowledges the snapshot.
+    limit = STORING_CHECKS if isinstance(progress.mode, Probe) else SILENT_CHECKS
+    return progress.recently_active or retention.silent_checks < limit
 
 
 def _useful_bases(server: Server, progress: Progress) -> list[LogIndex]:
