@@ -376,11 +376,23 @@ class Inbox(Protocol):
         ...
 
 
+@runtime_checkable
+class PromisingInbox(Protocol):
+    """An `Inbox` that exchanges promises not to vote, on which a leader's lease rests."""
+
+    promise: float
+    """For how many seconds this node refuses to vote after it has heard from a leader."""
+
+    def peer_promised(self, peer: NodeId, seconds: float) -> None:
+        """Report the `promise` of *peer*, before the first message from each of its starts."""
+        ...
+
+
 class Network(Protocol):
     """Sends messages to peers. It may lose, duplicate, delay or reorder them.
 
-    Only the TCP network checks identities and exchanges promises not to vote (decision 25). With
-    any other, a node id must always mean the same storage, and leases need equal election timeouts.
+    Only the TCP network checks identities (decision 25). With any other, a node id must always mean
+    the same storage. Lease reads use ReadIndex unless the network serves a `PromisingInbox`.
     """
 
     def send(self, to: NodeId, message: PeerMessage) -> bool:

@@ -21,6 +21,7 @@ from huffleraft.core import (
     recover,
 )
 from huffleraft.driver.errors import DecodeError
+from huffleraft.driver.loss import Loss
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +74,8 @@ class DiskImage:
     """A hash of the cluster's initial members, or 0 if it is unknown."""
     imported: bytes = field(default=b"", repr=False, metadata={"since": 2})
     """The SHA-256 of the state with which the cluster started, or ``b""``."""
+    mark: Loss | None = field(default=None, repr=False, metadata={"since": 3})
+    """The evidence of a loss that halted a `Replica`, and that halts it again at every start."""
 
     @classmethod
     def new(

@@ -25,7 +25,7 @@ _Bytes = TypeVar("_Bytes", bytes, memoryview)
 
 MAGIC: Final = b"hr"
 _VERSION: Final = 1
-PACKET_FORMAT: Final = 2
+PACKET_FORMAT: Final = 3
 _HEADER: Final = struct.Struct(">2sBIII")
 _CHECKED: Final = struct.Struct(">2sBII")  # the header without its own checksum
 HEADER_SIZE: Final = _HEADER.size

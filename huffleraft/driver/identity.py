@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
-from huffleraft.core import ConfigurationRequested, Leader, NodeId, Ref, Server
+from huffleraft.core import ORIGIN, ConfigurationRequested, EntryId, Leader, NodeId, Ref, Server
 from huffleraft.core.identities import ClusterIdentity, Identities
 
 NewIdentity: TypeAlias = Callable[[], int]
@@ -37,50 +37,53 @@ class Passport:
     """The identity that the sender's log has for the receiver's storage, or 0."""
     promise: float
     """For how many seconds the sender refuses to vote after it has heard from a leader."""
+    boot: int = field(default=0, metadata={"since": 3})
+    """How many times the sender has started on its storage, or 0 if that is unknown."""
+    last: EntryId | None = field(default=None, metadata={"since": 3})
+    """The last entry of the sender's log, if that is known."""
+    applied: EntryId = field(default=ORIGIN, metadata={"since": 3})
+    """A committed entry that is durable on the sender's storage."""
+    reminder: EntryId = field(default=ORIGIN, metadata={"since": 3})
+    """A committed entry that the receiver has stored, on `reminded_storage`."""
+    reminded_storage: int = field(default=0, metadata={"since": 3})
 
 
-def passport_for(
-    server: Server, peer: NodeId, *, storage: int, nonce: int, promise: float
-) -> Passport:
-    """Return the passport that *server* presents to *peer*."""
-    known = server.configuration.identities
-    if known is None:
-        return Passport(None, storage, nonce, 0, promise)
-    return Passport(known.cluster, storage, nonce, known.storage_of(peer), promise)
+NO_PASSPORT: Final = Passport(None, 0, 0, 0, 0.0)
+"""Stands for the passport of a release that is too old to send one."""
+
+_REPLACED: Final = (
+    " does not have the storage with which it became a member, so it has forgotten its votes and "
+    "entries; start it on that storage, or remove it and add a member with a new id"
+)
+_KEEP_BOTH: Final = (
+    "; each side may have writes that the other lacks, so stop the side that you do not want, and "
+    "keep its storage until you have saved those writes"
+)
 
 
 class Mismatch(Enum):
-    """Why two processes must not exchange messages."""
+    """Why two processes must not exchange messages. Each value is the template for `explain`."""
 
-    OTHER_CLUSTER = "other-cluster"
-    """They belong to clusters that were bootstrapped separately."""
-    PEER_REPLACED = "peer-replaced"
-    """The peer has a member's id, but not that member's storage."""
-    SELF_REPLACED = "self-replaced"
-    """The same is true of this server. Only this mismatch is a reason to halt."""
-
-    def explain(self, me: NodeId, peer: NodeId) -> str:
-        """Return the cause and the remedy, for an operator."""
-        if self is Mismatch.OTHER_CLUSTER:
-            return (
-                f"{peer} and {me} belong to clusters that were founded separately, as happens when "
-                "initial members start again with empty storage; stop the cluster that lacks your "
-                "data"
-            )
-        node = me if self is Mismatch.SELF_REPLACED else peer
-        return (
-            f"{node} does not have the storage with which it became a member, so it has forgotten "
-            "its votes and entries; start it on that storage, or remove it and add a member with "
-            "a new id"
-        )
-
-
-def explain_duplicate(peer: NodeId, address: str) -> str:
-    """Return why the process at *address* is refused while another one runs as *peer*."""
-    return (
-        f"two processes run as {peer}, one on a copy of its storage; stop the one at "
-        f"{address or 'an unknown address'}, which is refused"
+    OTHER_CLUSTER = (
+        "{peer} and {me} belong to clusters that were founded separately{detail}, as happens after "
+        "a restore, with different initial members, or when those start again with empty storage"
+    ) + _KEEP_BOTH
+    SPLIT = (
+        "{peer} and {me} have committed different entries, as happens when a majority starts on "
+        "older copies of its storage"
+    ) + _KEEP_BOTH
+    PEER_REPLACED = "{peer}" + _REPLACED
+    SELF_REPLACED = "{me}" + _REPLACED
+    OUTDATED = (
+        "a process that runs as {peer} is out of date{detail}: it is an old one that still runs, "
+        "or its storage was restored to an earlier state; stop it"
     )
+    DUPLICATE = "two processes run as {peer}, one on a copy of its storage; stop the copy{detail}"
+    REFUSED_BY_PEER = "{peer} refuses {me}{detail}"
+
+    def explain(self, me: NodeId, peer: NodeId, detail: str = "") -> str:
+        """Return the cause and the remedy, for an operator."""
+        return str(self.value).format(me=me, peer=peer, detail=detail and f" ({detail})")
 
 
 def check_passport(

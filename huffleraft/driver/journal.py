@@ -10,6 +10,7 @@ The version of the first frame is the journal's format. An earlier release refus
 | 1 | The image, in version 1 of `values`. |
 | 2 | The same, followed by the `SnapshotFile` that it names. |
 | 3 | The image, in version 2 of `values`, which adds identities, hashes and the promise. |
+| 4 | The image, in version 3 of `values`, which adds the mark. Only a marked image uses it. |
 
 In formats 1 and 2, the second record may be an empty write whose number is the origin.
 """
@@ -39,13 +40,16 @@ _Writes = tuple[Persist, ...]
 _encode_writes: Final = encoder(_Writes)
 _ImageAndFile = tuple[DiskImage, SnapshotFile]
 _NAMES_FILE: Final = 2
-_NEWEST: Final = 3
+_HAS_IDENTITIES: Final = 3
+_NEWEST: Final = 4
 
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
+    if image.mark:
+        return b"".join(frame_parts(encode_parts(DiskImage, image, 3), _NEWEST))
     if image.snapshot_file or image.promise or image.storage or image.origin or image.imported:
-        return b"".join(frame_parts(encode_parts(DiskImage, image, 2), _NEWEST))
+        return b"".join(frame_parts(encode_parts(DiskImage, image, 2), _HAS_IDENTITIES))
     return b"".join(frame_parts(encode_parts(DiskImage, image)))
 
 
@@ -92,8 +96,8 @@ def decode_journal(data: bytes) -> DiskImage:
 
 
 def _decode_image(record: memoryview, version: int) -> DiskImage:
-    if version == _NEWEST:
-        return decode(DiskImage, record, 2)  # type: ignore[no-any-return]
+    if version >= _HAS_IDENTITIES:
+        return decode(DiskImage, record, version - 1)  # type: ignore[no-any-return]
     if version == _NAMES_FILE:
         pair: _ImageAndFile = decode(_ImageAndFile, record)
         return replace(pair[0], snapshot_file=pair[1])

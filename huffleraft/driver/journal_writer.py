@@ -10,6 +10,7 @@ from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.driver import Batch, Driver
 from huffleraft.driver.errors import ObligationError
 from huffleraft.driver.journal import encode_image, encode_writes
+from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
 
 
@@ -34,6 +35,12 @@ class JournalWriter:
         self._earlier_promise, self._is_outdated = promise, True
         self.is_boot_durable = False
         """Whether the first write of this start has finished."""
+        self.pending_mark: Loss | None = None
+        """The mark that the last write of this start must store, until that write has ended."""
+
+    def store_mark(self, mark: Loss) -> None:
+        """Replace the journal once more, although the server has halted."""
+        self.pending_mark, self._is_outdated = mark, True
 
     def tick(self, now: float) -> None:
         """Drop a longer promise of an earlier start once it has been kept."""
@@ -43,20 +50,30 @@ class JournalWriter:
     def next_write(self, image: Callable[[], DiskImage], *, needs_image: bool) -> Write | None:
         """Start the next write, if any. *image* returns the contents for a new journal."""
         if self._in_flight is not None or self._driver.halted is not None:
-            return None
+            return self._mark_write(image)
         batch = self._driver.next_batch()
         writes = batch.writes if batch else ()
         number = writes[-1].write if writes else 0
         if needs_image or self._is_outdated or any(one.snapshot for one in writes):
-            contents = replace(image(), promise=max(self._promise, self._earlier_promise))
-            write = Write(encode_image(contents), replaces=True, number=number)
-            self._is_outdated = False
+            write = self._replacement(image(), number)
         elif writes:
             write = Write(encode_writes(writes), replaces=False, number=number)
         else:
             return None
         self._in_flight = write, batch
         return write
+
+    def _mark_write(self, image: Callable[[], DiskImage]) -> Write | None:
+        if self._in_flight is not None or self.pending_mark is None:
+            return None
+        self._in_flight = self._replacement(image(), 0), None
+        return self._in_flight[0]
+
+    def _replacement(self, image: DiskImage, number: WriteNumber) -> Write:
+        self._is_outdated = False
+        promise = max(self._promise, self._earlier_promise)
+        contents = replace(image, promise=promise, mark=self.pending_mark)
+        return Write(encode_image(contents), replaces=True, number=number)
 
     def check(self, write: Write) -> None:
         """Raise ObligationError unless *write* is in flight."""
@@ -68,4 +85,6 @@ class JournalWriter:
         assert self._in_flight is not None, "`check` comes first"
         if (batch := self._in_flight[1]) is not None:
             self._driver.written(batch)
+        if not self._is_outdated:
+            self.pending_mark = None
         self._in_flight, self.is_boot_durable = None, True

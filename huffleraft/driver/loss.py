@@ -101,6 +101,9 @@ def check_leader(
             is_rewritten = not log.can_match(prev, request.entries)
     if request.term < server.current_term:
         return None
+    if request.term == server.current_term and server.leader not in (None, request.source):
+        why = f"{request.source} and {server.leader} both lead in term {request.term}"
+        return Loss.witnessed(server, why)
     if is_rewritten or any(conflict(entry, nearest_committed(server, entry)) for entry in shown):
         why = f"{request.source} sent entries that conflict with committed ones"
         return Loss.witnessed(server, why)

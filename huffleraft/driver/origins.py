@@ -19,7 +19,8 @@ _ADVICE: Final = (
     "Give every initial member the same members, and the same initial state and index if there are "
     "any. Omit the members on a node that joins a running cluster. If a node that was started "
     "wrongly has ever been part of that cluster, replace it with one that has a new id. Otherwise "
-    "delete its journal and the files that belong to it. Restart the other nodes as they are"
+    "move its journal and its other files aside, because they may have acknowledged writes. "
+    "Restart the other nodes as they are"
 )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Final
 
@@ -20,7 +20,7 @@ from huffleraft.core import (
 from huffleraft.core.possible import is_possible
 from huffleraft.driver.errors import DecodeError
 from huffleraft.driver.frames import MAGIC, PACKET_FORMAT, frame, unframe
-from huffleraft.driver.identity import Passport
+from huffleraft.driver.identity import NO_PASSPORT, Passport
 from huffleraft.driver.legacy_messages import from_version_1, to_version_1
 from huffleraft.driver.origins import Origin
 from huffleraft.driver.values import decode, encode, encoder
@@ -80,7 +80,8 @@ class Greeting:
     source: NodeId
     origin: int
     wants_answer: bool
-    reads_format_2: bool = True
+    reads_later_format: bool = True
+    """Whether the sender reads a later format than this packet's. Format 3 ignores it."""
     challenge: int = 0
     """A number that the answer repeats, or 0. Format 1 does not carry it."""
 
@@ -97,7 +98,7 @@ Body = SnapshotChunk | ChunkReceived | Message | Greeting
 
 @dataclass(frozen=True, slots=True)
 class Sender:
-    """What every packet of format 2 says about its sender."""
+    """What every packet from format 2 on says about its sender."""
 
     passport: Passport
     origin: Origin
@@ -118,11 +119,28 @@ class Packet:
     """None in format 1."""
 
     @property
+    def format(self) -> int:
+        """The packet's format. Only format 3 has the whole passport."""
+        return 1 if self.sender is None else 2 if self.sender.passport.last is None else 3
+
+    @property
+    def passport(self) -> Passport:
+        """The sender's passport."""
+        return self.sender.passport if self.sender else NO_PASSPORT
+
+    @property
     def origin(self) -> Origin:
         """The sender's origin. In format 1, only a greeting has one."""
         if self.sender is not None:
             return self.sender.origin
         return Origin(self.body.origin if isinstance(self.body, Greeting) else 0)
+
+    def explain_misdirection(self, node: NodeId, cluster: str) -> str:
+        """Return why this packet is not for the *node* of *cluster* that has received it."""
+        return (
+            f"the packet is for node {self.to!r} of cluster {self.cluster!r}, "
+            f"but this is node {node!r} of cluster {cluster!r}"
+        )
 
 
 def encode_message(message: Message) -> bytes:
@@ -138,22 +156,23 @@ def decode_message(data: bytes) -> Message:
 
 
 def encode_packet(packet: Packet) -> bytes:
-    """Return *packet* as one frame. It has format 2 if it names its sender, and else format 1."""
+    """Return *packet* as one frame."""
     route, body = (packet.cluster, packet.to, packet.reply_address), packet.body
     assert not isinstance(body, ProbeAnswer), "only earlier releases send one"
     if packet.sender is None:
         return frame(encode(_Format1, (*route, _to_format_1(body))))
-    return PacketEncoder().encode(encode_route(*route, packet.sender), body)
+    version = packet.format
+    return PacketEncoder().encode(encode_route(*route, packet.sender, version), body, version)
 
 
 def decode_packet(data: bytes) -> Packet:
     """Return the packet in *data*. Raises DecodeError unless it is exactly one valid packet."""
     payload = unframe(data, PACKET_FORMAT)
-    if data[len(MAGIC)] == PACKET_FORMAT:
+    if (version := data[len(MAGIC)]) > 1:
         parts: _Format2 = decode(_Format2, payload, 2)
-        route, content = parts.route, parts.body
+        route, content = parts.route, _flip_flag(parts.body) if version == 2 else parts.body
         read = _decode_route if len(route) <= _CACHED_ROUTE_BYTES else _decode_route.__wrapped__
-        cluster, to, reply_address, sender = read(route)
+        cluster, to, reply_address, sender = read(route, version)
         packet = Packet(cluster, to, reply_address, content, sender)
     else:
         cluster, to, reply_address, content = decode(_Format1, payload)
@@ -177,7 +196,7 @@ def _check_message(message: Message) -> None:
         raise DecodeError(f"the terms and indexes in a {type(message).__name__} are inconsistent")
 
 
-# Format 2 is a route and a body. A route rarely changes, so both sides cache it.
+# Formats 2 and 3 are a route and a body. A route rarely changes, so both sides cache it.
 
 _Route = tuple[str, NodeId, str, Sender]
 _CACHED_ROUTE_BYTES: Final = 1024
@@ -190,18 +209,27 @@ class _Format2:
     body: Body
 
 
-def encode_route(cluster: str, to: NodeId, reply_address: str, sender: Sender) -> bytes:
-    """Return the part of a packet of format 2 that precedes the body."""
-    return encode(bytes, encode(_Route, (cluster, to, reply_address, sender), 2))
+def encode_route(
+    cluster: str, to: NodeId, reply_address: str, sender: Sender, version: int
+) -> bytes:
+    """Return the part of a packet of format 2 or 3 that precedes the body."""
+    return encode(bytes, encode(_Route, (cluster, to, reply_address, sender), version))
 
 
 @lru_cache(4096)
-def _decode_route(data: bytes) -> _Route:
-    return decode(_Route, data, 2)  # type: ignore[no-any-return]
+def _decode_route(data: bytes, version: int) -> _Route:
+    return decode(_Route, data, version)  # type: ignore[no-any-return]
+
+
+def _flip_flag(body: Body) -> Body:
+    """Convert to or from format 2, in which release 0.5.0 sets a greeting's flag and ignores it."""
+    if isinstance(body, Greeting):
+        return replace(body, reads_later_format=not body.reads_later_format)
+    return body
 
 
 class PacketEncoder:
-    """Encodes a member's packets in format 2, and a repeated body only once.
+    """Encodes a member's packets in format 2 or 3, and a repeated body only once.
 
     A leader sends the same request to each follower, and a follower repeats its response.
     """
@@ -210,11 +238,13 @@ class PacketEncoder:
         self._body: Body | None = None
         self._encoded = b""
 
-    def encode(self, route: bytes, body: Body) -> bytes:
+    def encode(self, route: bytes, body: Body, version: int) -> bytes:
         """Return the packet with this *route*, from `encode_route`, as one frame."""
+        if version == 2:
+            body = _flip_flag(body)
         if body != self._body:
             self._encoded, self._body = _encode_body(body), body
-        return frame(route + self._encoded, PACKET_FORMAT)
+        return frame(route + self._encoded, version)
 
 
 # Format 1, of releases 0.3.0 and 0.4.0, has no types for greetings and probes. They travel as other
@@ -233,14 +263,16 @@ def encode_probe(cluster: str, to: NodeId, reply_address: str, source: NodeId) -
 
 def _to_format_1(body: Body) -> _Body1:
     if isinstance(body, Greeting):
-        return ChunkReceived(body.source, 0, body.reads_format_2, body.origin, body.wants_answer)
+        return ChunkReceived(
+            body.source, 0, body.reads_later_format, body.origin, body.wants_answer
+        )
     return body if isinstance(body, SnapshotChunk | ChunkReceived) else to_version_1(body)
 
 
 def _from_format_1(body: _Body1) -> Body | ProbeAnswer:
     match body:
-        case ChunkReceived(source, 0, reads_format_2, origin, wants_answer):
-            return Greeting(source, origin, bool(wants_answer), bool(reads_format_2))
+        case ChunkReceived(source, 0, reads_later_format, origin, wants_answer):
+            return Greeting(source, origin, bool(wants_answer), bool(reads_later_format))
         case AppendEntriesRequest(source, 0):
             return Greeting(source, 0, wants_answer=True)
         case AppendEntriesResponse(source) if body.read_round == _PROBE_ROUND:

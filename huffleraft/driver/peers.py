@@ -1,10 +1,10 @@
-"""Decides whose packets a `Replica` accepts, and names the sender in each one that it sends. O6"""
+"""Carries passports in the packets of a `Replica`, and shows them to the gate. O6"""
 
 from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NoReturn
 
 from huffleraft import core
 from huffleraft.core import HaltCause, NodeId
@@ -12,8 +12,8 @@ from huffleraft.driver.addresses import Addresses
 from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.driver import Driver
 from huffleraft.driver.errors import DecodeError
-from huffleraft.driver.frames import PACKET_FORMAT
-from huffleraft.driver.identity import Mismatch, check_passport, explain_duplicate, passport_for
+from huffleraft.driver.gate import Gate, Refused
+from huffleraft.driver.identity import Mismatch
 from huffleraft.driver.origins import check_origin, find_origin, has_something_to_lose
 from huffleraft.driver.overlaps import Overlaps, challenge_for
 from huffleraft.driver.packets import (
@@ -29,7 +29,6 @@ from huffleraft.driver.packets import (
     encode_route,
 )
 from huffleraft.driver.peer_formats import PeerFormat
-from huffleraft.driver.promises import promise_of
 from huffleraft.driver.timers import NEVER
 
 _NON_MEMBERS_MAX: Final = 256
@@ -52,9 +51,6 @@ class _Peer:
     address: str = ""
     asked_at: float = NEVER  # when its sender was first greeted after that, because of a rival
     is_checked: bool = False  # against the present configuration
-    # The last packets that were not.
-    rival: int | None = None  # the nonce of a process that was reported as a copy
-    refusal: tuple[str, float] | None = None  # the cause, and until when it is reported
 
 
 class Peers:
@@ -62,15 +58,20 @@ class Peers:
 
     def __init__(self, driver: Driver, disk: DiskImage, address: str, nonce: int) -> None:
         self._driver, self._id, self._cluster = driver, disk.node_id, disk.cluster
-        self._nonce = nonce
         self._peers: dict[NodeId, _Peer] = {}
         self._encoder = PacketEncoder()
         self._configuration = driver.server.configuration
         self._is_ready, self._is_started, self._now = True, False, -NEVER
+        self._renew_at = -NEVER
         self.addresses = Addresses(disk.node_id, address)
         self.origin = find_origin(disk)
-        self.storages = {disk.node_id: disk.storage}
-        """The storage identities of this member, and of the members that it has admitted."""
+        self.gate = Gate(
+            driver,
+            storage=disk.storage,
+            nonce=nonce,
+            report_seconds=_REFUSAL_TIMEOUTS * driver.timing.election_max,
+            now=lambda: self._now,
+        )
         self.outgoing: deque[tuple[str, bytes]] = deque()
 
     def start(self) -> None:
@@ -82,9 +83,13 @@ class Peers:
     def refresh(self, now: float, *, is_ready: bool) -> None:
         """Take note of the time, and of any change in what this member says about itself."""
         self._now, configuration = now, self._driver.server.membership.configuration
+        self.gate.observe()
         if configuration is not self._configuration or is_ready != self._is_ready:
             self._configuration, self._is_ready = configuration, is_ready
             self._driver.set_ready(is_ready, now)
+            self.gate.review()
+            self._forget_passports()
+        elif now >= self._renew_at:  # so that the peers know how much we have stored
             self._forget_passports()
 
     def configure(self, change: core.ConfigurationChanged) -> None:
@@ -92,17 +97,12 @@ class Peers:
         self.addresses.configure(change, self._driver.server.membership.index)
         self._forget_passports()
 
-    @property
-    def refusals(self) -> dict[NodeId, str]:
-        """The peers whose packets were refused lately, each with the cause."""
-        found = {node: peer.refusal for node, peer in self._peers.items() if peer.refusal}
-        return {node: cause for node, (cause, until) in found.items() if self._now < until}
-
     def _forget_passports(self) -> None:
+        self._renew_at = self._now + self._driver.timing.election_max
         for node, peer in self._peers.items():
             peer.route, peer.is_checked = b"", False
             if self._is_recorded(node):
-                peer.format.version = PACKET_FORMAT
+                peer.format.raise_to(2)
 
     def _is_recorded(self, node: NodeId) -> bool:
         known = self._driver.server.configuration.identities
@@ -111,8 +111,8 @@ class Peers:
     def _add(self, node: NodeId) -> _Peer:
         members = set(self._driver.server.peers)
         if len(self._peers) >= len(members) + _NON_MEMBERS_MAX:
-            del self._peers[next(one for one in self._peers if one not in members)]
-        self._peers[node] = _Peer(PeerFormat(PACKET_FORMAT if self._is_recorded(node) else None))
+            del self._peers[next(other for other in self._peers if other not in members)]
+        self._peers[node] = _Peer(PeerFormat(2 if self._is_recorded(node) else 1))
         return self._peers[node]
 
     # Receiving.
@@ -120,14 +120,19 @@ class Peers:
     def admit(self, packet: Packet, now: float) -> bool:
         """Return whether to handle the body of *packet*. A greeting is answered here.
 
-        Raises DecodeError if the sender is a stranger, and halts the server if it is one itself.
+        Raises DecodeError if the sender is refused, unless it is this member that must halt.
         """
         self._now, body, node = now, packet.body, packet.body.source
+        if packet.cluster != self._cluster:
+            self._refuse_other_cluster(node, packet)
         if node == self._id:
             return False
         peer = self._peers.get(node) or self._add(node)
         if not (peer.is_checked and packet.sender is peer.sender):
+            before = peer.format.version
             peer.format.learn(packet)
+            if peer.format.version != before:
+                peer.route, peer.is_checked, peer.next_greeting = b"", False, -NEVER
             if not self._check(node, peer, packet):
                 return False
             self._accept(node, peer, packet)
@@ -142,30 +147,35 @@ class Peers:
         return True
 
     def _check(self, node: NodeId, peer: _Peer, packet: Packet) -> bool:
-        server, sender = self._driver.server, packet.sender
-        leads = isinstance(packet.body, core.AppendEntriesRequest | SnapshotChunk)
-        if sender is None and peer.format.version != 1:
+        server, body = self._driver.server, packet.body
+        leads = isinstance(body, core.AppendEntriesRequest | SnapshotChunk)
+        if not (peer.format.is_settled and packet.format == peer.format.version):
             self._ask_for_identity(node, peer, packet)
-        elif cause := check_origin(server, self.origin, node, packet.origin, leads=leads):
-            # A member that has not begun halts, so that it cannot form a second cluster.
-            halt = None if has_something_to_lose(server) else HaltCause.WRONG_CLUSTER
-            self._refuse(node, peer, packet, cause, halt)
-        elif sender is None:
-            return True
-        elif found := check_passport(server, self.storages[self._id], node, sender.passport):
-            halt = HaltCause.ENTRIES_LOST if found is Mismatch.SELF_REPLACED else None
-            self._refuse(node, peer, packet, found.explain(self._id, node), halt)
-        else:
-            return not self._is_rival(node, peer, packet, sender.passport.nonce)
+        elif why := check_origin(server, self.origin, node, packet.origin, leads=leads):
+            if not has_something_to_lose(server):  # so that it cannot form a second cluster
+                self._driver.handle(core.StopRequested(why, HaltCause.WRONG_CLUSTER), self._now)
+            self._refuse(node, peer, packet, Refused(Mismatch.OTHER_CLUSTER, why))
+        elif (refused := self.gate.objection(node, packet.passport)) is None:
+            return not self._is_rival(node, peer, packet, packet.passport.nonce)
+        elif refused.cause is not Mismatch.OUTDATED or self._is_running(node, packet):
+            self._refuse(node, peer, packet, refused)
         return False
 
     def _ask_for_identity(self, node: NodeId, peer: _Peer, packet: Packet) -> None:
-        """Respond to a packet of format 1 from a peer that is not known to be limited to it."""
-        is_next_step = isinstance(packet.body, Greeting if peer.format.version else ProbeAnswer)
-        if is_next_step and peer.refusal is None:
+        """Respond to a packet of an earlier format from a peer that may not be limited to it."""
+        is_next_step = isinstance(packet.body, Greeting if peer.format.version > 1 else ProbeAnswer)
+        if is_next_step and node not in self.gate.refusals:
             self._greet(node, self._return_addresses(packet), wants_answer=True)
         else:
             self._greet_again(node, self._return_addresses(packet))
+
+    def _is_running(self, node: NodeId, packet: Packet) -> bool:
+        """Whether *packet* answers a challenge. Any other may be late, and only look outdated."""
+        body, challenge = packet.body, self.gate.nonce ^ self.gate.highest_boot(node)
+        if isinstance(body, Greeting) and body.challenge == challenge and not body.wants_answer:
+            return True
+        self._greet_again(node, self._return_addresses(packet), challenge)
+        return False
 
     def _is_rival(self, node: NodeId, peer: _Peer, packet: Packet, nonce: int) -> bool:
         """Whether *packet* is from a second process, at another address, while the first runs.
@@ -183,37 +193,39 @@ class Peers:
             peer.asked_at = min(peer.asked_at, self._now)
         peer.overlaps.learn(packet)
         if peer.overlaps.ran_together(first, nonce):
-            peer.rival = nonce
-            cause = explain_duplicate(node, packet.reply_address)
-            self._refuse(node, peer, packet, cause, None)
+            detail = f"the one at {packet.reply_address} is refused"
+            self._refuse(node, peer, packet, self.gate.explain(Mismatch.DUPLICATE, node, detail))
         return True
 
-    def _refuse(
-        self, node: NodeId, peer: _Peer, packet: Packet, cause: str, halt: HaltCause | None
-    ) -> None:
-        peer.refusal = cause, self._now + _REFUSAL_TIMEOUTS * self._driver.timing.election_max
+    def _refuse(self, node: NodeId, peer: _Peer, packet: Packet, refused: Refused) -> None:
+        self.gate.refuse(node, packet.passport, refused, packet.reply_address)
         if packet.sender is None:  # it must show its origin again before any message counts
             peer.format = PeerFormat()
-        if not isinstance(packet.body, Greeting) or packet.body.wants_answer:
-            # This lets the other side see the mismatch too.
+        peer.route = b""
+        if _wants_answer(packet):  # this lets the other side see the mismatch too
             self._greet(node, self._return_addresses(packet), wants_answer=False)
-        if halt is None:
-            raise DecodeError(f"the packets of node {node!r} are refused: {cause}")
-        self._driver.handle(core.StopRequested(cause, halt), self._now)
+        if self.gate.loss is None and self._driver.halted is None:
+            raise DecodeError(f"the packets of node {node!r} are refused: {refused.why}")
+
+    def _refuse_other_cluster(self, node: NodeId, packet: Packet) -> NoReturn:
+        """Refuse a packet with another cluster's name. It says nothing about our own peer."""
+        detail = packet.explain_misdirection(self._id, self._cluster)
+        why = self.gate.refuse_other_cluster(node, detail)
+        if _wants_answer(packet) and packet.reply_address:
+            greeting = Greeting(self._id, self.origin.number, wants_answer=False)
+            answer = Packet(self._cluster, node, self.addresses.own, greeting)
+            self._queue((packet.reply_address,), encode_packet(answer))
+        raise DecodeError(f"the packets of node {node!r} are refused: {why}")
 
     def _accept(self, node: NodeId, peer: _Peer, packet: Packet) -> None:
         driver, sender = self._driver, packet.sender
         if not self.origin.number and packet.origin.number and node == driver.server.leader:
             self.origin = packet.origin
             self._forget_passports()
-        if sender and sender.passport.nonce == peer.rival:
-            peer.rival = peer.refusal = None
+        self.gate.admit(node, packet.passport)
         peer.sender, peer.address, peer.is_checked = sender, packet.reply_address, bool(sender)
         if node in self._configuration.members:
-            driver.peer_promised(node, sender.passport.promise if sender else 0.0, self._now)
             driver.peer_ready(node, sender is None or sender.is_ready)
-            if sender:
-                self.storages[node] = sender.passport.storage
 
     def _return_addresses(self, packet: Packet) -> tuple[str, ...]:
         """Return where to answer a packet whose reply address must not be remembered."""
@@ -225,7 +237,7 @@ class Peers:
     def send(self, to: NodeId, body: Body) -> None:
         """Queue *body* for the peer *to*, or keep it until that peer's format is known."""
         peer = self._peers.get(to) or self._add(to)
-        if peer.format.version is None:
+        if not peer.format.is_settled:
             peer.unsent = body
             self._greet_again(to, self.addresses.of(to))
         else:
@@ -244,23 +256,25 @@ class Peers:
         self, to: NodeId, addresses: tuple[str, ...], challenge: int = 0, *, wants_answer: bool
     ) -> None:
         peer = self._peers[to]
+        peer.route = b""  # a greeting has the latest passport
         greeting = Greeting(self._id, self.origin.number, wants_answer, challenge=challenge)
         self._queue(addresses, self._encode(to, peer, greeting))
-        if peer.format.version is None and wants_answer:
+        if peer.format.version == 1 and not peer.format.is_settled and wants_answer:
             self._queue(addresses, encode_probe(self._cluster, to, self.addresses.own, self._id))
 
     def _encode(self, to: NodeId, peer: _Peer, body: Body) -> bytes:
-        if peer.format.version != PACKET_FORMAT:
+        if (version := peer.format.version) == 1:
             return encode_packet(Packet(self._cluster, to, self.addresses.own, body))
         if not peer.route:
-            server, storage = self._driver.server, self.storages[self._id]
-            promise = promise_of(self._driver.timing, server.limits)
-            passport = passport_for(server, to, storage=storage, nonce=self._nonce, promise=promise)
-            sender = Sender(passport, self.origin, self._is_ready)
-            peer.route = encode_route(self._cluster, to, self.addresses.own, sender)
-        return self._encoder.encode(peer.route, body)
+            sender = Sender(self.gate.passport_for(to), self.origin, self._is_ready)
+            peer.route = encode_route(self._cluster, to, self.addresses.own, sender, version)
+        return self._encoder.encode(peer.route, body, version)
 
     def _queue(self, addresses: tuple[str, ...], data: bytes) -> None:
         if self._is_started:
             for address in addresses:
                 self.outgoing.append((address, data))
+
+
+def _wants_answer(packet: Packet) -> bool:
+    return not isinstance(packet.body, Greeting) or packet.body.wants_answer

@@ -21,6 +21,8 @@ class Promises:
     def __init__(self, timing: Timing) -> None:
         self._needed = timing.election_min
         self._distrusted_until: dict[NodeId, float] = {}
+        self.assumes_equal_timing = True
+        """Whether a peer that has stated no promise is taken to promise enough."""
 
     def note(self, peer: NodeId, seconds: float, now: float) -> None:
         """Record that the messages of *peer* now come with a promise of *seconds*."""
@@ -29,16 +31,19 @@ class Promises:
         elif self._distrusted_until.get(peer) == NEVER:
             # The present lease may rest on one of its earlier acknowledgements.
             self._distrusted_until[peer] = now + self._needed
+        else:
+            self._distrusted_until.setdefault(peer, -NEVER)
 
     def is_lease_unfounded(self, server: Server, now: float) -> bool:
         """Whether the core holds a lease that no quorum has promised to respect."""
         role = server.role
         if not (isinstance(role, Leader) and role.lease and role.lease.held):
             return False
+        unstated = now if self.assumes_equal_timing else NEVER
         promised = {
             peer
             for peer, progress in role.progress
             if progress.read_round >= role.lease.round
-            and now >= self._distrusted_until.get(peer, now)
+            and now >= self._distrusted_until.get(peer, unstated)
         }
         return not server.configuration.is_quorum({server.id, *promised})

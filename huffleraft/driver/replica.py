@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import itertools
+import logging
 import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import assert_never
+from typing import Final, assert_never
 
 from huffleraft import core
 from huffleraft.core import Limits, LogIndex, NodeId, Ref, Server
@@ -18,8 +19,10 @@ from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.identity import NewIdentity, random_identity
 from huffleraft.driver.journal import decode_journal
 from huffleraft.driver.journal_writer import JournalWriter, Write
+from huffleraft.driver.loss import check_leader, mark_for
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
+    Body,
     ChunkReceived,
     Greeting,
     ProbeAnswer,
@@ -33,6 +36,9 @@ from huffleraft.driver.signs_of_life import SignsOfLife
 from huffleraft.driver.snapshot_tasks import SnapshotTask
 from huffleraft.driver.snapshots import Snapshots
 from huffleraft.driver.timers import NEVER, Timing, Uniform, seconds_until
+
+_FROM_LEADER: Final = (core.AppendEntriesRequest, core.InstallSnapshotRequest)
+_log = logging.getLogger("huffleraft.driver")
 
 
 class Replica:
@@ -100,7 +106,8 @@ class Replica:
         )
         self._cluster, self._refs = cluster, itertools.count(1)
         self._peers = peers = Peers(driver, disk, address, nonce=new_identity())
-        self._requests = Requests(driver, peers.storages, new_identity)
+        self._gate = peers.gate
+        self._requests = Requests(driver, self._gate.storages, new_identity)
         self._results = Results(driver, last_applied, leader_changes=leader_changes)
         self._journal = JournalWriter(driver, disk.promise)
         self._signs_of_life = SignsOfLife(driver.timing)
@@ -109,6 +116,11 @@ class Replica:
         # A conformance Recorder also needs to see the calls that might not cause a step.
         self._note_call: Callable[[str], None] = getattr(observer, "replica_called", lambda _: None)
         self._note_call("__init__")
+        if disk.mark and disk.mark.applies_to(disk.storage, disk.log):
+            driver.handle(core.StopRequested(disk.mark.explain(node_id), disk.mark.cause), now)
+        elif disk.promise > driver.timing.election_max and self.server.peers:
+            text = "%s will not vote for %g s, as an earlier start promised with its election_min"
+            _log.warning(text, node_id, disk.promise)
         self._collect(now)
 
     @property
@@ -124,7 +136,7 @@ class Replica:
     @property
     def refused_peers(self) -> dict[NodeId, str]:
         """The peers whose packets this member has lately refused, each with the reason to log."""
-        return self._peers.refusals
+        return self._gate.refused
 
     # Requests. Each returns a ref, and exactly one `Reply` or `ReadReady` with that ref follows.
 
@@ -192,22 +204,28 @@ class Replica:
     def receive(self, data: bytes, now: float) -> None:
         """Handle one packet from a peer.
 
-        Raises DecodeError, and changes nothing, if it is malformed, is meant for another server, or
-        comes from a stranger: a member of another cluster, or one that does not have its storage.
+        Raises DecodeError, and leaves the server as it is, if the packet is malformed, is meant for
+        another server, or comes from a peer that is refused (see `refused_peers`).
         """
         packet = decode_packet(data)
-        if (packet.to, packet.cluster) != (self.server.id, self._cluster):
-            raise DecodeError(
-                f"the packet is for node {packet.to!r} of cluster {packet.cluster!r}, "
-                f"but this is node {self.server.id!r} of cluster {self._cluster!r}"
-            )
+        if packet.to != self.server.id:
+            raise DecodeError(packet.explain_misdirection(self.server.id, self._cluster))
         body = packet.body
         if isinstance(body, SnapshotChunk):
             self._check_size(body.size, DecodeError)
-        if not self._begin(now):
+        # Until its files are ready, the member could store neither an entry nor a mark.
+        if not self._begin(now) or (self._store and not self._store.is_ready):
             return
-        if not self._peers.admit(packet, now) or isinstance(body, (Greeting, ProbeAnswer)):
-            pass
+        if self._peers.admit(packet, now) and not isinstance(body, ProbeAnswer):
+            self._deliver(body, now)
+        self._collect(now)
+
+    def _deliver(self, body: Body, now: float) -> None:
+        if isinstance(body, Greeting):
+            return
+        driver, message = self._driver, body.request if type(body) is SnapshotChunk else body
+        if isinstance(message, _FROM_LEADER) and (loss := check_leader(driver.server, message)):
+            self._gate.lose(loss)
         elif isinstance(body, SnapshotChunk):
             self._snapshots.receive_chunk(body, now)
         elif isinstance(body, ChunkReceived):
@@ -216,7 +234,10 @@ class Replica:
             if self._signs_of_life.is_busy and (repeated := self._signs_of_life.answer(body, now)):
                 self._peers.send(body.source, repeated)
             self._driver.handle(core.Received(body), now)
-        self._collect(now)
+        if driver.halted and (
+            mark := mark_for(driver.halt_cause, driver.halted, self.server, body)
+        ):
+            self._journal.store_mark(mark)
 
     def tick(self, now: float) -> None:
         """Handle the timers that have expired by *now*. It is harmless to call this early."""
@@ -239,6 +260,12 @@ class Replica:
 
     def write_failed(self, error: object, now: float) -> None:
         """Report that a write failed or that its outcome is unknown. The server halts (W13)."""
+        self._fail(error, now)
+        if self._journal.pending_mark:
+            self._journal.pending_mark = None
+            self._results.amend_halt(f"do not restart it, because it could not be marked: {error}")
+
+    def _fail(self, error: object, now: float) -> None:
         self._tick(now)
         if self._driver.halted is None:
             self._driver.handle(core.StorageFailed(str(error)), now)
@@ -324,7 +351,7 @@ class Replica:
     def restore_failed(self, error: object, now: float) -> None:
         """Report that the last `RestoreSnapshot` could not be carried out. The server halts."""
         index = self._results.restore_in_flight().index
-        self.write_failed(f"the snapshot at index {index} could not be restored: {error}", now)
+        self._fail(f"the snapshot at index {index} could not be restored: {error}", now)
 
     def _finish_task(self, task: SnapshotTask, data: bytes, error: str | None, now: float) -> None:
         if self._store is None:
@@ -356,6 +383,7 @@ class Replica:
 
         A write replaces the journal if it is the first write of a boot or if it includes a
         snapshot. With *snapshot_files*, the first write of a restart waits for `snapshot_tasks`.
+        A member that finds evidence of a loss stores it with a last write, before it yields `Halt`.
         """
         if not self._journal.is_boot_durable and self._store and not self._store.is_ready:
             return None
@@ -366,7 +394,7 @@ class Replica:
         origin = self._peers.origin
         return replace(
             self._snapshots.image(self._cluster),
-            storage=self._peers.storages[self.server.id],
+            storage=self._gate.storages[self.server.id],
             origin=origin.number,
             imported=origin.imported,
         )
@@ -376,7 +404,7 @@ class Replica:
 
         The network may lose, repeat or reorder packets, so it is fine to drop one if sending fails.
         """
-        return drain(self._peers.outgoing)
+        return iter(()) if self._journal.pending_mark else drain(self._peers.outgoing)
 
     def results(self) -> Iterator[Result]:
         """Yield the work for the state machine and its clients. Carry it out in this order (O1).
@@ -385,7 +413,7 @@ class Replica:
         """
         if self._driver.halted is not None:
             self._collect_results()  # if a step raised, its Halt is still queued in the driver
-        return self._results.take(self._store)
+        return self._results.take(self._store, self._journal)
 
     # Delivering events to the driver.
 
@@ -414,6 +442,9 @@ class Replica:
     # Translating the driver's output.
 
     def _collect(self, now: float) -> None:
+        if (loss := self._gate.loss) and self._driver.halted is None:
+            self._driver.handle(core.StopRequested(loss.explain(self.server.id), loss.cause), now)
+            self._journal.store_mark(loss)
         is_running = self._driver.halted is None
         if is_running:
             self._journal.tick(now)
@@ -433,6 +464,8 @@ class Replica:
                 self._peers.configure(effect)
             else:
                 assert_never(effect)
+        if self._gate.loss and is_running:  # a new configuration has revealed it
+            self._collect(now)
 
     def _collect_results(self) -> None:
         self._results.collect(self._snapshots)

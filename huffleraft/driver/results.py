@@ -14,6 +14,7 @@ from huffleraft.driver.driver import Driver
 from huffleraft.driver.driver import Result as DriverResult
 from huffleraft.driver.errors import ObligationError
 from huffleraft.driver.file_store import FileStore
+from huffleraft.driver.journal_writer import JournalWriter
 from huffleraft.driver.requests import OWN_REF
 from huffleraft.driver.snapshot_tasks import RestoreSnapshot, SnapshotFailed
 from huffleraft.driver.snapshots import Snapshots
@@ -80,6 +81,12 @@ class Results:
         for ref in refs:
             self._results.insert(-1, core.Reply(ref, core.Rejected(core.Reason.HALTED, None)))
 
+    def amend_halt(self, remark: str) -> None:
+        """Add *remark* to the reason of the `Halt`, which the host has not taken yet."""
+        halt = self._results.pop()
+        assert isinstance(halt, core.Halt), "Halt is always the last result"
+        self._results.append(core.Halt(f"{halt.reason}; {remark}", halt.cause))
+
     def collect(self, snapshots: Snapshots) -> None:
         """Take over the driver's results. A restore gets its data from *snapshots*."""
         if results := list(self._driver.results()):
@@ -123,9 +130,12 @@ class Results:
 
     # Taking results.
 
-    def take(self, store: FileStore | None) -> Iterator[Result]:
-        """Remove and yield the results, up to a restore from *store* that has not finished."""
-        while self._results:
+    def take(self, store: FileStore | None, journal: JournalWriter) -> Iterator[Result]:
+        """Remove and yield the results, up to a restore from *store* that has not finished.
+
+        Nothing is yielded while *journal* has a mark to store, because a host exits at `Halt`.
+        """
+        while self._results and journal.pending_mark is None:
             if store and self._awaits_restore(store):
                 if self._driver.halted is None:
                     return

@@ -14,9 +14,10 @@
 Each value has exactly one encoding, and decoding creates only the annotated types. Journals are
 stored in this format, so fields and the members of unions must keep their order.
 
-The format has two versions. Version 1 lacks the fields that are marked with ``"since": 2``, and the
-core's ``identities``. Those of a configuration must survive in the log of an earlier release, so
-they follow the name of the state machine, which those releases keep without reading it.
+The format has three versions. A field that is marked with ``"since"`` is absent from earlier ones.
+Version 1 also lacks the core's ``identities``. Those of a configuration must survive in the log of
+an earlier release, so they follow the name of the state machine, which it keeps without reading it.
+Version 3 keeps packets small: an int is 1 byte for its length, then the fewest bytes that hold it.
 
 For speed, this module generates one function that writes a type and one that reads it, much as
 `dataclasses` generates ``__init__``. Only the annotations go into their source, never any data.
@@ -175,7 +176,7 @@ def _write(code: _Function, kind: Any, expression: str) -> None:
 def _write_primitive(code: _Function, kind: Any, value: str) -> None:
     if kind is int:
         code.add(f"if {value} < 0: raise ValueError(f'{{{value}}} is negative')")
-        code.add(f"put({code.constant(_INT.pack)}({value}))")
+        code.add(f"put({code.constant(_INT.pack if code.version < 3 else _pack_short)}({value}))")
     elif kind is float:
         code.add(f"put({code.constant(_FLOAT.pack)}({value}))")
     elif kind is str:
@@ -187,7 +188,20 @@ def _write_primitive(code: _Function, kind: Any, value: str) -> None:
         code.add(f"put({code.constant(tags)}[{value}])")
 
 
+def _pack_short(value: int) -> bytes:
+    digits = _INT.pack(value).lstrip(b"\0")
+    return bytes([len(digits)]) + digits
+
+
 # Reading.
+
+
+def _unpack_short(data: bytes | memoryview, at: int) -> tuple[int, int]:
+    end = at + 1 + data[at]
+    value = int.from_bytes(data[at + 1 : end])
+    if data[at:end] != _pack_short(value):
+        raise DecodeError("a number is cut short, or starts with a zero")
+    return value, end
 
 
 @cache
@@ -229,7 +243,9 @@ def _read_primitive(code: _Function, kind: Any) -> str:
         return "None"
     if kind is float:
         return _read_number(code, _FLOAT)
-    if kind is int:
+    if kind is int and code.version >= 3:
+        code.add(f"{(value := code.variable())}, at = {code.constant(_unpack_short)}(data, at)")
+    elif kind is int:
         value = _read_number(code, _INT)
         code.add(f"if {value} < 0: raise ValueError(f'{{{value} + 2**64}} is too large')")
     elif kind is str:

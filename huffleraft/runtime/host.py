@@ -18,6 +18,7 @@ from collections.abc import Callable
 
 from huffleraft.core import Event, Halt, NodeId, Send, SendSnapshot
 from huffleraft.driver import Driver
+from huffleraft.driver.gate import Gate
 from huffleraft.notation import render_effect
 from huffleraft.ports import LeaseAwareNetwork
 from huffleraft.runtime.applier import Applier
@@ -36,12 +37,14 @@ class Host:
         applier: Applier,
         send_snapshot: Callable[[SendSnapshot], None],
         on_membership: Callable[[], None],
+        gate: Gate | None,
     ) -> None:
         self._context = context
         self._driver = driver
         self._applier = applier
         self._send_snapshot = send_snapshot
         self._on_membership = on_membership
+        self._gate = gate
 
     def handle(self, event: Event) -> float:
         """Deliver *event* to the core, and return the current time.
@@ -76,6 +79,8 @@ class Host:
         """Send the driver's messages, and pass its committed entries and replies to the applier."""
         context, driver = self._context, self._driver
         before, context.server = context.server, driver.server
+        if self._gate is not None:
+            self._gate.observe()
         if before.membership is not driver.server.membership:
             self._on_membership()  # a new passport must precede the messages below
         for effect in driver.outgoing():

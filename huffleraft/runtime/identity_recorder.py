@@ -7,9 +7,9 @@ from collections.abc import Callable
 from huffleraft.codec.levels import IDENTITIES_SINCE
 from huffleraft.core import Event, Leader, Ref
 from huffleraft.core.types import ORIGIN
+from huffleraft.driver.gate import Gate
 from huffleraft.driver.identity import identities_to_record, random_identity, request_to_record
 from huffleraft.runtime.context import Context
-from huffleraft.runtime.peers.gate import Gate
 
 
 class IdentityRecorder:
@@ -34,7 +34,7 @@ class IdentityRecorder:
         elif known is None or not known.cluster.is_final:
             self._is_founding = self.has_news = True
         else:
-            met = self._gate.storages.keys() & configuration.members
+            met = filter(self._gate.storages.get, configuration.members)
             self._is_founding, self.has_news = False, not all(map(known.storage_of, met))
 
     def record(self, handle: Callable[[Event], object]) -> None:

@@ -30,6 +30,7 @@ from huffleraft.core import (
     StorageFailed,
 )
 from huffleraft.driver import Driver
+from huffleraft.driver.gate import Gate
 from huffleraft.driver.loss import Loss, check_leader, mark_for
 from huffleraft.errors import HuffleraftError, MemberRemoved
 from huffleraft.ports import Snapshots, Storage
@@ -40,7 +41,6 @@ from huffleraft.runtime.halts import halt_error
 from huffleraft.runtime.host import Host
 from huffleraft.runtime.identity_recorder import IdentityRecorder
 from huffleraft.runtime.log_writer import LogWriter
-from huffleraft.runtime.peers.gate import Gate
 from huffleraft.runtime.readiness import ReadinessNotices
 from huffleraft.runtime.requests.admission import Admission
 from huffleraft.runtime.requests.answers import Answers
@@ -97,7 +97,7 @@ class MainLoop:
         )
         self._readiness = ReadinessNotices(context, driver)
         self.state_check = StateCheck(context, self.applier, self.writer.without_flushes)
-        self.host = Host(context, driver, self.applier, self.transfers.send, self._review)
+        self.host = Host(context, driver, self.applier, self.transfers.send, self._review, gate)
         self._gate = gate
         self._expelled = gate.expelled if gate else set()
         self._recorder = IdentityRecorder(context, gate, self.requests.new_ref)

@@ -18,7 +18,7 @@ from anyio.lowlevel import current_token
 from huffleraft.codec.levels import NEWEST
 from huffleraft.codec.peer_messages import PeerMessage
 from huffleraft.core.types import NodeId
-from huffleraft.ports import Inbox
+from huffleraft.ports import Inbox, PromisingInbox
 
 
 class MemoryHub:
@@ -38,12 +38,17 @@ class MemoryHub:
         return MemoryNetwork(self, node)
 
     def attach(self, node: NodeId, inbox: Inbox) -> None:
-        """Make *node* reachable.
+        """Make *node* reachable, and exchange its promise not to vote with the other nodes.
 
         Its *inbox* will be called in the thread that calls this method.
         """
         self._loops[node] = _Loop()
         self._inboxes[node] = inbox
+        if isinstance(inbox, PromisingInbox):
+            for peer, other in self._inboxes.copy().items():
+                if peer != node and isinstance(other, PromisingInbox):
+                    inbox.peer_promised(peer, other.promise)
+                    self._loops[peer].call(other.peer_promised, node, inbox.promise)
 
     def detach(self, node: NodeId) -> None:
         """Make *node* unreachable, and notify the other nodes that their links to it are lost."""

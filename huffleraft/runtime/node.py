@@ -30,6 +30,7 @@ from huffleraft.codec.peer_messages import Kind, PeerMessage
 from huffleraft.consistency import Consistency
 from huffleraft.core import Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
+from huffleraft.driver.gate import Gate
 from huffleraft.driver.loss import Loss
 from huffleraft.driver.promises import promise_of
 from huffleraft.errors import DiskFull, Halted, HuffleraftError, MemberRemoved, Stopping
@@ -47,7 +48,6 @@ from huffleraft.runtime.context import Context
 from huffleraft.runtime.findings import Findings
 from huffleraft.runtime.handover import hand_over_while_diverged
 from huffleraft.runtime.main_loop import MainLoop
-from huffleraft.runtime.peers.gate import Gate
 from huffleraft.runtime.requests.api import RequestApi
 from huffleraft.runtime.requests.leadership import Leadership, encode_target
 from huffleraft.runtime.requests.pending import LocalRequest
@@ -126,6 +126,8 @@ class Node:
             max_held=settings.sends_held,
             protocol=2,
         )
+        self._promises = driver.promises
+        self._promises.assumes_equal_timing = False
         self.promise = promise_for(settings)
         self.has_shorter_promise = self.promise < recovered.promise
         self.promised_until = driver.promised_until
@@ -271,6 +273,10 @@ class Node:
     def receive(self, source: NodeId, message: PeerMessage) -> None:
         """Queue a peer's message for the main loop, or drop it if the queue is full."""
         self._loop.receive(source, message)
+
+    def peer_promised(self, peer: NodeId, seconds: float) -> None:
+        """Record for how long *peer* refuses to vote after it has heard from a leader."""
+        self._promises.note(peer, seconds, self.now())
 
     def link_lost(self, peer: NodeId) -> None:
         """Handle a lost connection to *peer* by failing the work that depends on that peer."""

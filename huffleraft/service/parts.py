@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import socket
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from huffleraft.classes.machine import ClassMachine
@@ -15,6 +16,7 @@ from huffleraft.runtime.memory_network import MemoryHub
 from huffleraft.runtime.node import Node
 from huffleraft.runtime.peers.dialling import identify_newcomer
 from huffleraft.runtime.peers.handshake import VERSIONS, Member, Welcome
+from huffleraft.runtime.peers.introductions import is_from_own_cluster
 from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
@@ -86,12 +88,12 @@ class OpenedNode:
     async def _identify_other(self, address: str) -> Welcome:
         server, network = self.server, self.network
         me = Member(self.cluster_id, server.id, server.boot, credentials=self.credentials)
-        believes = network.gate.believes if network else None
+        believes = partial(is_from_own_cluster, network.gate) if network else None
         welcome = await identify_newcomer(me, address, self.settings.dial_timeout, believes)
         if network is None or (welcome.empty and self.node.has_left(welcome.node_id)):
             return welcome  # the leader has a more precise error for a removed id
-        if why := await network.objection(welcome, address):
-            raise MemberRefused(f"the node at {address} is refused: {why}")
+        if refused := await network.objection(welcome, address):
+            raise MemberRefused(f"the node at {address} is refused: {refused.why}")
         return welcome
 
     async def close(self) -> None:

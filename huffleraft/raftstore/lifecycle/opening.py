@@ -289,7 +289,6 @@ async def _assemble_node(
             credentials=credentials,
             leases=settings.lease_reads,
             storage=recovered.storage,
-            promise=promise_for(settings),
         )
         # Also look for peers at this node's previous address, because a peer may be using it now.
         network = PeerNetwork(me, (*hints, start.known), settings=settings, clock=clock, dice=dice)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 
 import anyio
 
 from huffleraft.core.types import NodeId
+from huffleraft.driver.gate import Gate
 from huffleraft.errors import (
     FounderDiskGone,
     HandshakeRefused,
@@ -15,8 +17,8 @@ from huffleraft.errors import (
     MemberUnreachable,
 )
 from huffleraft.runtime.peers.dialling import identify
-from huffleraft.runtime.peers.gate import Gate
 from huffleraft.runtime.peers.handshake import INQUIRY_BOOT, Believes, Member, Welcome
+from huffleraft.runtime.peers.introductions import is_from_own_cluster, passport_of
 
 _log = logging.getLogger("huffleraft.links")
 
@@ -63,9 +65,14 @@ async def find_members(
     def refused(address: str, refusal: HandshakeRefused) -> None:
         complain(f"no member was found at {address}: {refusal.why}")
 
-    answers = await _identify_all(me, dict.fromkeys(places), timeout, refused, gate.believes)
+    believes = partial(is_from_own_cluster, gate)
+    answers = await _identify_all(me, dict.fromkeys(places), timeout, refused, believes)
     by_boot = sorted(answers.items(), key=lambda one: (one[1].boot, one[0]))
-    return {there.node_id: address for address, there in by_boot if not gate.objection(there)}
+    return {
+        there.node_id: address
+        for address, there in by_boot
+        if not gate.objection(there.node_id, passport_of(there))
+    }
 
 
 async def find_processes(

@@ -2,7 +2,7 @@
 
 The caller, which is the node that dialed, sends a `Hello`. The callee validates it and responds
 with a `Welcome` or a `Refusal`, which the caller validates in turn. Nothing else is sent until both
-sides have accepted. This module compares names and versions, and `gate` compares identities.
+sides have accepted. This module compares names and versions, and the gate compares identities.
 
 The format of these frames does not depend on the protocol version, and new fields may only be
 appended. Any two releases can therefore at least report to each other why they are incompatible.
@@ -125,6 +125,12 @@ class Refusal(msgspec.Struct, array_like=True, tag="refusal", frozen=True):
     removed: bool = False
     node_id: Annotated[str, msgspec.Meta(max_length=64)] = ""
     introduction: Introduction | None = None
+    other_cluster: bool = False
+    """Whether the caller has a different cluster id."""
+
+
+class OtherClusterRefused(HandshakeRefused):
+    """The callee has a different cluster id."""
 
 
 Believes: TypeAlias = Callable[[Refusal], bool]
@@ -148,8 +154,6 @@ class Member:
     """Whether this node may use a leader lease when it is the leader."""
     storage: int = 0
     """The identity of this node's storage."""
-    promise: float = 0.0
-    """For how many seconds this node refuses to vote after it has heard from a leader."""
 
     def hello(self, introduction: Introduction | None = None) -> Hello:
         """Build the handshake frame that this node sends when it dials a peer."""
@@ -190,7 +194,7 @@ def answer(
         )
     why = _reason_to_refuse(me, hello.cluster_id, hello.node_id)
     if why is not None:
-        return Refusal(why)
+        return Refusal(why, node_id=me.node_id, other_cluster=hello.cluster_id != me.cluster_id)
     if has_left(hello.node_id):
         why = f"{hello.node_id} was removed from this cluster"
         return Refusal(why, removed=True, node_id=me.node_id, introduction=introduction)
@@ -216,7 +220,7 @@ def validate_answer(
     if isinstance(response, Refusal):
         if response.removed and (believes is None or believes(response)):
             raise MemberRemoved(me.node_id)
-        raise HandshakeRefused(
+        raise (OtherClusterRefused if response.other_cluster else HandshakeRefused)(
             f"{callee or 'the other node'} refused the connection: {response.why}"
         )
     if response.version not in VERSIONS:
@@ -248,10 +252,7 @@ def _too_old(node_id: NodeId, level: int) -> str:
 def _reason_to_refuse(me: Member, cluster_id: str, node_id: NodeId) -> str | None:
     """Check a peer's cluster id and node id. Return a reason to refuse it, if any."""
     if cluster_id != me.cluster_id:
-        return (
-            f"{node_id} belongs to cluster {cluster_id} and {me.node_id} to {me.cluster_id}: give "
-            "both the same cluster name and the same initial members, or keep them apart"
-        )
+        return f"{node_id} belongs to cluster {cluster_id} and {me.node_id} to {me.cluster_id}"
     if node_id == me.node_id:
         return (
             f"{node_id} is this node's own id: either two nodes share the id, or a peer's address "

@@ -22,12 +22,13 @@ from huffleraft.codec.peer_messages import (
 )
 from huffleraft.core.messages import AppendEntriesRequest, AppendEntriesResponse
 from huffleraft.core.types import NodeId
+from huffleraft.driver.gate import Gate
 from huffleraft.errors import FrameInvalid
 from huffleraft.ports import Clock, Inbox
 from huffleraft.runtime.peers.dialling import LOST, READ_BYTES
 from huffleraft.runtime.peers.frames import FRAME_BYTES_MAX, FrameReader
-from huffleraft.runtime.peers.gate import Gate, nonce_of
 from huffleraft.runtime.peers.handshake import Hello, Introduction
+from huffleraft.runtime.peers.introductions import passport_of
 from huffleraft.runtime.peers.message_frames import decode_peer_message
 
 
@@ -51,7 +52,7 @@ class IncomingLink:
     ) -> None:
         self.address = hello.address
         """The address at which the peer claims to listen, or an empty string."""
-        self.nonce = nonce_of(hello.introduction)
+        self.nonce = passport_of(hello).nonce
         self._gate = gate
         self._is_closed = False
         self._peer = hello.node_id
@@ -101,7 +102,7 @@ class IncomingLink:
         except FrameInvalid as error:
             raise FrameInvalid(f"a frame from {self._peer}: {error.why}") from error
         if isinstance(message, Introduction):
-            self._gate.reintroduced(self._peer, message)
+            self._gate.recheck(self._peer, passport_of(message))
             return
         source = _source(message)
         if source is not None and source != self._peer:

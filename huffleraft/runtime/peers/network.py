@@ -18,13 +18,14 @@ from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
 from huffleraft.codec.levels import OLDEST
 from huffleraft.codec.peer_messages import PeerMessage
 from huffleraft.core.types import NodeId
-from huffleraft.driver.identity import explain_duplicate
+from huffleraft.driver import DiskImage, Driver
+from huffleraft.driver.gate import Gate, Refused
+from huffleraft.driver.identity import Mismatch, random_identity
 from huffleraft.errors import FrameInvalid, MemberRemoved
 from huffleraft.ports import Clock, Dice, Inbox
 from huffleraft.runtime.peers.dialling import LOST, prepare, read_opening
 from huffleraft.runtime.peers.discovery import find_members, find_processes
 from huffleraft.runtime.peers.frames import FrameReader
-from huffleraft.runtime.peers.gate import Gate, nonce_of
 from huffleraft.runtime.peers.handshake import (
     INQUIRY_BOOT,
     Hello,
@@ -36,6 +37,7 @@ from huffleraft.runtime.peers.handshake import (
     opening,
 )
 from huffleraft.runtime.peers.incoming import IncomingLink
+from huffleraft.runtime.peers.introductions import introduce, passport_of
 from huffleraft.runtime.peers.message_frames import require_fitting
 from huffleraft.runtime.peers.outgoing import OutgoingLink
 from huffleraft.settings import NodeSettings
@@ -76,7 +78,14 @@ class PeerNetwork:
         self._settings = settings
         self._clock = clock
         self._dice = dice
-        self.gate = Gate(me, settings, clock)
+        self.gate = Gate(
+            Driver(DiskImage.new(me.node_id).next_boot(), clock.now()),  # until a node attaches
+            storage=me.storage,
+            nonce=random_identity(),
+            # A refused process that is still running tries again within half of this time.
+            report_seconds=2 * (settings.redial_max + settings.dial_timeout),
+            now=clock.now,
+        )
         self.gate.on_review = self._review
         self._addresses: Mapping[NodeId, str] = {}
         self._found: dict[NodeId, str] = {}
@@ -218,18 +227,19 @@ class PeerNetwork:
 
     # One process for each peer.
 
-    async def objection(self, shown: Hello | Welcome, address: str) -> str | None:
+    async def objection(self, shown: Hello | Welcome, address: str) -> Refused | None:
         """Return why the sender of *shown*, which is at *address*, may not speak for its id."""
-        peer, gate = shown.node_id, self.gate
-        while not (why := gate.objection(shown)) and shown.introduction:
+        peer, theirs, gate = shown.node_id, passport_of(shown), self.gate
+        while not (refused := gate.objection(peer, theirs)) and shown.introduction:
             admitted = gate.admitted(peer)
-            if admitted == shown.introduction.nonce:
+            if admitted == theirs.nonce:
                 break
             if await self._has_rival(shown, address):
-                return explain_duplicate(peer, address)
+                detail = f"the one at {address or 'an unknown address'} is refused"
+                return gate.explain(Mismatch.DUPLICATE, peer, detail)
             if gate.admitted(peer) == admitted:  # no other process got in while we waited
-                return gate.objection(shown)
-        return why
+                return gate.objection(peer, theirs)
+        return refused
 
     async def _has_rival(self, shown: Hello | Welcome, address: str) -> bool:
         """Return whether another process is running with the node id in *shown*.
@@ -249,20 +259,20 @@ class PeerNetwork:
         found = await find_processes(self._me, peer, places, self._settings.dial_timeout / 2)
         if not found:
             return bool(incoming and peer in self._incoming and incoming.heard_since(began))
-        nonce = nonce_of(shown.introduction)
+        nonce, others = passport_of(shown).nonce, map(passport_of, found)
         return any(
-            nonce_of(one.introduction) != nonce and not self.gate.objection(one) for one in found
+            other.nonce != nonce and not self.gate.objection(peer, other) for other in others
         )
 
     async def _admit(self, shown: Hello | Welcome, address: str) -> str | None:
         """Admit the sender of *shown*, or report and return why it is refused."""
         peer = shown.node_id
-        if why := await self.objection(shown, address):
-            self.gate.report(peer, shown.introduction, why)
-            return why
+        if refused := await self.objection(shown, address):
+            self.gate.refuse(peer, passport_of(shown), refused, address)
+            return refused.why
         if shown.boot > self.gate.highest_boot(peer) and peer in self._links:
             self._links[peer].dial_now()
-        self.gate.admit(shown)
+        self.gate.admit(peer, passport_of(shown))
         return None
 
     def _review(self) -> None:
@@ -316,11 +326,10 @@ class PeerNetwork:
         inbox = self._inbox
         if inbox is None or self._tasks is None:  # we are not running, so let the peer try later
             return None, reader
-        ours = self.gate.introduce(hello.node_id)
         reply = answer(
             self._me,
             hello,
-            introduction=ours,
+            introduction=introduce(self.gate, hello.node_id),
             known_boot=self.gate.highest_boot(hello.node_id),
             empty=inbox.is_empty,
             level=inbox.level,
@@ -332,6 +341,7 @@ class PeerNetwork:
         is_misdirected = hello.introduction and hello.introduction.receiver != self._me.node_id
         stays = hello.boot != INQUIRY_BOOT and not is_misdirected
         if stays and (why := await self._admit(hello, hello.address)):
+            ours = introduce(self.gate, hello.node_id)
             refusal = Refusal(why, node_id=self._me.node_id, introduction=ours)
             return await self._refuse(stream, hello.node_id, refusal)
         await stream.send(opening(reply))
@@ -340,7 +350,10 @@ class PeerNetwork:
     async def _refuse(
         self, stream: ByteStream, who: str, refusal: Refusal
     ) -> tuple[None, FrameReader]:
-        self._log_once(f"refused {who}: {refusal.why}")
+        why = refusal.why
+        if refusal.other_cluster:
+            why = self.gate.refuse_other_cluster(who, why)
+        self._log_once(f"refused {who}: {why}")
         await stream.send(opening(refusal))
         return None, FrameReader()
 
@@ -356,7 +369,7 @@ class PeerNetwork:
                 "connections from non-members are already open; it will retry automatically"
             )
             return
-        if self.gate.admitted(peer) != nonce_of(hello.introduction):
+        if self.gate.admitted(peer) != passport_of(hello).nonce:
             return  # it was expelled or replaced while we sent our response
         port = stream.extra(SocketAttribute.remote_port, None)  # noqa: S610
         _log.info("connection from %s, boot %d, port %s", peer, hello.boot, port)

@@ -23,6 +23,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 import anyio
 from anyio.abc import ByteStream
@@ -31,11 +32,11 @@ from huffleraft.codec.levels import IDENTITIES_SINCE
 from huffleraft.codec.peer_messages import Forward, Forwarded, PeerMessage
 from huffleraft.core.messages import AppendEntriesRequest
 from huffleraft.core.types import NodeId
+from huffleraft.driver.gate import Gate
 from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
 from huffleraft.ports import Clock, Dice
 from huffleraft.runtime.peers.dialling import LOST, dial
 from huffleraft.runtime.peers.frames import KEEPALIVE
-from huffleraft.runtime.peers.gate import Gate, nonce_of
 from huffleraft.runtime.peers.handshake import (
     Introduction,
     Member,
@@ -43,6 +44,12 @@ from huffleraft.runtime.peers.handshake import (
     Welcome,
     decode_answer,
     validate_answer,
+)
+from huffleraft.runtime.peers.introductions import (
+    introduce,
+    is_from_own_cluster,
+    learn_from,
+    passport_of,
 )
 from huffleraft.runtime.peers.message_frames import encode_frame
 from huffleraft.runtime.wakeup import Wakeup
@@ -171,7 +178,7 @@ class OutgoingLink:
 
     def _introduce(self) -> bool:
         """Queue our introduction if it has changed. Return False if it was dropped."""
-        ours = self._gate.introduce(self.peer)
+        ours = introduce(self._gate, self.peer)
         if self.version >= IDENTITIES_SINCE and ours != self._introduced:
             if not self.offer(encode_frame(ours)):
                 return False
@@ -218,7 +225,7 @@ class OutgoingLink:
                 pause = min(2 * pause, self._settings.redial_max)
 
     async def _dial(self) -> ByteStream:
-        self._introduced = self._gate.introduce(self.peer)
+        self._introduced = introduce(self._gate, self.peer)
         with anyio.fail_after(self._settings.dial_timeout):
             stream, body = await dial(self.address, self._me, self.peer, self._introduced)
         try:
@@ -226,14 +233,15 @@ class OutgoingLink:
         except BaseException:
             await anyio.aclose_forcefully(stream)
             raise
-        self.version, self._nonce = welcome.version, nonce_of(welcome.introduction)
+        self.version, self._nonce = welcome.version, passport_of(welcome).nonce
         return stream
 
     async def _validate(self, body: bytes) -> Welcome:
         response = decode_answer(body)
         if isinstance(response, Refusal):
-            self._gate.refused_by(response)
-        welcome = validate_answer(self._me, self.peer, response, self._level(), self._gate.believes)
+            learn_from(self._gate, response, self.address)
+        believes = partial(is_from_own_cluster, self._gate)
+        welcome = validate_answer(self._me, self.peer, response, self._level(), believes)
         if why := await self._admit(welcome, self.address):
             raise HandshakeRefused(why)
         return welcome

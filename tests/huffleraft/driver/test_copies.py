@@ -22,8 +22,12 @@ def test_a_copy_is_refused_while_the_original_runs(is_behind):
     del cluster.up["b"]
     cluster.run(4)
     assert cluster.commits("a", b"last")
-    assert (cluster.states["c"][-1], cluster.states["c-copy"], cluster.halts) == (b"last", [], {})
-    assert "two processes run as c" in cluster.up["a"].refused_peers["c"]
+    assert (cluster.states["c"][-1], cluster.states["c-copy"]) == (b"last", [])
+    if is_behind:
+        assert cluster.causes == {"c-copy": core.HaltCause.ENTRIES_LOST}
+    else:
+        assert cluster.halts.keys() <= {"c-copy"}
+        assert "two processes run as c" in cluster.up["a"].refused_peers["c"]
 
 
 def test_followers_refuse_a_copy_too_so_that_it_cannot_win_an_election():

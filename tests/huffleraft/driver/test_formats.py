@@ -76,7 +76,15 @@ def test_the_encoder_that_remembers_bodies_gives_the_same_packets(first, second,
     for to, is_first in sends:
         route, body = ("shop", to, f"not {to}"), first if is_first else second
         expected = encode_packet(Packet(*route, body, SENDER))
-        assert remembering.encode(encode_route(*route, SENDER), body) == expected
+        assert remembering.encode(encode_route(*route, SENDER, 3), body, 3) == expected
+
+
+def test_a_short_number_has_exactly_one_encoding():
+    for number in (0, 1, 255, 256, 2**63 - 1):
+        assert decode(int, encode(int, number, 3), 3) == number
+    for data in (b"", b"\1", b"\1\0", b"\2\0\1", b"\2\1", b"\x08" + b"\xff" * 8, b"\x09" * 10):
+        with pytest.raises(DecodeError):
+            decode(int, data, 3)
 
 
 def test_every_flipped_bit_and_every_truncation_of_a_message_is_refused():

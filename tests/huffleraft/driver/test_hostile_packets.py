@@ -67,13 +67,24 @@ bodies = st.one_of(
     st.builds(core.ReadIndexResponse, nodes, numbers, numbers, numbers, numbers),
 )
 actions = st.sampled_from(["write", "write", "wait", "read", "propose", "snapshot", "nothing"])
-SENDER = Sender(Passport(None, 7, 8, 0, 0.0), Origin(), is_ready=True)
+SENDER = Sender(Passport(None, 7, 8, 0, 0.0, 1, core.ORIGIN), Origin(), is_ready=True)
 clusters = st.none() | st.builds(ClusterIdentity, numbers, numbers, flags)
-passports = st.builds(Passport, clusters, numbers, numbers, st.integers(0, 1), st.floats())
+passports = st.builds(
+    Passport,
+    clusters,
+    numbers,
+    numbers,
+    st.integers(0, 1),
+    st.floats(),
+    numbers,
+    st.none() | ids,
+    ids,
+    ids,
+)
 senders = st.sampled_from([SENDER, None]) | st.builds(Sender, passports, st.just(Origin()), flags)
 
 ELECTION = [
-    *((Greeting(node, 0, False, reads_format_2=False), "nothing") for node in ("n2", "n3")),
+    *((Greeting(node, 0, False, reads_later_format=False), "nothing") for node in ("n2", "n3")),
     (core.ReadIndexResponse("n2", 0, 0, 0, 0), "wait"),
     (core.PreVoteResponse("n2", 1, vote_granted=True), "write"),
     (core.RequestVoteResponse("n2", 2, vote_granted=True), "write"),

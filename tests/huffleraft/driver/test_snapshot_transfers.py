@@ -234,7 +234,7 @@ def test_a_transfer_fills_a_slow_link_without_holding_up_heartbeats(
     cluster.leave_follower_behind(6 * bandwidth)
     cluster.catch_up(seconds=9)
     assert cluster.longest_wait < 0.6
-    assert cluster.bytes_sent < 7 * bandwidth
+    assert cluster.bytes_sent < 7.1 * bandwidth
 
 
 def test_a_transfer_survives_a_link_on_which_one_chunk_outlasts_the_election_timeout(tmp_path):

@@ -92,10 +92,10 @@ async def test_a_search_for_members_dials_in_the_same_order_however_its_set_is_o
 
     async def identify(_me: Member, address: str, _timeout: float, **_: object) -> object:
         dialled.append(address)
-        return SimpleNamespace(node_id=address, boot=1)
+        return SimpleNamespace(node_id=address, boot=1, introduction=None)
 
     monkeypatch.setattr(discovery, "identify", identify)
-    gate = SimpleNamespace(believes=None, objection=lambda _: None)
+    gate = SimpleNamespace(objection=lambda *_: None)
     for places in permutations(addresses):
         await find_members(Member("c1", "n1", 1), places, 1, pytest.fail, gate)
 

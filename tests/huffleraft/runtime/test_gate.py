@@ -2,15 +2,17 @@
 
 from dataclasses import replace
 
+import anyio
 import pytest
 
 from huffleraft.codec.snapshots import pack_configuration, unpack_configuration
 from huffleraft.core import Configuration, Entry, EntryId, Log, Reminder, Vote
 from huffleraft.core.identities import ClusterIdentity, Identities
 from huffleraft.driver import DiskImage, Driver
-from huffleraft.runtime.clock import BoottimeClock
-from huffleraft.runtime.peers.gate import KNOWN_MAX, Gate
-from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Member, Refusal
+from huffleraft.driver.gate import KNOWN_MAX, Gate
+from huffleraft.driver.identity import Mismatch
+from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Refusal
+from huffleraft.runtime.peers.introductions import introduce, is_from_own_cluster, passport_of
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.settings import NodeSettings
 from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greeted, living
@@ -29,7 +31,8 @@ def give_log(gate, node, cluster, storages=()):
 
 
 def a_gate(cluster=OURS):
-    gate = Gate(Member("c", "n1", 1, storage=11), NodeSettings(), BoottimeClock())
+    driver = Driver(DiskImage("n1", 1), 0.0)
+    gate = Gate(driver, storage=11, nonce=9, report_seconds=1, now=lambda: 0.0)
     give_log(gate, "n1", cluster, (("n1", 11), ("n2", 22)))
     return gate
 
@@ -39,27 +42,36 @@ def hello(boot=1, nonce=1, cluster=OURS, storage=22, **fields):
     return Hello(VERSIONS, "c", "n2", boot, introduction=theirs)
 
 
+def objection(gate, shown):
+    refused = gate.objection(shown.node_id, passport_of(shown))
+    return refused and refused.why
+
+
+def admit(gate, shown):
+    gate.admit(shown.node_id, passport_of(shown))
+
+
 def test_a_peer_without_a_passport_is_a_stranger_once_its_storage_is_recorded():
     old = Hello((6,), "c", "n2", 1)
-    assert a_gate(None).objection(old) is None
-    assert "does not have the storage" in a_gate().objection(old)
+    assert objection(a_gate(None), old) is None
+    assert "does not have the storage" in objection(a_gate(), old)
 
 
 def test_a_peer_without_a_passport_promises_nothing():
     gate, promises = a_gate(None), []
     give_log(gate, "n1", None).peer_promised = lambda *call: promises.append(call[:2])
-    gate.admit(hello(promise=0.6))
-    gate.admit(Hello((6,), "c", "n2", 2))
+    admit(gate, hello(promise=0.6))
+    admit(gate, Hello((6,), "c", "n2", 2))
     assert promises == [("n2", 0.6), ("n2", 0.0)]
 
 
 def test_a_lower_boot_number_refuses_only_a_process_that_was_never_admitted():
     gate = a_gate()
-    gate.admit(hello(boot=1, nonce=1))
-    gate.admit(hello(boot=2, nonce=2))
-    assert gate.objection(hello(boot=1, nonce=1)) is None
-    assert gate.objection(hello(boot=2, nonce=3)) is None
-    assert "boot 2 was already seen" in gate.objection(hello(boot=1, nonce=3))
+    admit(gate, hello(boot=1, nonce=1))
+    admit(gate, hello(boot=2, nonce=2))
+    assert objection(gate, hello(boot=1, nonce=1)) is None
+    assert objection(gate, hello(boot=2, nonce=3)) is None
+    assert "boot 2 was already seen" in objection(gate, hello(boot=1, nonce=3))
 
 
 @pytest.mark.parametrize(
@@ -74,42 +86,66 @@ def test_a_lower_boot_number_refuses_only_a_process_that_was_never_admitted():
 )
 def test_only_a_missing_entry_of_our_own_storage_halts(cluster, storage, entry, halts):
     gate = a_gate()
-    gate.objection(hello(cluster=cluster, reminder=entry, reminded_storage=storage))
+    objection(gate, hello(cluster=cluster, reminder=entry, reminded_storage=storage))
     assert (gate.loss is not None) == halts
+
+
+@pytest.mark.parametrize("address, halts", [("a:2", True), ("elsewhere:2", False)])
+def test_a_split_halts_a_witness_only_if_it_comes_from_the_members_address(address, halts):
+    gate, theirs = a_gate(), passport_of(hello(applied=(3, 2)))
+    gate.attach(
+        Driver(DiskImage("n1", 1, Vote(2), None, gate.server.log), 0.0, last_applied=2), list
+    )
+    gate.refuse("n2", theirs, gate.objection("n2", theirs), address)
+    assert gate.refusals["n2"].cause is Mismatch.SPLIT
+    assert (gate.loss is not None) == halts
+
+
+@pytest.mark.slow
+@pytest.mark.anyio
+async def test_both_sides_report_a_different_cluster_id_as_another_cluster():
+    caller, callee = (Peer(node, cluster=node, settings=NodeSettings()) for node in ("n1", "n2"))
+    async with living(caller, callee):
+        caller.network.connect({"n2": callee.address})
+        with anyio.fail_after(10):
+            while not caller.network.gate.refusals:
+                await anyio.lowlevel.checkpoint()
+        assert caller.network.gate.refusals["n2"].cause is Mismatch.OTHER_CLUSTER
+        assert callee.network.gate.refusals["n1"].cause is Mismatch.OTHER_CLUSTER
 
 
 def test_a_removed_member_is_not_told_that_its_storage_is_wrong():
     gate = a_gate()
     give_log(gate, "n1", OURS, (("n9", 99), ("n2", 22)))
-    assert [gate.introduce(peer).receiver_storage for peer in ("n2", "n9")] == [22, 0]
+    assert [introduce(gate, peer).receiver_storage for peer in ("n2", "n9")] == [22, 0]
 
 
 def test_only_our_own_cluster_can_report_our_removal():
     def removal(cluster):
         return Refusal("", True, "n7", Introduction(cluster, 77, 1))
 
-    assert a_gate().believes(removal(OURS))
-    assert a_gate(None).believes(Refusal("", True))
+    assert is_from_own_cluster(a_gate(), removal(OURS))
+    assert is_from_own_cluster(a_gate(None), Refusal("", True))
     for refusal in (removal(THEIRS), removal(None), Refusal("", True)):
-        assert not a_gate().believes(refusal)
+        assert not is_from_own_cluster(a_gate(), refusal)
 
 
 def test_what_an_expelled_stranger_has_shown_does_not_count_against_the_member():
     gate = a_gate(None)
-    gate.admit(hello(boot=9, cluster=None, storage=99, applied=(9, 9)))
+    admit(gate, hello(boot=9, cluster=None, storage=99, applied=(9, 9)))
     give_log(gate, "n1", OURS, (("n2", 22),))
     assert gate.expelled == set(gate.refused) == {"n2"}
 
-    assert gate.objection(hello(nonce=2)) is None
-    gate.admit(hello(nonce=2))
+    assert objection(gate, hello(nonce=2)) is None
+    admit(gate, hello(nonce=2))
     assert gate.expelled == set(gate.refused) == set()
 
 
 def test_the_gate_forgets_the_id_that_it_has_not_met_for_longest():
     gate = a_gate()
     for number in range(KNOWN_MAX):
-        gate.admit(hello(boot=5))
-        gate.admit(Hello((7,), "c", f"x{number}", 1))
+        admit(gate, hello(boot=5))
+        admit(gate, Hello((7,), "c", f"x{number}", 1))
     assert (gate.highest_boot("n2"), gate.highest_boot("x0")) == (5, 0)
 
 

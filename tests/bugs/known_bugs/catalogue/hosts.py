@@ -5,13 +5,13 @@ from tests.bugs.known_bugs.checks import Hosts, Progress
 
 BUGS = (
     bug("a-replica-admits-any-passport", Hosts("was admitted", 14),
-        patch("driver.peers", "found := check_passport(", "found := None and check_passport(")),
+        patch("driver.peers", ":= self.gate.objection(", ":= None and self.gate.objection(")),
     bug("a-stranger-halts-a-healthy-replica", Hosts("halted", 2),
-        patch("driver.peers", "if found is Mismatch.SELF_REPLACED else", "if found else")),
+        patch("driver.gate", "if mismatch is Mismatch.SELF_REPLACED:", "if mismatch:")),
     bug("imports-are-compared-by-their-checksums", Hosts("was admitted", 6),
         patch("driver.origins", "(self.imported, other.imported)", "(0, 0)")),
     bug("a-replica-ignores-the-promises-of-its-peers", Hosts("a stale read", 15),
-        patch("driver.peers", "sender.passport.promise if sender", "NEVER if sender")),
+        patch("driver.gate", "theirs.promise,", "1e9,")),
     bug("a-restart-ends-the-promise-of-a-replica", Hosts("a stale read", 13),
         patch("driver.driver", "now + disk.promise", "now + 0 * disk.promise")),
     bug("a-restoring-replica-counts-as-ready", Progress("hosts", "during a slow restore", 2),

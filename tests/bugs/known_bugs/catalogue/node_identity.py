@@ -3,15 +3,17 @@
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Operators
 
-GATE, NETWORK = "runtime.peers.gate", "runtime.peers.network"
+GATE, NETWORK = "driver.gate", "runtime.peers.network"
 
 # fmt: off
 BUGS = [
     bug("node-ignores-another-cluster", Operators("ImpostorsAreNotHeard|Reported", 1),
         patch(GATE, "if mismatch is not None:", "if mismatch is Mismatch.PEER_REPLACED:"),
-        patch(GATE, "if theirs and lacks(", "if False and lacks(")),
+        patch(GATE, "if theirs.last is not None and lacks(", "if False and lacks("),
+        patch(GATE, "if self._disputed(theirs):", "if False:")),
     bug("node-believes-a-strangers-removal", Operators("HealthyNodesGoOn", 1),
-        patch(GATE, "in (None, Mismatch.SELF_REPLACED)", "in (None, *Mismatch)")),
+        patch("runtime.peers.introductions", "in (None, Mismatch.SELF_REPLACED)",
+              "in (None, *Mismatch)")),
     bug("node-admits-a-second-process", Operators("ImpostorsAreNotHeard", 3),
         patch(NETWORK, "if await self._has_rival(shown, address):", "if False:")),
     bug("node-gives-a-clone-the-address", Operators("AddressIsKept|HealthyNodesGoOn", 3),
@@ -19,7 +21,7 @@ BUGS = [
     bug("node-takes-an-open-connection-for-life", Operators("RestartsAreQuick", 6),
         patch(NETWORK, "places.add(incoming.address)", "return True")),
     bug("node-is-not-told-what-peers-store", Operators("Impostors", 4),
-        patch(GATE, "known.stored = applied", "pass")),
+        patch(GATE, "known.stored = theirs.applied", "pass")),
     bug("node-mark-always-lapses", Operators("HaltsOutlastRestarts", 0),
         patch("driver.loss", "0 != storage == self.storage or ", "")),
     bug("node-mark-never-lapses", Operators("HealthyNodesGoOn", 4),
@@ -33,7 +35,7 @@ BUGS = [
     bug("node-lowers-its-promise-at-once", Operators("PromisesAreKept", 7),
         patch("raftstore.lifecycle.promise", "promise > recovered", "promise != recovered")),
     bug("node-ignores-promises", Operators("LeasesNeedPromises", 7),
-        patch(GATE, "theirs.promise if theirs else 0.0", "self._me.promise")),
+        patch(GATE, "theirs.promise,", "1e9,")),
     bug("node-flushes-no-keys", Operators("NoWriteIsLost", 2),
         patch("machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
 ]

@@ -1,0 +1,72 @@
+"""Translates between the frames of the handshake and the passports that the gate checks."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from huffleraft.core import ORIGIN, EntryId, NodeId
+from huffleraft.core.identities import ClusterIdentity
+from huffleraft.driver.gate import Gate, Refused
+from huffleraft.driver.identity import NO_PASSPORT, Mismatch, Passport, check_passport
+from huffleraft.runtime.peers.handshake import Hello, Introduction, Refusal, Welcome
+
+
+def introduce(gate: Gate, peer: NodeId) -> Introduction:
+    """Return what this node currently presents to *peer*."""
+    ours = gate.passport_for(peer)
+    if ours.receiver_storage and peer not in gate.server.configuration.members:
+        # A removed member should exit for that reason, whatever storage it has.
+        ours = replace(ours, receiver_storage=0, reminder=ORIGIN)
+    cluster, last = ours.cluster, ours.last or ORIGIN
+    return Introduction(
+        (cluster.number, cluster.term, cluster.is_final) if cluster else None,
+        ours.storage,
+        ours.nonce,
+        ours.receiver_storage,
+        ours.promise,
+        (last.term, last.index),
+        (ours.applied.term, ours.applied.index),
+        (ours.reminder.term, ours.reminder.index),
+        ours.reminded_storage,
+        receiver=peer,
+    )
+
+
+def passport_of(frame: Hello | Welcome | Refusal | Introduction) -> Passport:
+    """Return the passport that a peer has sent in *frame*."""
+    theirs = frame if isinstance(frame, Introduction) else frame.introduction
+    boot = frame.boot if isinstance(frame, Hello | Welcome) else 0
+    if theirs is None:
+        return replace(NO_PASSPORT, boot=boot)
+    return Passport(
+        ClusterIdentity(*theirs.cluster) if theirs.cluster else None,
+        theirs.storage,
+        theirs.nonce,
+        theirs.receiver_storage,
+        theirs.promise,
+        boot,
+        EntryId(*theirs.last),
+        EntryId(*theirs.applied),
+        EntryId(*theirs.reminder),
+        theirs.reminded_storage,
+    )
+
+
+def is_from_own_cluster(gate: Gate, refusal: Refusal) -> bool:
+    """Return whether *refusal*, which reports our removal, may come from our own cluster."""
+    server, theirs = gate.server, passport_of(refusal)
+    known = server.configuration.identities
+    if known and known.cluster.is_final and not theirs.cluster:
+        return False
+    mismatch = check_passport(server, gate.storages[server.id], refusal.node_id, theirs)
+    return mismatch in (None, Mismatch.SELF_REPLACED)
+
+
+def learn_from(gate: Gate, refusal: Refusal, address: str) -> None:
+    """Report the *refusal* of the peer at *address*, which may show that this node must stop."""
+    peer, theirs = refusal.node_id, passport_of(refusal)
+    if refusal.other_cluster:
+        gate.refuse_other_cluster(peer, refusal.why)
+    elif refusal.introduction and not (refusal.removed and is_from_own_cluster(gate, refusal)):
+        refused = gate.check(peer, theirs) or Refused(Mismatch.REFUSED_BY_PEER, refusal.why)
+        gate.refuse(peer, theirs, refused, address)

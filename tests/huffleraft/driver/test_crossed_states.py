@@ -1,0 +1,137 @@
+"""Three replicas start on current, older, wiped or restored journals, in every order. O6
+
+A service manager restarts each member that halts, and the others take writes between the starts.
+The checks use only what a host sees: journals, applied commands, halts and refused peers.
+"""
+
+from collections import defaultdict
+from functools import cache
+from itertools import combinations, count, permutations, product
+from random import Random
+
+import pytest
+
+from huffleraft.core import HaltCause
+from huffleraft.driver import RestoreState, journal_from_state, replay_journal
+from tests.huffleraft.driver.instant_cluster import Cluster, addresses, working
+
+STATES = ("current", "older", "wiped", "restored")
+CASES = list(product(product(STATES, repeat=3), permutations("abc"), (False, True)))
+
+
+def commands_in(journal):
+    return [
+        command
+        for item in replay_journal(journal)
+        for command in (item.data.split() if isinstance(item, RestoreState) else [item.command])
+    ]
+
+
+@cache
+def journals():
+    """Return the journals in each state. Only the current ones have the write ``paid``."""
+    cluster = working()
+    older = dict(cluster.journals)
+    assert cluster.commits(*cluster.leaders(), b"paid")
+    cluster.compact()  # after a restart, only a snapshot shows what was committed
+    restored = {
+        name: journal_from_state(name, addresses("abc"), b"first", cluster="restored")
+        for name in "abc"
+    }
+    wiped = dict.fromkeys("abc", b"")
+    return dict(zip(STATES, (cluster.journals, older, wiped, restored), strict=True))
+
+
+class Crossing:
+    def __init__(self, states, compacts):
+        self.states, self.compacts = dict(zip("abc", states, strict=True)), compacts
+        self.cluster, self.numbers = Cluster(), count()
+        self.applied, self.refused, self.marked = defaultdict(set), defaultdict(set), {}
+        self.cluster.passes = self.check_packet
+        for name, state in self.states.items():
+            self.cluster.journals[name] = journals()[state][name]
+
+    def start(self, name):
+        is_restored = self.states[name] == "restored"
+        self.cluster.start(name, "abc", cluster="restored" if is_restored else "")
+
+    def work(self):
+        cluster = self.cluster
+        for name in sorted(cluster.halts.keys() - cluster.up.keys()):
+            self.start(name)
+        cluster.run(1.5)
+        for name, _ in product(cluster.leaders(), range(3)):
+            cluster.up[name].propose(b"%d" % next(self.numbers), cluster.now)
+        cluster.run(0.2)
+        if self.compacts:
+            cluster.compact()
+        for name in cluster.states:
+            self.check_member(name)
+
+    def check_packet(self, source, *_):
+        assert source not in self.marked, f"a restart of {source} undid its halt"
+        return True
+
+    def check_member(self, name):
+        cluster, journal = self.cluster, self.cluster.journals[name]
+        self.applied[name].update(cluster.states[name])
+        assert self.applied[name] <= set(commands_in(journal)), f"{name} erased a committed write"
+        if name in cluster.halts:
+            halt = cluster.causes[name], journal
+            assert name not in cluster.up
+            assert self.marked.setdefault(name, halt) == halt, f"a restart changed {name}"
+        else:
+            self.refused[name].update(cluster.up[name].refused_peers)
+
+    def check_end(self):
+        cluster, states = self.cluster, list(self.states.values())
+        for first, second in combinations(cluster.up, 2):
+            if cluster.states[first] != cluster.states[second]:
+                assert first in self.refused[second], f"{second} does not report the split"
+                assert second in self.refused[first], f"{first} does not report the split"
+        for name, cause in cluster.causes.items():
+            if self.states[name] == "current":
+                assert (cause, states.count("older")) == (HaltCause.CONTRADICTION, 2)
+            else:
+                assert cause is HaltCause.ENTRIES_LOST
+        for name, state in self.states.items():
+            assert state != "wiped" or b"first" not in self.applied[name], f"{name} got back in"
+        if states.count("current") >= 2:
+            assert any(b"paid" in cluster.states[name] for name in cluster.leaders())
+        if len(set(states)) == 1:
+            assert not cluster.halts
+            assert not any(self.refused.values())
+
+
+def cross(states, order, compacts):
+    crossing = Crossing(states, compacts)
+    for name in order:
+        crossing.start(name)
+        crossing.work()
+    crossing.work()
+    crossing.check_end()
+    return crossing.cluster
+
+
+@pytest.mark.parametrize("compacts", [False, True])
+def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
+    cluster = cross(("older", "older", "current"), "abc", compacts)
+    assert cluster.causes == {"c": HaltCause.CONTRADICTION}
+    assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
+
+
+@pytest.mark.parametrize(
+    "cases",
+    [
+        pytest.param(Random(1).sample(CASES, 12), id="some", marks=pytest.mark.slow),
+        pytest.param(Random(2).sample(CASES, 256), id="many", marks=pytest.mark.deep),
+        pytest.param(CASES, id="all", marks=[pytest.mark.deep, pytest.mark.repeat]),
+    ],
+)
+def test_evidence_is_reported_and_no_restart_erases_it(cases):
+    for case in cases:
+        try:
+            cross(*case)
+        except AssertionError as error:
+            error.add_note(f"in cross{case}")
+            raise
