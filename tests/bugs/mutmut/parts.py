@@ -54,6 +54,7 @@ PARTS = {
         tests=(
             "tests/huffleraft/driver",
             "tests/huffleraft/test_journal_file.py",
+            "tests/huffleraft/test_journal_mixtures.py",
             (
                 "-k not reveal_each_missing_sync"  # It patches the text of the source.
                 " and not second_process_is and not a_forked_child"  # They cannot import mutmut.

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from huffleraft.core import Limits
+from huffleraft.core import Halt, Limits
 from huffleraft.driver import ApplyCommand, Replica, RestoreSnapshot, RestoreState, decode_journal
 from huffleraft.journal_file import JournalFile
 from tests.end_to_end.crash_safety.missing_syncs import BEFORE_A_RELEASE, without_sync
@@ -47,6 +47,8 @@ class Member:
                     case RestoreSnapshot(file):
                         self.state = b"".join(files.read(file)).split()
                         replica.restored(0)
+                    case Halt(reason):
+                        raise RuntimeError(reason)
 
 
 def run(snapshot_files):
