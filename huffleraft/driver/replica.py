@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import logging
 import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -38,7 +37,6 @@ from huffleraft.driver.snapshots import Snapshots
 from huffleraft.driver.timers import NEVER, Timing, Uniform, seconds_until
 
 _FROM_LEADER: Final = (core.AppendEntriesRequest, core.InstallSnapshotRequest)
-_log = logging.getLogger("huffleraft.driver")
 
 
 class Replica:
@@ -118,9 +116,6 @@ class Replica:
         self._note_call("__init__")
         if disk.mark and disk.mark.applies_to(disk.storage, disk.log):
             driver.handle(core.StopRequested(disk.mark.explain(node_id), disk.mark.cause), now)
-        elif disk.promise > driver.timing.election_max and self.server.peers:
-            text = "%s will not vote for %g s, as an earlier start promised with its election_min"
-            _log.warning(text, node_id, disk.promise)
         self._collect(now)
 
     @property
@@ -137,6 +132,11 @@ class Replica:
     def refused_peers(self) -> dict[NodeId, str]:
         """The peers whose packets this member has lately refused, each with the reason to log."""
         return self._gate.refused
+
+    @property
+    def promised_until(self) -> float:
+        """When the promises of earlier starts end. Until then, this member does not vote."""
+        return self._driver.promised_until
 
     # Requests. Each returns a ref, and exactly one `Reply` or `ReadReady` with that ref follows.
 

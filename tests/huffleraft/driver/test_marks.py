@@ -199,10 +199,9 @@ def test_the_report_of_a_witness_advises_to_keep_its_storage():
     assert "keep its storage" in cluster.up[cluster.leaders()[0]].refused_peers["c"]
 
 
-def test_a_long_promise_of_an_earlier_start_is_logged(caplog):
+def test_a_long_promise_of_an_earlier_start_is_visible():
     cluster = working(lease=True)
     cluster.start("c", lease=True, timing=Timing(election_min=600, election_max=700))
     cluster.run(0.1)
-    assert not caplog.text
     cluster.start("c", lease=True)
-    assert "c will not vote for 600 s" in caplog.text
+    assert cluster.up["c"].promised_until == cluster.now + 600
