@@ -42,6 +42,8 @@ class OpenedNode:
     cluster_id: str
     advertised: str | None
     seeds: tuple[str, ...]
+    listed_peers: dict[str, str]
+    """The other nodes in the bootstrap list, if this node runs at its own place in that list."""
     learner: bool
     credentials: Credentials | None
     """The node's TLS certificate and key, or None if it does not use TLS."""

@@ -42,6 +42,7 @@ from huffleraft.raftstore.lifecycle.bootstrap import (
 from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
 from huffleraft.raftstore.lifecycle.joining import find_cluster
 from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, record_start
+from huffleraft.raftstore.lifecycle.listed_peers import check_restored_start, listed_peers
 from huffleraft.raftstore.lifecycle.marks import lift_mark, read_loss
 from huffleraft.raftstore.lifecycle.promise import raise_promise
 from huffleraft.runtime.clock import BoottimeClock
@@ -170,6 +171,8 @@ async def open_node(
             lift_mark(disk, loss, recovered)
         if not join:  # a joining node need not know the cluster's name
             check_cluster_name(recovered, cluster)
+        peers = listed_peers(node_id, bootstrap, options)
+        await check_restored_start(disk, recovered, peers, credentials, settings.founding_patience)
         node = await _assemble_node(
             store,
             recovered,
@@ -179,6 +182,7 @@ async def open_node(
             differences=DivergedFile(disk),
             hints=hints,
             seeds=join,
+            peers=peers,
             settings=settings,
             credentials=credentials,
             hub=hub,
@@ -267,6 +271,7 @@ async def _assemble_node(
     differences: DivergedFile,
     hints: tuple[str, ...],
     seeds: tuple[str, ...],
+    peers: dict[NodeId, str],
     settings: NodeSettings,
     credentials: Credentials | None,
     hub: MemoryHub | None,
@@ -325,6 +330,7 @@ async def _assemble_node(
         cluster_id=recovered.cluster_id,
         advertised=start.address or None,
         seeds=seeds,
+        listed_peers=peers,
         learner=start.learner,
         credentials=credentials,
     )

@@ -21,6 +21,7 @@ from huffleraft.http.server.listener import Listener
 from huffleraft.kv.state_machine import KvStateMachine
 from huffleraft.raftstore.lifecycle.joining import Joining
 from huffleraft.raftstore.lifecycle.lease_expiry import expire_leases
+from huffleraft.raftstore.lifecycle.listed_peers import watch_listed_peers
 from huffleraft.raftstore.lifecycle.marks import leave_mark
 from huffleraft.raftstore.lifecycle.promise import lower_promise
 from huffleraft.runtime.node import Node
@@ -131,6 +132,8 @@ async def _start(
     if opened.credentials is not None and listener is not None and opened.network is not None:
         renewals = (opened.network.renew_links, listener.close_after_responses)
         tasks.start_soon(opened.credentials.run, renewals, name="certificates")
+    if opened.network is not None:
+        tasks.start_soon(watch_listed_peers, opened, opened.network, name="listed peers")
     if node.has_shorter_promise:
         tasks.start_soon(lower_promise, opened, name="promise")
     if access is not None:

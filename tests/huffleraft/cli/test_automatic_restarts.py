@@ -126,7 +126,6 @@ def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path):
     *majority, witness = cluster(3)
     for node in majority:
         node.running.send(signal.SIGSTOP)
-        os.waitpid(node.running.process.pid, os.WUNTRACED)
         shutil.copytree(node.data, tmp_path / f"old-{node.name}")
         node.running.send(signal.SIGCONT)
     assert witness.key("PUT", b"2")[0] == 200

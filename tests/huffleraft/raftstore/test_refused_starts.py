@@ -1,9 +1,20 @@
-"""Starts that must not happen: on a marked directory, or on an empty one with `create=False`."""
+"""Starts that must not happen: on a marked or restored directory, or on an empty one."""
 
+import errno
+from pathlib import Path
+
+import anyio
 import pytest
 
 from huffleraft import RaftStore
-from huffleraft.errors import DataDirEmpty, EntriesLost
+from huffleraft.core import AppendEntriesRequest
+from huffleraft.errors import Contradicted, DataDirEmpty, EntriesLost, OtherCluster
+from huffleraft.errors.exits import MarkFile
+from huffleraft.raftstore.lifecycle import bootstrap as first_start
+from huffleraft.raftstore.lifecycle.marks import Mark, describe_marks
+from huffleraft.raftstore.restore.backup import restore_backup
+from huffleraft.store.memory import MemoryDisk
+from tests.support.nodes import founded
 
 
 @pytest.mark.parametrize("name", ["", "missing/node"])
@@ -20,3 +31,71 @@ def test_a_mark_without_readable_evidence_stays_in_effect(tmp_path, text):
     (tmp_path / "entries-lost.txt").write_bytes(text)
     with pytest.raises(EntriesLost, match="an earlier start"), RaftStore.open(tmp_path):
         pass
+
+
+def test_the_stored_mark_of_a_witness_is_understood(tmp_path):
+    evidence = '{"why":"n2 differs","held":{"term":1,"index":1}}'
+    (tmp_path / "entries-lost.txt").write_text(f"keep it\nwitness {evidence}\n")
+    with pytest.raises(Contradicted, match="n2 differs"), RaftStore.open(tmp_path):
+        pass
+    assert describe_marks(tmp_path) == ["the directory is marked with entries-lost.txt: keep it"]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("in_memory", [False, True])
+async def test_a_leader_that_meets_another_of_its_term_stays_down(tmp_path, in_memory):
+    disk = MemoryDisk() if in_memory else tmp_path
+
+    async def contradict():
+        async with RaftStore.open(disk, listen=None) as store:
+            await store.set("key", b"")
+            term, last = store.server.current_term, store.server.log.last_id
+            store._node.receive("n2", AppendEntriesRequest("n2", term, last, (), 0, 0))
+            await anyio.sleep_forever()
+
+    for expected in ("also the leader", "an earlier start"):
+        with pytest.raises(Contradicted, match=expected):
+            await contradict()
+
+
+@pytest.mark.parametrize("or_empty, left", [(True, ""), (False, None)])
+def test_a_full_disk_never_gets_part_of_a_mark(tmp_path, monkeypatch, or_empty, left):
+    def write_part(path, *_, **__):
+        path.write_bytes(b"part")
+        raise OSError(errno.ENOSPC, "full")
+
+    monkeypatch.setattr(Path, "write_text", write_part)
+    mark = Mark(tmp_path, MarkFile.ENTRIES)
+    mark.write("evidence", or_empty=or_empty)
+    assert mark.read() == left
+
+
+@pytest.mark.parametrize("level", [6, 7])
+def test_a_start_warns_while_identities_are_off(level, monkeypatch, caplog):
+    monkeypatch.setattr(first_start, "NEWEST", level)
+    with RaftStore.open(MemoryDisk()):
+        assert ("identities are off" in caplog.text) == (level == 6)
+
+
+@pytest.mark.long
+def test_a_restored_node_is_refused_only_in_the_place_of_a_member_of_a_running_quorum(tmp_path):
+    members = founded(3, tmp_path).addresses
+
+    def opening(node, folder, **options):
+        options = {"listen": members[node], "bootstrap": members} | options
+        return RaftStore.open(tmp_path / folder, node_id=node, **options)
+
+    for folder in ("beside-one", "elsewhere", "refused"):
+        restore_backup(Path(__file__).with_name("backup-1"), tmp_path / folder, "n3")
+    with opening("n1", "n1"):
+        with opening("n3", "beside-one") as store:
+            store.set("key", b"")
+        with opening("n2", "n2"):
+            with opening("n3", "elsewhere", listen="127.0.0.1:0") as store:
+                store.set("key", b"")
+            with pytest.raises(OtherCluster, match="n1 and n2"), opening("n3", "refused"):
+                pass
+    with pytest.raises(OtherCluster, match="an earlier start"), opening("n3", "refused"):
+        pass
+    with opening("n3", "refused", bootstrap=None):
+        assert not describe_marks(tmp_path / "refused")
