@@ -9,8 +9,8 @@ The other modules fall into four groups:
   `deferred` (the tables), `flushed_rows` (which combines the last two), `group_commit`,
   `disk_use`, `writer` (the thread that runs all database calls), and `maintenance` (which runs
   `checkpoint`, `vacuum` and other work between those calls).
-- Verification at startup: `recovery`, `wal` and `integrity`. `inspection` runs the same checks
-  without modifying the directory.
+- Verification at startup: `recovery`, `wal`, `integrity`, and `pairing` with its `stamp`.
+  `inspection` runs the same checks without starting a node.
 - Snapshots: the `snapshots` package creates, receives and installs them. `backup` and
   `snapshot_file` read the files that contain snapshots.
 

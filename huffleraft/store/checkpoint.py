@@ -1,4 +1,4 @@
-"""Checkpoint SQLite's write-ahead log (WAL) in a way that makes a lost WAL detectable.
+"""Checkpoint SQLite's write-ahead log (WAL) in a way that makes a lost or wrong WAL detectable.
 
 At startup, the WAL may be missing for one of two reasons:
 
@@ -19,6 +19,11 @@ steps:
 2. Copy the WAL's pages to the database file.
 3. Set the flag to true, as the first write of the next WAL.
 
+Steps 1 and 3 each write a new stamp (see `huffleraft.store.stamp`). SQLite's pages may reach the
+disk in any order, so step 2 begins by writing the stamp of step 1 into the file, and ends by
+marking it there as finished. A file with only some of the pages then matches neither an earlier
+copy of this WAL nor the next WAL.
+
 Suppose that the node is killed between these steps, and another tool then opens and closes the
 database. The flag would be false and the WAL gone, although no data was lost. To avoid that false
 alarm, the WAL is hard-linked under a second name during the steps, and startup restores it from the
@@ -28,12 +33,14 @@ link.
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from huffleraft.errors import StorageFull
-from huffleraft.store import metadata, schema
+from huffleraft.store import metadata
 from huffleraft.store.database import Database
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.os_errors import file_errors
+from huffleraft.store.stamp import Stamp, overwrite_file_stamp
 
 _SPARE_BYTES = 16 << 10
 """The disk space to reserve during a checkpoint.
@@ -57,18 +64,41 @@ def checkpoint(directory: DataDirectory, database: Database, boot: int) -> bool:
                 if database.must_grow:
                     # Use random bytes, because a file system may store zeros without using space.
                     database.retrying(lambda: spare.write_bytes(os.urandom(_SPARE_BYTES)))
-                _write_complete_flag(database, boot, complete=False)
-                done = database.checkpoint()
+                done = _copy_pages(directory, database, boot)
             finally:
                 database.retrying(lambda: spare.unlink(missing_ok=True))
-            _write_complete_flag(database, boot, complete=True)
+            database.run_pending_write()
     except StorageFull as full:
         database.postpone_checkpoint(full)
         return False
     return done
 
 
-def _write_complete_flag(database: Database, boot: int, *, complete: bool) -> None:
-    """Write the "file is complete" flag to the WAL. A checkpoint copies it to the database."""
-    with database.transaction(frames=1) as connection:
-        metadata.update_row(connection, schema.boot, boot, complete)
+def _copy_pages(directory: DataDirectory, database: Database, boot: int) -> bool:
+    """Start a checkpoint, and return whether all pages were copied.
+
+    The rest becomes the pending write, so that no other write gets ahead of it on a full disk.
+    """
+    with database.transaction(frames=1):
+        stamp = metadata.update_boot(database, boot, complete=False)
+    done = False
+    try:
+        _stamp_file(directory, stamp)
+        done = database.checkpoint()
+    except StorageFull as full:
+        database.postpone_checkpoint(full)
+    database.pending_write = partial(_finish, directory, database, stamp, done=done)
+    return done
+
+
+def _finish(directory: DataDirectory, database: Database, stamp: Stamp, *, done: bool) -> None:
+    if done:
+        stamp = stamp.finished()
+        _stamp_file(directory, stamp)
+    with database.transaction(frames=1):
+        metadata.update_boot(database, stamp.boot, complete=True, after=stamp)
+
+
+def _stamp_file(directory: DataDirectory, stamp: Stamp) -> None:
+    with file_errors(directory.database):
+        overwrite_file_stamp(directory.open_database(), stamp)

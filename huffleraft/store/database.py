@@ -137,6 +137,8 @@ class Database:
         """A counter that rises whenever a write may have stopped halfway or was rolled back."""
         self.retrying: _Caller = operator.call
         """Runs a call that uses a path in the directory. A store sets `FileGuard.retrying` here."""
+        self.pending_write: Callable[[], None] | None = None
+        """A write that must succeed before any other is made."""
         self._errors = _OnError(self._translate)
         self._engine: Engine = create_engine(
             "sqlite+pysqlite://",
@@ -214,6 +216,7 @@ class Database:
 
         The `execute` method of `sqlite3` would stop such a statement after its first step.
         """
+        self.run_pending_write()
         try:
             self._driver.executescript(statement)
         except sqlite3.Error as error:
@@ -224,6 +227,8 @@ class Database:
 
         Running it through SQLAlchemy would take twice as long.
         """
+        if self.pending_write is not None:
+            self.run_pending_write()
         try:
             self._driver.execute(statement, parameters)
         except sqlite3.Error as error:
@@ -246,6 +251,16 @@ class Database:
             raise StorageFull(str(self.path.parent))
 
     # Writing.
+
+    def run_pending_write(self) -> None:
+        """Run `pending_write`, if there is one. It stays pending if it fails."""
+        write, self.pending_write = self.pending_write, None
+        if write is not None:
+            try:
+                write()
+            except BaseException:
+                self.pending_write = write
+                raise
 
     @contextmanager
     def transaction(self, frames: int) -> Iterator[Connection]:
@@ -378,6 +393,38 @@ class Database:
                 return StorageFailed(_message(error))
             case _:
                 return StorageCorrupt(self.path.name, "its structure", _message(error))
+
+
+class ReadOnlyDatabase(Database):
+    """A database that SQLite can only read. No file is created, changed or deleted.
+
+    With *with_log*, the WAL must contain a commit. SQLite opens the database in exclusive mode and
+    without locks, and so keeps the WAL's index in memory. On close it tries to checkpoint, fails
+    because the file is read-only, and leaves the WAL in place. Without *with_log*, the file is
+    opened as `immutable`, and SQLite ignores the WAL.
+    """
+
+    # For the error codes in `_refused`, `Database` attempts a test write to find the cause. This
+    # class must not write, so it lists no codes.
+    _refused = ()
+
+    def __init__(self, path: Path, *, with_log: bool) -> None:
+        self._with_log = with_log
+        super().__init__(path)
+
+    def _connect(self) -> sqlite3.Connection:
+        how = "mode=ro&vfs=unix-none" if self._with_log else "mode=ro&immutable=1"
+        where = f"{self.path.absolute().as_uri()}?{how}"
+        self._driver = sqlite3.connect(where, uri=True, timeout=0, isolation_level=None)
+        return self._driver
+
+    def _set_up(self, page_limit: int | None) -> None:
+        del page_limit  # A read-only database needs no quota.
+        self.pragma("locking_mode=EXCLUSIVE")
+        self.pragma("query_only=ON")
+        self.pragma("cell_size_check=ON")
+        self.pragma("temp_store=MEMORY")
+        self.pragma(f"cache_size=-{_CACHE_KIB}")
 
 
 def _code(error: DBAPIError) -> int:

@@ -12,9 +12,9 @@ from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
 
-from huffleraft.errors import DataDirLocked, StorageCorrupt
+from huffleraft.errors import DataDirLocked
 from huffleraft.store.os_errors import directory_errors
-from huffleraft.store.wal import is_checkpointed, wal_path
+from huffleraft.store.wal import wal_path
 from huffleraft.system.file_sync import sync
 from huffleraft.system.fork_safety import protect_from_forks
 from huffleraft.system.paths import exists
@@ -29,6 +29,7 @@ SPARE = "huffleraft.db-wal.spare"
 IDENTITY = "identity.json"
 IDENTITY_DRAFT = "identity.json.draft"
 LOCK = "lock"
+RESTORING = "restore.part"
 
 _OWNER_ONLY = 0o700
 """The mode of a new data directory. Other users must not be able to read keys and values."""
@@ -40,9 +41,9 @@ _SQLITE_LOCK_BYTES = (1 << 30, 512)
 class DataDirectory:
     """A data directory that this process has locked. The lock is held until `release` is called."""
 
-    def __init__(self, path: Path, lock: int) -> None:
+    def __init__(self, path: Path, lock: int | None) -> None:
         self.path = path
-        self._lock: int | None = lock
+        self._lock = lock
         self._database_file: int | None = None
         self.is_database_locked = False
         """Whether this object keeps other SQLite connections out. If not, SQLite has to."""
@@ -66,9 +67,6 @@ class DataDirectory:
                 if exists(directory.database):
                     directory.open_database()
                 _write_pid(lock)
-                directory._require_checkpointed()
-                # The previous process may have been killed during a checkpoint.
-                directory.restore_wal()
             except BaseException:
                 directory.release()
                 raise
@@ -120,6 +118,10 @@ class DataDirectory:
         """The path of the database file."""
         return self.path / DATABASE
 
+    def database_bytes(self) -> int:
+        """Return the size of the database file, or 0 if there is none."""
+        return self.database.stat().st_size if exists(self.database) else 0
+
     @cached_property
     def wal(self) -> Path:
         """The path of the database's write-ahead log."""
@@ -129,6 +131,17 @@ class DataDirectory:
     def kept_wal(self) -> Path:
         """The log's second name. It is beside the log, as a hard link cannot cross file systems."""
         return Path(f"{self.wal}.kept")
+
+    @property
+    def current_wal(self) -> Path:
+        """The log that a start uses: `kept_wal` if SQLite has deleted or emptied `wal`."""
+        is_in_place = exists(self.wal) and self.wal.stat().st_size
+        return self.wal if is_in_place or not exists(self.kept_wal) else self.kept_wal
+
+    @property
+    def journal(self) -> Path:
+        """The rollback journal, which SQLite uses until the database has a write-ahead log."""
+        return Path(f"{str(self.wal).removesuffix('-wal')}-journal")
 
     @property
     def spare(self) -> Path:
@@ -166,25 +179,6 @@ class DataDirectory:
             with suppress(OSError):  # If this fails, the next startup removes the link.
                 kept.unlink()
 
-    def _require_checkpointed(self) -> None:
-        """Raise StorageCorrupt if the saved write-ahead log, `KEPT_WAL`, cannot be safely restored.
-
-        SQLite copies the pages of its write-ahead log into the database before it deletes the log.
-        So if SQLite's own log file is missing or empty, the database should already contain the
-        pages in `KEPT_WAL`. If it does not, another tool may have modified the database. Replaying
-        `KEPT_WAL` would then mix old pages with newer ones.
-        """
-        kept = self.kept_wal
-        if not exists(kept) or (exists(self.wal) and self.wal.stat().st_size):
-            return
-        if exists(self.database) and not is_checkpointed(kept, self.database):
-            raise StorageCorrupt(
-                kept.name,
-                "its pages",
-                f"they differ from {DATABASE}, so another tool has modified the database or {WAL} "
-                "was removed by hand; nothing was changed",
-            )
-
     def restore_wal(self) -> None:
         """Move `KEPT_WAL` back into place if SQLite has deleted or emptied the write-ahead log.
 
@@ -193,7 +187,7 @@ class DataDirectory:
         kept = self.kept_wal
         if not exists(kept):
             return
-        if exists(self.wal) and self.wal.stat().st_size:
+        if self.current_wal == self.wal:
             kept.unlink()
         else:
             kept.replace(self.wal)
@@ -204,9 +198,12 @@ class DataDirectory:
         sync(self.path)
         if self.wal.parent != self.path:
             sync(self.wal.parent)
-        # Syncing the parent directory may fail, because it may belong to another user.
-        with suppress(PermissionError):
+        try:
             sync(self.path.parent)
+        except OSError as error:
+            # The parent may belong to another user, or be on a read-only file system.
+            if error.errno not in {errno.EACCES, errno.EPERM, errno.EROFS, errno.EINVAL}:
+                raise
 
 
 def require_lock(path: Path, lock: int, how: int) -> None:

@@ -121,6 +121,10 @@ class FlushedRows:
         rows, last_batch = deferred.read(database.connection)
         self._old.add(last_batch, rows, size=0)
 
+    def switch_to(self, database: Database) -> None:
+        """Use *database*, another connection to the same unchanged files, from now on."""
+        self._database = database
+
     # Reading. These methods raise StorageCorrupt if a row does not match its checksum.
 
     def fetch(self, keys: Collection[str]) -> dict[str, Row]:

@@ -16,13 +16,15 @@ from huffleraft.core.types import EntryId, LogIndex, Vote
 from huffleraft.driver.identity import random_identity
 from huffleraft.errors import FrameInvalid, StorageCorrupt
 from huffleraft.store import schema
+from huffleraft.store.database import Database
 from huffleraft.store.directory import DATABASE
 from huffleraft.store.identity import Identity
 from huffleraft.store.schema import compiled
+from huffleraft.store.stamp import Stamp, find_stamp
 
 
 def _columns(table: Table) -> Sequence[str]:
-    return [column.name for column in table.columns if column.name not in {"row", "seal"}]
+    return [column.name for column in table.columns if column.name not in {"row", "seal", "stamp"}]
 
 
 def _with_checksums(table: Table, values: Sequence[object]) -> dict[str, object]:
@@ -102,6 +104,32 @@ def read_boot(connection: Connection) -> tuple[int, bool]:
     boot, complete = read_row(connection, schema.boot)
     assert isinstance(boot, int)
     return boot, bool(complete)
+
+
+def add_stamp_column(connection: Connection) -> None:
+    """Add the column for stamps, if an earlier release has created the database."""
+    columns = connection.exec_driver_sql("PRAGMA table_info(boot)").all()
+    if all(column.name != "stamp" for column in columns):
+        connection.exec_driver_sql("ALTER TABLE boot ADD COLUMN stamp BLOB")
+
+
+def update_boot(
+    database: Database, boot: int, *, complete: bool, after: Stamp | None = None
+) -> Stamp:
+    """Write the `boot` row with a new stamp, and return that stamp.
+
+    The stamp is the successor of *after*, or else of the row's current stamp.
+    """
+    if after is None:
+        query = "SELECT CAST(stamp AS BLOB) FROM boot"
+        found = find_stamp(database.connection.exec_driver_sql(query).scalar() or b"")
+        after = found.stamp if found else Stamp()
+    stamp = after.successor(boot)
+    database.execute(
+        "UPDATE boot SET boot = ?, closed = ?, seal = ?, stamp = ?",
+        (boot, complete, checksum("boot", boot, complete), stamp.pack()),
+    )
+    return stamp
 
 
 def has_storage(connection: Connection) -> bool:

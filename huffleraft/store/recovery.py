@@ -4,7 +4,8 @@ The steps must run in this order, because each step relies on the checks before 
 
 1. Lock the directory.
 2. Scan SQLite's write-ahead log (WAL), before SQLite can silently drop damaged frames.
-3. Check that the database has not gone missing, and that its schema version is known.
+3. Check that the database has not gone missing, that the WAL belongs to it, and that its schema
+   version is known.
 4. Run SQLite's integrity check, and verify the checksums of the metadata, log, rows and sessions.
 5. Check that these parts are consistent with each other, and check that any snapshot awaiting
    installation is present and intact.
@@ -12,33 +13,39 @@ The steps must run in this order, because each step relies on the checks before 
 7. Remove the snapshots that were made for sending. Increment the boot counter, and run a checkpoint
    to copy the new value from the WAL into the database file.
 8. Remove any obsolete data from an interrupted snapshot transfer or installation.
+
+Up to step 6, SQLite can only read, so the data in a refused directory stays as it is.
 """
 
 from __future__ import annotations
 
 import logging
 import sqlite3
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 
 from huffleraft.codec.checksums import genesis
 from huffleraft.codec.levels import IDENTITIES_SINCE, NEWEST, OLDEST
+from huffleraft.core.log import Snapshot
 from huffleraft.core.types import ORIGIN
 from huffleraft.errors import ConfigurationInvalid, SchemaNewer, StorageCorrupt, StorageFull
 from huffleraft.ports import Recovered
 from huffleraft.store import keyspace, metadata, raft_log, schema, wal
 from huffleraft.store.checkpoint import checkpoint
-from huffleraft.store.database import PAGE_BYTES, Database
-from huffleraft.store.directory import DATABASE, IDENTITY, WAL, DataDirectory
+from huffleraft.store.database import PAGE_BYTES, Database, ReadOnlyDatabase
+from huffleraft.store.directory import DATABASE, IDENTITY, RESTORING, WAL, DataDirectory
 from huffleraft.store.flushed_rows import FlushedRows
 from huffleraft.store.identity import Founding, Identity, read_identity, write_identity
 from huffleraft.store.integrity import check_integrity
 from huffleraft.store.os_errors import directory_errors
+from huffleraft.store.pairing import require_nothing_undone, require_paired
 from huffleraft.store.raft_log import Tail
 from huffleraft.store.snapshots import restore
 from huffleraft.store.snapshots.files import SnapshotFiles
 from huffleraft.store.snapshots.incoming import IncomingSnapshot
 from huffleraft.store.vacuum import enable_vacuum
+from huffleraft.system.paths import exists
 
 logger = logging.getLogger("huffleraft.store")
 
@@ -69,9 +76,10 @@ class Opened:
 
 
 @dataclass(frozen=True, slots=True)
-class _Contents:
-    """The contents of the tables, after checksum verification but before the consistency checks."""
+class Contents:
+    """The contents of the tables, whose checksums have been verified."""
 
+    database: Database
     recovered: Recovered
     identity: Identity
     complete: bool
@@ -87,27 +95,60 @@ def open_directory(
     See `open_sqlite` for the errors that this raises.
     """
     with directory_errors(directory.path):
-        known = read_identity(directory.path)
-        scan = wal.scan(directory.wal)
+        logger.info("opening %s with SQLite %s", directory.database, sqlite3.sqlite_version)
+        scan = check_files(directory)
         if scan.torn:
             logger.warning("%s ends with %d frames from an interrupted write", WAL, scan.torn)
-        require_database(directory, known, scan)
         if scan.frames:
             # The previous process may have left frames that exist only in the OS cache. Make them
             # durable before the node acts on them.
-            wal.make_durable(directory.wal, scan.good)
-        directory.open_database()
-        database = Database(
-            directory.database, page_limit=page_limit, is_locked=directory.is_database_locked
-        )
+            wal.make_durable(directory.current_wal, scan.good)
+        elif exists(directory.journal):
+            _connect(directory, page_limit).close()  # SQLite rolls an interrupted write back.
+        with verified(directory, scan) as contents:
+            start = _starting_point(directory, contents, found)
+        directory.restore_wal()
+        database = _connect(directory, page_limit)
         try:
             with database.errors():
-                opened = _open(directory, database, known, scan, found)
+                opened = _open(directory, database, start)
         except BaseException:
             close_as_after_crash(directory, database)
             raise
     database.running = True
     return opened
+
+
+def _connect(directory: DataDirectory, page_limit: int | None) -> Database:
+    directory.open_database()
+    return Database(
+        directory.database, page_limit=page_limit, is_locked=directory.is_database_locked
+    )
+
+
+def _starting_point(
+    directory: DataDirectory, contents: Contents | None, found: Founding | None
+) -> Contents | Founding:
+    """Return *contents* if they are the expected node's, or *found* if there are none."""
+    if contents is not None:
+        if found is not None:
+            found.require(contents.identity)
+        return contents
+    require_no_restore(directory)
+    if found is None:
+        raise ConfigurationInvalid(
+            f"{directory.path} is empty, and no initial state was given; bootstrap a cluster first"
+        )
+    return found
+
+
+def require_no_restore(directory: DataDirectory) -> None:
+    """Raise ConfigurationInvalid if *directory*, which holds no node, was being restored into."""
+    if exists(directory.path / RESTORING):
+        raise ConfigurationInvalid(
+            f"a restore into {directory.path} was interrupted; run it again, or remove "
+            f"{directory.path / RESTORING} to start without its data"
+        )
 
 
 def close_as_after_crash(directory: DataDirectory, database: Database) -> None:
@@ -127,7 +168,16 @@ def close_as_after_crash(directory: DataDirectory, database: Database) -> None:
         logger.warning("could not move the write-ahead log back; the next start will: %s", error)
 
 
-def require_database(directory: DataDirectory, known: Identity | None, scan: wal.Scan) -> None:
+def check_files(directory: DataDirectory) -> wal.Scan:
+    """Run the checks that must precede SQLite, and return the scan of the write-ahead log."""
+    known = read_identity(directory.path)
+    scan = wal.scan(directory.current_wal)
+    _require_database(directory, known, scan)
+    require_paired(directory, scan)
+    return scan
+
+
+def _require_database(directory: DataDirectory, known: Identity | None, scan: wal.Scan) -> None:
     """Raise StorageCorrupt if a database should exist but is missing, empty or unrecognizable.
 
     A database should exist if the directory has an identity file. It should also exist if the
@@ -147,34 +197,22 @@ def require_database(directory: DataDirectory, known: Identity | None, scan: wal
         raise StorageCorrupt(DATABASE, "its header", "it is not a huffleraft database header")
 
 
-def _open(
-    directory: DataDirectory,
-    database: Database,
-    known: Identity | None,
-    scan: wal.Scan,
-    found: Founding | None,
-) -> Opened:
-    logger.info("opening %s with SQLite %s", database.path, sqlite3.sqlite_version)
-    if _is_empty(database, known):
-        if found is None:
-            raise ConfigurationInvalid(
-                f"{directory.path} is empty, and no initial state was given; "
-                "bootstrap a cluster first"
-            )
-        _create(database, found)
+def _open(directory: DataDirectory, database: Database, start: Contents | Founding) -> Opened:
+    if isinstance(start, Founding):
+        _create(database, start)
+        contents = _read(database)
     else:
-        _require_structure(database)
-    contents = _read(database)
-    _require_consistent(contents, known, scan)
+        contents = start
+        contents.rows.switch_to(database)
     files = SnapshotFiles(directory.path, database)
     incoming = IncomingSnapshot(files)
-    _require_staged(contents.recovered, incoming)
-    if found is not None:
-        found.require(contents.identity)
+    if _awaited_snapshot(contents.recovered):
+        incoming.resume_install()
     files.remove_sent()  # before the first write, which may need their space
     recovered = replace(contents.recovered, boot=contents.recovered.boot + 1)
     with database.transaction(frames=1) as connection:
-        metadata.update_row(connection, schema.boot, recovered.boot, True)
+        metadata.add_stamp_column(connection)
+        metadata.update_boot(database, recovered.boot, complete=True)
         if not recovered.storage:
             schema.storage.create(connection)
             recovered = replace(recovered, storage=metadata.insert_storage(connection))
@@ -184,27 +222,39 @@ def _open(
     # write-ahead log has been lost.
     if not checkpoint(directory, database, recovered.boot):
         raise StorageFull(str(database.path))
-    if known is None:
+    if not exists(directory.path / IDENTITY):
         write_identity(directory, contents.identity)
     incoming.clean_up(recovered.last_applied)
     level = database.pragma("user_version")
     return Opened(database, contents.rows, recovered, contents.tail, level, files, incoming)
 
 
-def examine(directory: DataDirectory, database: Database, scan: wal.Scan) -> Recovered:
-    """Run the startup checks on *directory* and return its state, without changing anything.
+@contextmanager
+def verified(directory: DataDirectory, scan: wal.Scan) -> Iterator[Contents | None]:
+    """Open *directory* read-only, and yield its verified contents, or None if it is empty.
 
-    Raise StorageCorrupt or SchemaNewer in the same cases as startup. Raise ConfigurationInvalid if
-    the directory was never initialized.
+    *scan* is the result of `check_files`. Raise StorageCorrupt or SchemaNewer.
     """
-    known = read_identity(directory.path)
-    if _is_empty(database, known):
-        raise ConfigurationInvalid(f"{directory.path} is empty; specify a node's data directory")
-    _require_structure(database)
-    contents = _read(database)
-    _require_consistent(contents, known, scan)
-    _require_staged(contents.recovered, IncomingSnapshot(SnapshotFiles(directory.path, database)))
-    return contents.recovered
+    known, size = read_identity(directory.path), directory.database_bytes()
+    is_half_created = size <= PAGE_BYTES and exists(directory.journal)
+    if known is None and not scan.committed and (not size or is_half_created):
+        yield None
+        return
+    # If only the log's second name is left, the database file has all of its pages.
+    with_log = scan.committed > 0 and directory.current_wal == directory.wal
+    database = ReadOnlyDatabase(directory.database, with_log=with_log)
+    with closing(database), database.errors():
+        if _is_empty(database, known):
+            yield None
+            return
+        _require_structure(database)
+        contents = _read(database)
+        if with_log:
+            require_nothing_undone(directory, contents.recovered)
+        _require_consistent(contents, known, scan)
+        if snapshot := _awaited_snapshot(contents.recovered):
+            IncomingSnapshot(SnapshotFiles(directory.path, database)).require(snapshot)
+        yield contents
 
 
 def _is_empty(database: Database, known: Identity | None) -> bool:
@@ -248,7 +298,7 @@ def _require_structure(database: Database) -> None:
         raise StorageCorrupt(DATABASE, "its structure", str(verdict))
 
 
-def _read(database: Database) -> _Contents:
+def _read(database: Database) -> Contents:
     connection = database.connection
     identity = metadata.read_identity(connection)
     boot, complete = metadata.read_boot(connection)
@@ -271,10 +321,10 @@ def _read(database: Database) -> _Contents:
         promise=promise,
     )
     keyspace.verify(connection)
-    return _Contents(recovered, identity, complete, tail, FlushedRows(database))
+    return Contents(database, recovered, identity, complete, tail, FlushedRows(database))
 
 
-def _require_consistent(contents: _Contents, known: Identity | None, scan: wal.Scan) -> None:
+def _require_consistent(contents: Contents, known: Identity | None, scan: wal.Scan) -> None:
     """Raise StorageCorrupt if the data is inconsistent, or if the write-ahead log was lost."""
     if known is not None and known != contents.identity:
         raise StorageCorrupt(IDENTITY, "its ids", f"the database belongs to {contents.identity}")
@@ -288,7 +338,7 @@ def _require_consistent(contents: _Contents, known: Identity | None, scan: wal.S
     check_integrity(DATABASE, contents.recovered)
 
 
-def _require_staged(recovered: Recovered, incoming: IncomingSnapshot) -> None:
-    """If the latest snapshot has yet to be installed, check that its data is present and intact."""
-    if recovered.snapshot and recovered.last_applied < recovered.snapshot.last_included_index:
-        incoming.require(recovered.snapshot)
+def _awaited_snapshot(recovered: Recovered) -> Snapshot | None:
+    """Return the latest snapshot if it has yet to be installed."""
+    snapshot = recovered.snapshot
+    return snapshot if snapshot and recovered.last_applied < snapshot.last_included_index else None

@@ -43,6 +43,9 @@ boot = _one_row(
     # See `huffleraft.store.checkpoint`.
     Column("closed", Boolean(create_constraint=False), nullable=False),
 )
+# Releases up to 0.5.0 ignore this column. `huffleraft.store.stamp` relies on its position after
+# `seal`, and on `boot` being the second table.
+boot.append_column(Column("stamp", BLOB))
 
 # Releases up to 0.4.0 ignore this table. Their databases get it when they are next opened.
 storage = _one_row(

@@ -37,7 +37,8 @@ sectors.
 The scan cannot detect damage to the last transaction, and may miss damage to the two before it. For
 this reason an idle store commits no-ops after its last write (`Database.write_padding`). The scan
 also cannot detect a WAL that was truncated at a frame boundary, or one that was deleted.
-`huffleraft.store.checkpoint` handles deletion.
+`huffleraft.store.checkpoint` handles deletion, and `huffleraft.store.pairing` handles a WAL that
+is older or newer than its database.
 """
 
 from __future__ import annotations
@@ -88,6 +89,19 @@ class Scan:
     These frames follow the valid frames. Unlike stale frames from before the last checkpoint, they
     have the same salts as the file's header.
     """
+    committed: int = 0
+    """The number of valid frames up to the last valid commit frame. SQLite replays these."""
+
+
+@dataclass(frozen=True, slots=True)
+class CommittedFrame:
+    """A version of a database page in a write-ahead log."""
+
+    page: int
+    offset: int
+    """The position of the page's contents in the log."""
+    database_pages: int
+    """The size of the database after the transaction, or 0 if this is not a commit frame."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,40 +184,18 @@ def count_frames(file: int, header: bytes, known: int, *, may_have_gaps: bool) -
     return known - 1 + count if count == sum(current) else None
 
 
-def is_checkpointed(path: Path, database: Path) -> bool:
-    """Return whether *database* already contains all commits in the write-ahead log at *path*.
-
-    That is the case if the database has the size recorded by the last commit, and every committed
-    page in the write-ahead log equals the corresponding page in the database. Replaying the
-    write-ahead log would then change nothing.
-    """
-    good = scan(path).good
-    with path.open("rb") as log, database.open("rb") as file:
-        header = _header(path, log)
-        if header is None:
-            return True
-        # For each page in the current transaction, the offset of its newest version in the log.
-        pending: dict[int, int] = {}
-        committed: dict[int, int] = {}
-        length = 0
-        for number in range(good):
-            at = _HEADER.size + number * (_FRAME.size + header.page_size)
-            log.seek(at)
-            page, pages = struct.unpack(">2I", log.read(8))
-            pending[page] = at + _FRAME.size
-            # `pages` is nonzero only in a commit frame, where it gives the database's new size.
-            if pages:
-                committed |= pending
-                pending.clear()
-                length = pages
-        if committed and database.stat().st_size != length * header.page_size:
-            return False
-        for page, at in committed.items():
-            log.seek(at)
-            file.seek((page - 1) * header.page_size)
-            if page <= length and log.read(header.page_size) != file.read(header.page_size):
-                return False
-    return True
+def committed_frames(path: Path, scanned: Scan) -> list[CommittedFrame]:
+    """Return the frames that SQLite would replay from the log at *path*, in order."""
+    if not scanned.committed:
+        return []
+    frames = []
+    with path.open("rb", buffering=0) as file:
+        page_size = _HEADER.unpack(file.read(_HEADER.size))[2]
+        for _ in range(scanned.committed):
+            page, database_pages = _FRAME.unpack(file.read(_FRAME.size))[:2]
+            frames.append(CommittedFrame(page, file.tell(), database_pages))
+            file.seek(page_size, os.SEEK_CUR)
+    return frames
 
 
 def _header(path: Path, file: BinaryIO) -> _Log | None:
@@ -232,12 +224,14 @@ def _header(path: Path, file: BinaryIO) -> _Log | None:
 
 
 def _scan_frames(path: Path, log: _Log, file: BinaryIO) -> Scan:
-    count = good = torn = 0
+    count = good = torn = committed = 0
     # True if the previous frame is a commit frame at or after the first invalid frame.
     after_commit = False
     for count, frame in enumerate(_frames(log, file), 1):
         if frame.good and good == count - 1:
             good = count
+            if frame.is_commit:
+                committed = count
             continue
         if frame.good and after_commit:
             raise _damaged(
@@ -245,7 +239,7 @@ def _scan_frames(path: Path, log: _Log, file: BinaryIO) -> Scan:
             )
         torn += frame.current
         after_commit = frame.is_commit
-    return Scan(count, good, torn)
+    return Scan(count, good, torn, committed)
 
 
 def _damaged(path: Path, frame: int, what: str) -> StorageCorrupt:

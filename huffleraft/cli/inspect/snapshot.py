@@ -14,7 +14,7 @@ from huffleraft.kv.key_rows import decode_row
 from huffleraft.machine.former_members import MEMBERS_KEY, members_in
 from huffleraft.ports import Row
 from huffleraft.store.identity import read_identity
-from huffleraft.store.inspection import shared_lock
+from huffleraft.store.inspection import no_node, shared_lock
 from huffleraft.store.os_errors import directory_errors
 from huffleraft.store.snapshot_file import SnapshotFile, read_header
 from huffleraft.store.snapshots.files import FOLDER, NAMES
@@ -32,6 +32,8 @@ def show_snapshot(path: Path, output: Output, *, values: bool) -> None:
     with directory_errors(path), shared_lock(path):
         identity = read_identity(path)
         files = sorted(file for file in path.glob(f"{FOLDER}/*") if file.name in NAMES)
+        if not files and identity is None:
+            raise no_node(path)
         if not files:
             raise ConfigurationInvalid(
                 f"{path} contains no snapshot files; `huffleraft inspect state` "

@@ -19,7 +19,7 @@ def restore(
     data_dir: Annotated[
         Path,
         typer.Option(
-            metavar="DIR", help="The new node's data directory. It must be empty or not exist."
+            metavar="DIR", help="The new node's data directory. It must not hold a node yet."
         ),
     ],
     file: Annotated[

@@ -18,7 +18,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager
 from itertools import chain
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -28,31 +28,15 @@ import anyio
 from huffleraft.codec.keys import key_bytes
 from huffleraft.codec.levels import NEWEST
 from huffleraft.core import Configuration, NodeId, Persist, Snapshot, Vote
-from huffleraft.errors import (
-    BackupUnusable,
-    ConfigurationInvalid,
-    DataDirLocked,
-    IdentityMismatch,
-    SnapshotDamaged,
-)
+from huffleraft.errors import BackupUnusable, SnapshotDamaged
 from huffleraft.kv.key_rows import HISTORY, shift_indexes
 from huffleraft.machine.former_members import MEMBERS_KEY, machine_in, updated
 from huffleraft.ports import Row
+from huffleraft.raftstore.restore.workspace import restore_into
 from huffleraft.store.backup import read_backup
-from huffleraft.store.directory import (
-    DATABASE,
-    IDENTITY,
-    IDENTITY_DRAFT,
-    KEPT_WAL,
-    LOCK,
-    SPARE,
-    WAL,
-)
 from huffleraft.store.identity import Founding, Identity
-from huffleraft.store.os_errors import directory_errors
 from huffleraft.store.snapshots.format import Page, RowsPage
 from huffleraft.store.sqlite import open_sqlite
-from huffleraft.system.paths import exists
 
 INDEXES_SKIPPED: Final = 1 << 32
 """The minimum amount by which a restore raises the log index.
@@ -60,18 +44,6 @@ INDEXES_SKIPPED: Final = 1 << 32
 The old cluster may have kept running after the backup, but it cannot have appended this many
 entries. The new indexes are therefore higher than all of the old ones.
 """
-
-_CREATED: Final = (
-    DATABASE,
-    f"{DATABASE}-journal",
-    WAL,
-    KEPT_WAL,
-    SPARE,
-    IDENTITY_DRAFT,
-    IDENTITY,
-    LOCK,
-)
-"""The files that a restore may create, and removes if it fails."""
 
 _NOWHERE: Final = "restored:0"
 """A placeholder for the node's address, which is not known until the node first starts."""
@@ -84,44 +56,30 @@ def restore_backup(file: Path, data_dir: Path, node_id: NodeId | None = None) ->
     *data_dir* is not empty. Errors from opening the data directory are passed on. After an error,
     *data_dir* is left as it was.
     """
+    with _reading(file) as stream:
+        for _ in read_backup(stream)[1]:  # validate the whole file before writing anything
+            pass
+    return restore_into(data_dir, lambda work: build_node(file, work, node_id))
+
+
+def build_node(file: Path, folder: Path, node_id: NodeId | None) -> Identity:
+    """Create a new cluster's first node in the temporary *folder*, from the backup *file*."""
     identity = Identity(node_id or f"n-{secrets.token_hex(4)}", secrets.token_hex(16))
+    with _reading(file) as stream:
+        anyio.run(_fill, stream, folder, identity)
+    return identity
+
+
+@contextmanager
+def _reading(file: Path) -> Iterator[BinaryIO]:
     try:
         with file.open("rb") as stream:
-            for _ in read_backup(stream)[1]:  # validate the whole file before writing anything
-                pass
-            stream.seek(0)
-            _restore(stream, data_dir, identity)
+            stream.seek(0)  # fails for a pipe, which could not be read twice
+            yield stream
     except SnapshotDamaged as damaged:
         raise BackupUnusable(str(file), damaged.what) from damaged
     except OSError as error:
         raise BackupUnusable(str(file), error.strerror or str(error)) from error
-    return identity
-
-
-def require_empty(data_dir: Path) -> None:
-    """Raise ConfigurationInvalid if *data_dir* exists and is not empty."""
-    with directory_errors(data_dir):
-        if exists(data_dir) and any(data_dir.iterdir()):
-            raise ConfigurationInvalid(
-                f"{data_dir} is not empty, and a restore never overwrites; choose a new directory"
-            )
-
-
-def _restore(stream: BinaryIO, data_dir: Path, identity: Identity) -> None:
-    require_empty(data_dir)
-    is_new = not exists(data_dir)
-    try:
-        anyio.run(_fill, stream, data_dir, identity)
-    except (DataDirLocked, IdentityMismatch):
-        raise  # another process has started to use the directory, so leave its files alone
-    except BaseException:
-        for name in _CREATED:
-            with suppress(OSError):  # report the original error
-                (data_dir / name).unlink()
-        if is_new:
-            with suppress(OSError):  # another program may have put a file there
-                data_dir.rmdir()
-        raise
 
 
 async def _fill(stream: BinaryIO, data_dir: Path, identity: Identity) -> None:
@@ -138,8 +96,6 @@ async def _fill(stream: BinaryIO, data_dir: Path, identity: Identity) -> None:
     snapshot = Snapshot(index, backup.term, configuration)
     store, _ = await open_sqlite(data_dir, found=founding)
     try:
-        # Write the snapshot's metadata before the rows. If the restore is interrupted, a node then
-        # finds the metadata without the rows, and refuses to start.
         vote = Vote(backup.term, None)
         await store.write([Persist(1, vote=vote, snapshot=snapshot, base=snapshot.id)])
         kept = chain(() if first is None else (first,), pages)

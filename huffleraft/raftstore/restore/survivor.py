@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final
 
 import anyio
@@ -17,12 +16,12 @@ import anyio
 from huffleraft.core import NodeId
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.raftstore.lifecycle.opening import open_machine
-from huffleraft.raftstore.restore.backup import require_empty, restore_backup
+from huffleraft.raftstore.restore.backup import build_node
+from huffleraft.raftstore.restore.workspace import restore_into
 from huffleraft.store.backup import Backup, header_of
 from huffleraft.store.directory import DATABASE, IDENTITY, KEPT_WAL, WAL, DataDirectory
 from huffleraft.store.identity import Identity
-from huffleraft.store.inspection import shared_lock
-from huffleraft.store.os_errors import directory_errors
+from huffleraft.store.inspection import find_identity, no_node, shared_lock
 from huffleraft.store.snapshots.files import FOLDER, INCOMING
 from huffleraft.store.sqlite import open_sqlite
 from huffleraft.system.paths import exists
@@ -42,25 +41,32 @@ def restore_survivor(
     room for two temporary items: a copy of *survivor*, and a backup of its state. Raises the same
     errors as `restore_backup` and `inspection.inspect`.
     """
-    require_empty(data_dir)
     if survivor.resolve() in data_dir.resolve().parents:
         raise ConfigurationInvalid(
             f"{data_dir} is within {survivor}, which cannot be copied into itself; choose a "
             "directory outside it"
         )
-    beside = next(above for above in data_dir.absolute().parents if above.is_dir())
-    with directory_errors(beside), TemporaryDirectory(prefix=".restore-", dir=beside) as work:
-        copied, file = Path(work, "node"), Path(work, "backup")
+    if find_identity(survivor) is None:
+        raise no_node(survivor)
+
+    def build(work: Path) -> Identity:
+        copied, file = work / "survivor", work / "backup"
         with shared_lock(survivor) as directory:
             _copy(directory, copied)
         anyio.run(_back_up, copied, file, machine)
-        return restore_backup(file, data_dir, node_id)
+        shutil.rmtree(copied)
+        identity = build_node(file, work, node_id)
+        file.unlink()
+        return identity
+
+    return restore_into(data_dir, build)
 
 
 def _copy(directory: DataDirectory, to: Path) -> None:
     """Copy the files that hold the node's state, following a symbolic link to the database."""
     sources = {name: directory.path / name for name in (DATABASE, IDENTITY, f"{FOLDER}/{INCOMING}")}
     sources |= {WAL: directory.wal, KEPT_WAL: directory.kept_wal}
+    sources[f"{DATABASE}-journal"] = directory.journal
     (to / FOLDER).mkdir(parents=True)
     for name, source in sources.items():
         if exists(source):

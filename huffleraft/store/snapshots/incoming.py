@@ -101,12 +101,12 @@ class IncomingSnapshot:
     # Startup. `require` runs first and changes no files. `clean_up` then removes obsolete files.
 
     def require(self, snapshot: Snapshot) -> None:
-        """Verify the received file for *snapshot*, and mark it as ready to install.
-
-        Raise StorageCorrupt if the file is missing or damaged.
-        """
+        """Raise StorageCorrupt if the received file for *snapshot* is missing or damaged."""
         for _ in self.pages(snapshot):
             pass
+
+    def resume_install(self) -> None:
+        """Mark the file that `require` has verified as ready to install."""
         with self._files.reading(INCOMING) as file:
             staged = read_staged(file)
         self._set_staged(staged, staged.copy.size)

@@ -6,7 +6,7 @@ import pytest
 
 from huffleraft.cli import main
 from huffleraft.cli.restore.directory import from_backup
-from huffleraft.errors import ConfigurationInvalid, StorageCorrupt
+from huffleraft.errors import ConfigurationInvalid
 from huffleraft.store.backup import read_backup
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.recovery import open_directory
@@ -39,16 +39,15 @@ def restore():
 
 
 def check_restore(acknowledged):
-    """After an unfinished restore, a node may refuse to start, or be in no cluster yet."""
+    """After an unfinished restore, a node has all keys or refuses to start."""
     try:
         opened = open_directory(DataDirectory.claim(NODE), None, None)
-    except (ConfigurationInvalid, StorageCorrupt):
+    except ConfigurationInvalid:
         if acknowledged:
             raise
         return
-    if acknowledged or opened.recovered.snapshot or opened.recovered.entries:
-        rows = opened.rows.fetch(["a", "b"])
-        assert {key: row.value for key, row in rows.items()} == {"a": b"2", "b": b"3"}
+    rows = opened.rows.fetch(["a", "b"])
+    assert {key: row.value for key, row in rows.items()} == {"a": b"2", "b": b"3"}
 
 
 @pytest.mark.parametrize("model", ["ext4", "strict"])
@@ -66,7 +65,7 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("ext4", 50),
+        ("ext4", 80),
         pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
         pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
     ],

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+from contextlib import suppress
+from functools import partial
 from io import BytesIO
+from itertools import chain, combinations
 from pathlib import Path
 
 import anyio
@@ -11,18 +16,21 @@ import pytest
 from huffleraft import RaftStore
 from huffleraft.codec.digest import digest
 from huffleraft.core import Configuration, Persist, Snapshot, Vote
-from huffleraft.errors import BackupUnusable, ConfigurationInvalid, IdentityMismatch
+from huffleraft.errors import BackupUnusable, ConfigurationInvalid, DataDirLocked, StorageCorrupt
 from huffleraft.kv.state_machine import KvStateMachine
-from huffleraft.raftstore.restore import backup as restoring
 from huffleraft.raftstore.restore.backup import INDEXES_SKIPPED, restore_backup
 from huffleraft.raftstore.restore.survivor import restore_survivor
 from huffleraft.store.backup import Backup, header_of, read_backup
+from huffleraft.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
 from huffleraft.store.identity import Founding
-from huffleraft.store.inspection import inspect
+from huffleraft.store.inspection import find_identity, inspect
 from huffleraft.store.snapshots.format import Page, RowsPage
 from huffleraft.store.sqlite import open_sqlite
 from tests.huffleraft.kv.memory_rows import MemoryRows
 from tests.huffleraft.raftstore.stores import stores, write_keys
+from tests.huffleraft.store.directories import contents
+from tests.huffleraft.store.mixtures import read_files, write_files
+from tests.huffleraft.store.system_calls import hooked
 
 GOLDEN = Path(__file__).with_name("backup-1")
 """Of version 1: `a` was set to 1 and to 2 at index 5, `b` to 3 at 6, under a session."""
@@ -150,21 +158,73 @@ def test_what_is_no_file_is_refused(tmp_path: Path) -> None:
     assert refused(tmp_path / "missing", tmp_path / "new") == "No such file or directory"
 
 
-def test_a_directory_that_holds_anything_is_left_alone(tmp_path: Path) -> None:
-    (tmp_path / "note").write_text("mine")
-    with pytest.raises(ConfigurationInvalid, match="is not empty"):
+@pytest.fixture(params=["backup", "survivor"])
+def restore(request, tmp_path):
+    """A function that restores two keys into a directory."""
+    if request.param == "backup":
+        return partial(restore_backup, GOLDEN)
+    restore_backup(GOLDEN, tmp_path / "survivor")
+    return partial(restore_survivor, tmp_path / "survivor")
+
+
+def test_a_restore_stays_inside_its_volume_and_leaves_other_files_alone(tmp_path, restore):
+    volume = tmp_path / "mounts" / "volume"
+    (volume / "lost+found").mkdir(parents=True)
+    (volume / "note").write_text("mine")
+    os.utime(volume.parent, (1, 1))
+    assert find_identity(volume) is None
+
+    assert restore(volume) == find_identity(volume)
+
+    assert inspect(volume).files.keys() == {"lost+found", "note", DATABASE, IDENTITY, LOCK}
+    assert volume.parent.stat().st_mtime == 1
+
+
+@pytest.mark.long
+def test_no_part_of_a_node_is_overwritten_or_taken_for_empty(tmp_path, restore):
+    contents(tmp_path / "node")
+    whole = read_files(tmp_path / "node")
+    assert whole.keys() == {DATABASE, WAL, IDENTITY}
+    for names in chain.from_iterable(combinations(whole, count) for count in (1, 2, 3)):
+        files = {name: whole[name] for name in names}
+        node = write_files(files, tmp_path / "node")
+        with pytest.raises(ConfigurationInvalid, match="is not empty"):
+            restore(node)
+        with suppress(StorageCorrupt):
+            assert find_identity(node) is not None
+        assert read_files(node) == files
+
+
+@pytest.mark.long
+def test_a_killed_restore_is_complete_or_blocks_a_start_until_it_is_repeated(tmp_path, restore):
+    node, images = tmp_path / "node", {}
+    node.mkdir()
+
+    def copy(*_):
+        names = frozenset(node.rglob("*"))
+        if names - {node / LOCK} and names not in images:
+            images[names] = shutil.copytree(node, tmp_path / str(len(images)))
+
+    with hooked(copy):
+        restore(node)
+    assert {(image / DATABASE).exists() for image in images.values()} == {False, True}
+    for image in images.values():
+        if not (image / DATABASE).exists():
+            for start in (find_identity, contents):
+                with pytest.raises(ConfigurationInvalid, match="was interrupted"):
+                    start(image)
+            restore_backup(GOLDEN, image)
+            assert not (image / RESTORING).exists()
+        assert find_identity(image) is not None
+        assert inspect(image).keys == 2
+
+
+def test_a_directory_in_which_a_node_is_starting_is_left_alone(tmp_path: Path) -> None:
+    directory = DataDirectory.claim(tmp_path)
+    with pytest.raises(DataDirLocked):
         restore_backup(GOLDEN, tmp_path)
-    assert [one.name for one in tmp_path.iterdir()] == ["note"]
-
-
-def test_what_another_has_made_there_meanwhile_stays(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    restore_backup(GOLDEN, tmp_path / "new", "n1")
-    monkeypatch.setattr(restoring, "require_empty", lambda _: None)  # it was, a moment ago
-    with pytest.raises(IdentityMismatch):
-        restore_backup(GOLDEN, tmp_path / "new", "n1")
-    assert inspect(tmp_path / "new").keys == 2
+    directory.release()
+    assert [file.name for file in tmp_path.iterdir()] == [LOCK]
 
 
 def test_a_survivor_is_not_copied_into_itself(tmp_path: Path) -> None:

@@ -15,10 +15,10 @@ import pytest
 from huffleraft.errors import DataDirLocked, DataDirUnwritable
 from huffleraft.store.database import Database
 from huffleraft.store.directory import (
+    DATABASE,
     IDENTITY,
     KEPT_WAL,
     LOCK,
-    WAL,
     DataDirectory,
 )
 from huffleraft.store.identity import Identity, read_identity, write_identity
@@ -114,11 +114,10 @@ def test_an_identity_that_cannot_be_read_is_not_taken_for_none(tmp_path: Path) -
 
 
 def test_a_claim_that_fails_lets_go_of_the_lock(tmp_path: Path) -> None:
-    (tmp_path / KEPT_WAL).mkdir()
-    (tmp_path / WAL).touch()
+    (tmp_path / DATABASE).mkdir()
     with pytest.raises(DataDirUnwritable):
         DataDirectory.claim(tmp_path)
-    (tmp_path / KEPT_WAL).rmdir()
+    (tmp_path / DATABASE).rmdir()
     DataDirectory.claim(tmp_path).release()
 
 

@@ -132,9 +132,11 @@ def test_what_is_no_data_directory_is_told(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_a_close_that_was_cut_short_is_told(closed: Path, crashed: Path, tmp_path: Path) -> None:
+def test_a_kept_log_that_was_never_merged_is_refused_as_at_startup(
+    crashed: Path, tmp_path: Path
+) -> None:
     path = copy(crashed, tmp_path / "node")
     (path / WAL).rename(path / KEPT_WAL)
 
-    with pytest.raises(ConfigurationInvalid, match="start the node once"):
+    with pytest.raises(StorageCorrupt, match="they differ from"):
         inspect(path)

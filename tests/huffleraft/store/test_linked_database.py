@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from huffleraft.errors import ConfigurationInvalid, StorageCorrupt, StorageFull
+from huffleraft.errors import StorageCorrupt, StorageFull
 from huffleraft.store import disk_use
 from huffleraft.store.database import Database
 from huffleraft.store.directory import DATABASE, WAL, DataDirectory
@@ -75,8 +75,7 @@ def test_the_log_is_kept_and_synced_beside_the_target(node, far, monkeypatch):
     assert (far / "big-wal.kept").samefile(far / "big-wal")
     assert far in synced
     Database(node / DATABASE).close()
-    with pytest.raises(ConfigurationInvalid, match=r"big-wal\.kept"):
-        inspect(node)
+    assert inspect(node).holds.entries[-1].index == 959
     assert contents(node)[0].entries[-1].index == 959
     assert not (far / "big-wal.kept").exists()
 

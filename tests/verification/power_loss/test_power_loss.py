@@ -57,6 +57,7 @@ def checkpoints_without_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
             self.pragma("synchronous=FULL")
 
     monkeypatch.setattr(Database, "checkpoint", unsynced)
+    monkeypatch.setattr("huffleraft.store.stamp.sync_file", lambda _: None)
 
 
 def copies_named_before_they_are_synced(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +79,7 @@ def identity_named_before_it_is_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     "plant,what",
     [
         (lax_commits, "is missing, and [] is unexpected"),
-        (checkpoints_without_syncs, "huffleraft.db is damaged"),
+        (checkpoints_without_syncs, "newer than huffleraft.db"),
         (copies_named_before_they_are_synced, "snapshots/incoming is damaged"),
         (names_of_copies_never_synced, "it is missing and has not been installed yet"),
         (identity_named_before_it_is_synced, "identity.json is damaged"),
