@@ -59,7 +59,7 @@ def may_have_been_installed(disk: DiskImage, file: FileName, size: int) -> bool:
 
 
 def supersedes(new: DiskImage, old: DiskImage) -> bool:
-    """Return whether *new* is a later state than *old*, with a vote or entries that *old* lacks."""
+    """Return whether *new* is a later state than *old*, with a new vote, entry or mark."""
     if (new.node_id, new.cluster) != (old.node_id, old.cluster):
         return False
     if old.storage not in (0, new.storage) or new.vote.current_term < old.vote.current_term:
@@ -67,13 +67,16 @@ def supersedes(new: DiskImage, old: DiskImage) -> bool:
     is_same_term = new.vote.current_term == old.vote.current_term
     if is_same_term and old.vote.voted_for not in (None, new.vote.voted_for):
         return False
-    if new.vote == old.vote and _includes(old, new.log.last_id):
+    if new.vote == old.vote and new.mark in (None, old.mark) and _includes(old, new.log.last_id):
         return False
     # These never decrease, but the end of a log can.
     new_age, old_age = (
         (disk.boot, snapshot_index(disk), disk.vote.current_term) for disk in (new, old)
     )
-    return new_age > old_age or (new_age == old_age and _includes(new, old.log.last_id))
+    if _includes(new, old.log.last_id):
+        return new_age >= old_age
+    # Only a later leader removes entries. A copy that was merely started more often must not win.
+    return new_age > old_age and new.log.last_id.term > old.log.last_id.term
 
 
 def _includes(disk: DiskImage, entry: EntryId) -> bool:

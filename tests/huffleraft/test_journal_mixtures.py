@@ -9,6 +9,7 @@ import os
 import re
 from collections import Counter
 from contextlib import closing
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -17,6 +18,7 @@ from huffleraft import core, journal_file
 from huffleraft.driver import (
     ApplyCommand,
     DecodeError,
+    DiskImage,
     Replica,
     RestoreSnapshot,
     RestoreState,
@@ -332,6 +334,32 @@ def test_files_without_stamps_open_and_are_protected_from_the_next_write_on(node
     assert "is newer than the journal" in start(tmp_path / "leader", "files", "leader")
     for files in moments:
         check_mixture(files, moments, tmp_path / "mixed", "files", node)
+
+
+def image(*terms, **fields):
+    log = core.Log(entries=[core.Entry(term, index, b"") for index, term in enumerate(terms, 1)])
+    return replace(DiskImage("n1", 1, core.Vote(3, "n2"), log=log, storage=7), **fields)
+
+
+@pytest.mark.parametrize(
+    "new, expected",
+    [
+        (image(1, 2, 2), True),
+        (image(1, 2, vote=core.Vote(4)), True),
+        (image(1, 2, mark="a loss"), True),
+        (image(1, 3, boot=2), True),
+        (image(1, 3), False),
+        (image(1, 2, boot=2), False),
+        (image(1, 2, 2, boot=0), False),
+        (image(1, boot=5, vote=core.Vote(4), mark="a loss"), False),
+        (image(1, 2, 2, vote=core.Vote(3)), False),
+        (image(1, 2, 2, boot=2, vote=core.Vote(2)), False),
+        (image(1, 2, 2, storage=8), False),
+        (image(1, 2, 2, node_id="n2"), False),
+    ],
+)
+def test_a_replacement_is_finished_only_if_it_continues_the_journal(new, expected):
+    assert leftovers.supersedes(new, image(1, 2)) is expected
 
 
 def test_names_keep_their_format():
