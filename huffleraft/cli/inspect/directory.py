@@ -11,6 +11,7 @@ from huffleraft.core import Configuration, Entry
 from huffleraft.errors import FrameInvalid, StorageCorrupt
 from huffleraft.kv.commands import decode_command
 from huffleraft.notation import render_entry, render_id
+from huffleraft.raftstore.lifecycle.marks import describe_marks
 from huffleraft.store.inspection import Inspected, inspect
 
 
@@ -112,8 +113,9 @@ def verify_directory(data_dir: Path, output: Output) -> None:
         raise
     holds, scan = found.holds, found.write_ahead_log
     last = holds.entries[-1].id if holds.entries else holds.base
+    marks = describe_marks(data_dir)
     if output is not Output.TABLE:
-        print_json({"sound": True, **_summarize(found)})
+        print_json({"sound": True, **_summarize(found), "marks": marks})
         return
     print_fields(
         {
@@ -123,6 +125,6 @@ def verify_directory(data_dir: Path, output: Output) -> None:
             f"the last {render_id(last)}",
             "rows": f"{found.keys} keys and {found.sessions} sessions, "
             f"applied up to {holds.last_applied}",
-            "verdict": "no corruption found",
+            "verdict": "; but ".join(["no corruption found", *marks]),
         }
     )

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from huffleraft.core import Limits
 from huffleraft.errors import ConfigurationInvalid, DataDirEmpty, HuffleraftError, IdentityMismatch
 from huffleraft.settings import NodeSettings
-from huffleraft.store.identity import read_identity
+from huffleraft.store.inspection import find_identity
 from huffleraft.tls.files import TlsFiles
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ def _check_identity(options: ServeOptions) -> None:
     Once the data directory has been initialized, --bootstrap, --join and --learner are not checked.
     The user can therefore leave them on the command line when restarting the node.
     """
-    if (stored := read_identity(options.data_dir)) is not None:
+    if (stored := find_identity(options.data_dir)) is not None:
         if options.node_id not in (None, stored.node_id):
             raise IdentityMismatch("node id", stored.node_id, options.node_id)
         return

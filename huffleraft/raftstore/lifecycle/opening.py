@@ -54,7 +54,8 @@ from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.runtime.step_log import Observer
 from huffleraft.service.parts import OpenedNode
 from huffleraft.settings import NodeSettings
-from huffleraft.store.identity import Founding, read_identity
+from huffleraft.store.identity import Founding
+from huffleraft.store.inspection import find_identity
 from huffleraft.store.memory import MemoryDisk, MemoryStore, open_memory
 from huffleraft.store.sqlite import SqliteStore, open_sqlite
 from huffleraft.system.binding import bind, bound_address
@@ -118,7 +119,7 @@ async def open_node(
     join = join.split(",") if isinstance(join, str) else join or ()
     join = tuple(str(parse_endpoint(seed.strip())) for seed in join if seed.strip())
     hints = (*join, *(bootstrap or {}).values())
-    known = disk.identity if isinstance(disk, MemoryDisk) else read_identity(disk)
+    known = disk.identity if isinstance(disk, MemoryDisk) else find_identity(disk)
     credentials = Credentials(tls) if tls is not None and listens else None
     if credentials is not None:
         node_id = certified_node_id(credentials.identity.name, node_id)

@@ -18,11 +18,15 @@ from huffleraft.errors import (
     StorageCorrupt,
     StorageFull,
 )
+from huffleraft.errors.exits import MarkFile
 from huffleraft.store.directory import DATABASE, IDENTITY, LOCK, RESTORING, WAL, DataDirectory
 from huffleraft.store.identity import Identity, write_identity
 from huffleraft.store.inspection import stored_identity
 from huffleraft.store.os_errors import directory_errors
 from huffleraft.system.paths import exists
+
+_EVIDENCE = (*(mark.value for mark in MarkFile), "diverged.json")
+"""The files that a start obeys even in an empty directory."""
 
 
 def restore_into(data_dir: Path, build: Callable[[Path], Identity]) -> Identity:
@@ -57,6 +61,12 @@ def _require_empty(directory: DataDirectory) -> None:
         raise _not_empty(directory.path) from error
     if identity is not None:
         raise _not_empty(directory.path)
+    for name in _EVIDENCE:
+        if exists(directory.path / name):
+            raise ConfigurationInvalid(
+                f"{directory.path / name} is left from another node, and would apply to the "
+                "restored one; move it out of the directory"
+            )
     if directory.database.is_symlink():
         raise ConfigurationInvalid(
             f"{directory.database} is a symbolic link, which a restore would replace; remove it, "

@@ -117,3 +117,10 @@ def test_what_cannot_be_looked_at_is_refused(
 
     sentence = sentence_of(capsys, 16, "inspect", what, tmp_path)
     assert "is not a node's data directory" in sentence
+
+
+@pytest.mark.parametrize("form", ["table", "json"])
+def test_verify_reports_a_mark(form, stopped, tmp_path, capsys):
+    node = directories.copy(stopped, tmp_path / "node")
+    (node / "entries-lost.txt").write_text("the cause\n")
+    assert "entries-lost.txt: the cause" in told(capsys, "verify", node, "-o", form)

@@ -219,6 +219,23 @@ def test_a_killed_restore_is_complete_or_blocks_a_start_until_it_is_repeated(tmp
         assert inspect(image).keys == 2
 
 
+@pytest.mark.parametrize("name", ["entries-lost.txt", "other-cluster.txt", "diverged.json"])
+def test_a_restored_node_does_not_inherit_the_evidence_against_another(tmp_path, name):
+    (tmp_path / name).touch()
+    with pytest.raises(ConfigurationInvalid, match=f"{name} is left from another node"):
+        restore_backup(GOLDEN, tmp_path)
+    assert [file.name for file in tmp_path.iterdir()] == [name]
+
+
+@pytest.mark.anyio
+async def test_a_node_starts_once_the_restored_database_is_in_place(tmp_path: Path) -> None:
+    await anyio.to_thread.run_sync(restore_backup, GOLDEN, tmp_path)
+    (tmp_path / IDENTITY).unlink()
+    async with RaftStore.open(tmp_path, create=False) as store:
+        await store.leader_known()
+        assert (await store.get("a")).value == b"2"
+
+
 def test_a_directory_in_which_a_node_is_starting_is_left_alone(tmp_path: Path) -> None:
     directory = DataDirectory.claim(tmp_path)
     with pytest.raises(DataDirLocked):
