@@ -304,7 +304,7 @@ AppendEntries(i, j, prev, count) ==
   /\ \A k \in Max(prev, 1)..(prev + count) : node[i].log[k].term /= 0
   /\ Place(i, Step(node[i], {AppendEntriesRequest(i, node[i], j, prev, count)}), messages)
 
-\* 6.2: a leader steps down if it does not hear from a quorum, or if its disk has stalled.  Both
+\* 6.2: a leader steps down if it does not hear from a quorum, or if a policy decides so.  Both
 \* depend on time, which is not modelled, so here it may step down at any moment.
 CheckQuorum(i) ==
   /\ node[i].role = "Leader"

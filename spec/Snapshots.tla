@@ -20,8 +20,8 @@ Compacted(log, index) ==
   SnapshotLog(index, LastIncluded(log, index), SubSeq(log, index + 1, Len(log)))
 
 \* 5.1: entries that are applied, and durable in the state machine, can be removed from the log.
-\* How many are kept (trailing_entries) affects only performance, so the base may be any applied
-\* index.
+\* How many are kept (trailing_entries, keep_from) affects only performance, so the base may be any
+\* applied index.
 TakeSnapshot(i, index) ==
   /\ index \in (Base(node[i].log) + 1)..LastApplied(i)
   /\ Place(i, Step([node[i] EXCEPT !.log = Compacted(@, index)], {}), messages)

@@ -106,6 +106,8 @@ class _Recorder:
         world, physics = self._world, self._physics
         nodes = [world.nodes[number] for number in numbers]
         node = nodes[move.node]
+        if physics.chooser is not None:
+            physics.chooser.follow(move.choices)
         match move.word:
             case "deliver":
                 physics.happen(node, Received(world.post.letters[move.what].message))
@@ -117,7 +119,7 @@ class _Recorder:
                 stream(move.word, node, move.what, receiver, physics)
             case _:
                 possible = alone(move.node, node, world.bounds, physics)
-                next(one for one in possible if one.move == move).make()
+                next(one for one in possible if one.move == move._replace(choices=())).make()
 
     def started(self, *arguments: object) -> None:
         self._calls.append(methodcaller("started", *arguments))

@@ -30,6 +30,7 @@ def main() -> int:
     )
     add("--bound", choices=["small", "large"], default="large", help="how far to explore")
     add("--bug", nargs="?", const="", help="plant this bug, or the world's own if none is named")
+    add("--decisions", choices=["any", "policies"], help="who decides; each world has a default")
     add("--most", type=int, help="stop after this many states")
     arguments = parser.parse_args()
     if arguments.bug is not None:
@@ -37,7 +38,7 @@ def main() -> int:
     from tests.verification.state_explorer.running import WORLDS, run_all
 
     names = list(WORLDS) if arguments.world == "all" else [arguments.world]
-    return run_all(names, arguments.bound, arguments.most)
+    return run_all(names, arguments.bound, arguments.most, arguments.decisions)
 
 
 def _planted(arguments: argparse.Namespace, parser: argparse.ArgumentParser) -> int:
@@ -54,14 +55,16 @@ def _planted(arguments: argparse.Namespace, parser: argparse.ArgumentParser) -> 
     from tests.verification.state_explorer.running import run_planted
 
     # A bug that must violate a safety property could otherwise stall a quorum first.
-    expected = {check.invariant for check in bug.checks if isinstance(check, World)}
+    checks = [check for check in bug.checks if isinstance(check, World)]
+    expected = {check.invariant for check in checks}
     return run_planted(
         world.name,
         arguments.bound,
         name,
-        by_steps=world.by_steps,
+        by_steps=any(check.by_steps for check in (world, *checks)),
         check_progress=expected <= {QUORUM_COMMITS},
         most=arguments.most,
+        decisions=arguments.decisions,
     )
 
 

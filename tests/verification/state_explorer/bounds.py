@@ -56,6 +56,7 @@ class Bounds:
     - ``wanted``: the voters of each configuration that may be requested.
     - ``symmetric``: whether states that differ only in the names of nodes count as one.
     - ``forget``: whether to drop messages that can never have an effect again.
+    - ``any_decisions``: whether every possible decision takes the place of the core's policies.
     """
 
     start: str
@@ -69,3 +70,4 @@ class Bounds:
     wanted: tuple[tuple[NodeId, ...], ...] = ()
     symmetric: bool = False
     forget: bool = True
+    any_decisions: bool = False

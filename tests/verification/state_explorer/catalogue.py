@@ -1,7 +1,7 @@
 """The worlds (bounded cluster models) that are explored, each with small and large bounds.
 
-The tests use the small bounds, and `make worlds` the large ones. No world has more than four nodes,
-more than one entry in a request, or a clock.
+The tests use the small bounds, and `make worlds` the large ones. No world has more than four nodes
+or a clock, and only `any_budget` has more than one entry in a request.
 """
 
 from __future__ import annotations
@@ -293,3 +293,62 @@ def lease_members() -> tuple[Bounds, Bounds]:
         """
     more = replace(small.allowance, changes=1)
     return small, replace(small, start=earlier, wanted=(("n2",),), allowance=more)
+
+
+@_world
+def any_budget() -> tuple[Bounds, Bounds]:
+    """Each append gets any budget, whether n1 is probing n2 or pipelining to it.
+
+    An append to n2 was lost. Small: a command and a heartbeat. Large: also a crash.
+    """
+    small = Bounds(
+        start="""
+        cluster n1 n2 batch 8
+        elect n1
+        propose n1
+        drop
+        """,
+        terms=2,
+        allowance=Allowance(proposals=1, heartbeats=1),
+        any_decisions=True,
+    )
+    return small, replace(small, allowance=replace(small.allowance, crashes=1))
+
+
+@_world
+def any_retention() -> tuple[Bounds, Bounds]:
+    """Any node takes a snapshot and keeps its entries from any index, while n3 lacks them.
+
+    Small: two snapshots, a heartbeat and a crash. Large: a third snapshot and a second crash.
+    """
+    small = Bounds(
+        start="""
+        cluster n1 n2 n3 trailing_entries=0
+        elect n1 n2
+        """,
+        terms=2,
+        allowance=Allowance(snapshots=2, heartbeats=1, crashes=1),
+        any_decisions=True,
+    )
+    return small, replace(small, allowance=Allowance(snapshots=3, heartbeats=1, crashes=2))
+
+
+@_world
+def any_step_down() -> tuple[Bounds, Bounds]:
+    """A leader steps down at any moment, and n2 sits out any of its election timeouts.
+
+    Every message of a campaign is a separate event. Small: one more term and a quorum check. Large:
+    also a crash.
+    """
+    small = Bounds(
+        start="""
+        cluster n1 n2 n3
+        elect n1
+        """,
+        terms=3,
+        candidates=("n2",),
+        at_once=(),
+        allowance=Allowance(quorum_checks=1),
+        any_decisions=True,
+    )
+    return small, replace(small, allowance=Allowance(quorum_checks=1, crashes=1))

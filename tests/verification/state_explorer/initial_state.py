@@ -7,6 +7,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.scenario import Scenario
 from tests.verification.state_explorer.bounds import Bounds
+from tests.verification.state_explorer.decisions import Chooser
 from tests.verification.state_explorer.ghost import Ghost
 from tests.verification.state_explorer.node import Envelope, Node, Physics
 from tests.verification.state_explorer.world import World
@@ -35,6 +36,7 @@ def begin(bounds: Bounds, *, check_steps: bool = True, observer: Observer | None
             check_steps,
             count_boots=bool(bounds.readers),
             has_leases=cluster["n1"].limits.lease,
+            chooser=Chooser() if bounds.any_decisions else None,
         ),
     )
 

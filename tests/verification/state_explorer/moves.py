@@ -30,6 +30,7 @@ from huffleraft.core import (
 )
 from huffleraft.scripts.cluster import addressed
 from tests.verification.state_explorer.bounds import Bounds
+from tests.verification.state_explorer.decisions import Choice
 from tests.verification.state_explorer.node import After, Envelope, Node, Physics
 
 COMMAND = b"x"
@@ -41,12 +42,13 @@ _FIRST_READ = 1000
 class Move(NamedTuple):
     """A state transition. *word* is its kind, and *node* is the position of the node that acts.
 
-    *what* is an argument, such as a message id.
+    *what* is an argument, such as a message id. *choices* are the decisions made during the move.
     """
 
     word: str
     node: int
     what: int = 0
+    choices: tuple[Choice, ...] = ()
 
 
 class Happens(NamedTuple):

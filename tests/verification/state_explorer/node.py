@@ -51,6 +51,7 @@ from huffleraft.core.invariants import (
 )
 from huffleraft.core.invariants.elections import vote_truth
 from huffleraft.scripts.observer import Observer
+from tests.verification.state_explorer.decisions import Chooser
 from tests.verification.state_explorer.leases import waiting_timers
 
 
@@ -117,7 +118,8 @@ class Physics:
 
     ``check_steps`` enables the invariants of each step. ``count_boots`` increments the boot number
     at each restart, which only follower reads need. ``taken`` counts the steps of the core, and
-    ``observer`` sees each one. ``has_leases`` makes timers wait for leases.
+    ``observer`` sees each one. ``has_leases`` makes timers wait for leases. A ``chooser``
+    decides in place of the policies.
     """
 
     slow: frozenset[NodeId] = frozenset()
@@ -126,6 +128,7 @@ class Physics:
     taken: int = 0
     observer: Observer | None = None
     has_leases: bool = False
+    chooser: Chooser | None = None
 
     def happen(self, node: Node, event: Event) -> After:
         """Return *node*'s state after *event*. Writes complete at once unless the disk is slow."""
@@ -180,7 +183,10 @@ class Physics:
 
     def _step(self, node: Node, event: Event) -> After:
         self.taken += 1
-        new, effects = step(node.server, event, protocol=2)
+        if self.chooser is None:
+            new, effects = step(node.server, event, protocol=2)
+        else:
+            new, effects = self.chooser.step(node.server, event)
         if self.check_steps:
             check_step(node.server, event, new, effects)
         if self.observer is not None:

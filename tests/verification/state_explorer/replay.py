@@ -14,6 +14,7 @@ from huffleraft.core import (
     AppendEntriesRequest,
     Committed,
     Entry,
+    Event,
     Follower,
     LogIndex,
     Message,
@@ -23,19 +24,31 @@ from huffleraft.core import (
     Ref,
     Reply,
     RequestVoteRequest,
+    Server,
     Timer,
 )
 from huffleraft.core.invariants import require
+from huffleraft.core.state import Transition
 from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from huffleraft.scripts.recording import RecordingCluster
 from huffleraft.scripts.scenario import Scenario
+from tests.verification.state_explorer.decisions import Chooser
 from tests.verification.state_explorer.initial_state import start_of
 from tests.verification.state_explorer.leases import outlasts
 from tests.verification.state_explorer.moves import Move
 from tests.verification.state_explorer.node import Envelope
 from tests.verification.state_explorer.progress import Stalled, schedule
 from tests.verification.state_explorer.world import World
+
+
+class _Cluster(RecordingCluster):
+    """A cluster in which a `chooser`, if it has one, decides in place of the policies."""
+
+    chooser: Chooser | None = None
+
+    def _step(self, old: Server, event: Event) -> Transition:
+        return self.chooser.step(old, event) if self.chooser else super()._step(old, event)
 
 
 class PathScript:
@@ -51,13 +64,16 @@ class PathScript:
         self.start = start_of(world.bounds)
         self.lines: list[str] = []
         self.broken: str | None = None
+        self.has_decisions = world.bounds.any_decisions
         self._world = world
-        self._story = Scenario(check_steps=world.physics.check_steps)
+        self._story = Scenario(check_steps=world.physics.check_steps, cluster_type=_Cluster)
         self._asked: dict[Ref, tuple[NodeId, LogIndex]] = {}
         try:
             for line in self.start:
                 self._story.execute(line)
             for place, move in enumerate(moves):
+                if self.has_decisions:
+                    self._decide(move)
                 self._translate_move(move, moves[place + 1 :])
                 look(self.cluster)
         except AssertionError as broken:
@@ -71,6 +87,16 @@ class PathScript:
     def script(self, title: str) -> str:
         """Return the script, with *title* as its first comment."""
         return "\n".join([f"# {title}", "", *self.start, "", *self.lines, ""])
+
+    def _decide(self, move: Move) -> None:
+        """Make the cluster follow the choices of *move*, and show them in a comment."""
+        cluster = self.cluster
+        assert isinstance(cluster, _Cluster)
+        chooser = Chooser()
+        chooser.follow(move.choices)
+        cluster.chooser = None if move.word == "heal" else chooser
+        if choices := [f"{choice.kind} {choice.detail}".strip() for choice in move.choices]:
+            self.lines.append(f"# Decisions: {'; '.join(choices)}.")
 
     def _say(self, line: str) -> None:
         self.lines.append(line)

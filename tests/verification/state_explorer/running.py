@@ -5,12 +5,14 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 
 from rich.console import Console
 from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 
 from tests.verification.diagram import as_text, diagram_of
 from tests.verification.diagram.counterexample import save
+from tests.verification.state_explorer.bounds import Bounds
 from tests.verification.state_explorer.catalogue import WORLDS
 from tests.verification.state_explorer.explore import Report, explore
 from tests.verification.state_explorer.initial_state import begin
@@ -20,18 +22,19 @@ _HEAD = "world          bound  distinct  generated   depth  CPU s   states/CPU s
 EXHAUSTED, BROKEN, INTERRUPTED = 0, 1, 2
 
 
-def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
+def run_all(names: Sequence[str], bound: str, most: int | None, decisions: str | None) -> int:
     """Explore each cluster model listed in *names*, and print a line of statistics for each.
 
     *bound* selects the small or the large bounds.
     """
     _say(_HEAD)
     for name in names:
-        bounds = WORLDS[name].bounds(bound)
-        world = begin(bounds)
+        world = begin(_bounds(name, bound, decisions))
         with _progress(name) as on_progress:
             report = explore(world, most=most, check_progress=True, on_progress=on_progress)
         _say(row(name, bound, report))
+        for kind, count in sorted(world.decisions.items()):
+            _say(f"  {count:>9,} x {kind}")
         if report.broken:
             _say(f"{report.broken}: {report.seen}")
             _print_counterexample(
@@ -45,13 +48,20 @@ def run_all(names: Sequence[str], bound: str, most: int | None) -> int:
 
 
 def run_planted(
-    name: str, bound: str, bug: str, *, by_steps: bool, check_progress: bool, most: int | None
+    name: str,
+    bound: str,
+    bug: str,
+    *,
+    by_steps: bool,
+    check_progress: bool,
+    most: int | None,
+    decisions: str | None,
 ) -> int:
     """Explore the cluster model called *name*, in which *bug* has been planted.
 
     The search must find a violation, and replaying the counterexample must reproduce it.
     """
-    world = begin(WORLDS[name].bounds(bound), check_steps=by_steps)
+    world = begin(_bounds(name, bound, decisions), check_steps=by_steps)
     with _progress(name) as on_progress:
         report = explore(world, most=most, check_progress=check_progress, on_progress=on_progress)
     if not report.broken:
@@ -71,10 +81,17 @@ def run_planted(
     return EXHAUSTED
 
 
+def _bounds(name: str, bound: str, decisions: str | None) -> Bounds:
+    bounds = WORLDS[name].bounds(bound)
+    return replace(bounds, any_decisions=decisions == "any") if decisions else bounds
+
+
 def _print_counterexample(replay: PathScript, title: str, bug: str | None = None) -> None:
     """Print a counterexample as a script and as a diagram, and save the script."""
     script = replay.script(title)
     _say(f"{script}\n{as_text(diagram_of(replay.cluster))}\n{save(script, bug)}")
+    if replay.has_decisions:
+        _say("The playground runs the real policies, which may not make the script's decisions.")
 
 
 def row(name: str, bound: str, report: Report) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from random import Random
 from typing import TypeAlias
 
@@ -58,7 +59,20 @@ def known(server: Server) -> Known:
 )
 @pytest.mark.parametrize("name", WORLDS)
 def test_replaying_a_random_walk_on_a_cluster_gives_the_same_states(name: str, seed: int) -> None:
-    world = begin(WORLDS[name].large)
+    check_walk(begin(WORLDS[name].large), seed)
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("name", WORLDS)
+def test_random_walks_through_every_world_are_safe_under_any_decisions(name: str) -> None:
+    world = begin(replace(WORLDS[name].large, any_decisions=True))
+    for seed in range(3):
+        check_walk(world, seed)
+
+    assert world.decisions
+
+
+def check_walk(world: World, seed: int) -> None:
     moves, servers = walk(world, Random(seed), 30)
     replayed: list[list[Known]] = []
 

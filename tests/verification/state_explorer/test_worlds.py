@@ -39,7 +39,21 @@ DISTINCT = {
     "lease-restart": 16_189,
     "lease-transfer": 14_860,
     "lease-members": 33_568,
+    "any-budget": 5_876,
+    "any-retention": 9_902,
+    "any-step-down": 2_346,
 }
+DECISIONS = {
+    "any-budget": {"send all", "send nothing", "send a part", "send within 0 bytes"},
+    "any-retention": {
+        "keep nothing",
+        "keep from before the log",
+        "keep from an applied entry",
+        "keep from after the snapshot",
+    },
+    "any-step-down": {"stay", "step down", "campaign", "sit out"},
+}
+"""The decisions that each world must have made."""
 
 
 @pytest.mark.long
@@ -51,13 +65,15 @@ DISTINCT = {
     ],
 )
 def test_an_exhaustive_search_with_small_bounds_finds_no_violation(name: str) -> None:
-    report = explore(begin(WORLDS[name].small), check_progress=True)
+    world = begin(WORLDS[name].small)
+    report = explore(world, check_progress=True)
 
     assert (report.broken, report.seen) == (None, ""), (
         f"python -m tests.verification.state_explorer --world {name}"
     )
     assert report.exhausted
     assert report.distinct == DISTINCT[name]
+    assert set(world.decisions) >= DECISIONS.get(name, set())
 
 
 SOON = {"figure-8"}
@@ -92,6 +108,10 @@ def test_each_exhaustive_search_catches_its_planted_bug(bug, world) -> None:
     assert run.returncode == 0, f"{' '.join(command)}\n{run.stdout[-2000:]}{run.stderr[-2000:]}"
     assert run.stdout.splitlines()[-1].startswith(f"{bug.name}: {world.invariant} after ")
     assert run.stderr.count("\r") == 0, "progress is shown to people alone"
+    if world.name in DECISIONS:
+        command.append("--decisions=policies")
+        run = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert run.stdout.endswith(": not caught\n"), "the bug must need an unusual decision"
 
 
 @pytest.mark.long

@@ -8,11 +8,12 @@ almost all calls to the real `step`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from itertools import combinations
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, TypeVar
 
 from huffleraft.core import Follower, Leader, Received, Reminder
 from tests.verification.state_explorer.bounds import SPENT_ON, Bounds
@@ -36,6 +37,8 @@ from tests.verification.state_explorer.moves import (
 from tests.verification.state_explorer.network import Network
 from tests.verification.state_explorer.node import ClientReply, Envelope, Node, Physics
 from tests.verification.state_explorer.numbering import Numbering
+
+T = TypeVar("T")
 
 State: TypeAlias = tuple[int, ...]
 """The numbers of the nodes' states, the letters, the remaining allowance and the ghost state."""
@@ -87,13 +90,16 @@ class World:
         self.past: Numbering[Ghost] = Numbering()
         self.trying: Move | None = None
         """The move that is being computed, which is blamed if a property is violated."""
-        self._happen = cache(physics.happen)  # many campaigns share their steps
+        self.decisions: Counter[str] = Counter()
+        """How often each kind of decision has been made in place of the policies."""
+        # Many campaigns share their steps, unless those depend on choices.
+        self._happen = physics.happen if physics.chooser else cache(physics.happen)
         self._alone: dict[tuple[int, int], list[Option]] = {}
-        self._made: dict[tuple[int, Move], Option | None] = {}
-        self._received: dict[tuple[int, int], Option | None] = {}
+        self._made: dict[tuple[int, Move], list[Option]] = {}
+        self._received: dict[tuple[int, int], list[Option]] = {}
         self._idle: dict[int, int] = {}
         self._joint: dict[tuple[int, ...], list[Joint]] = {}
-        self._campaigned: dict[tuple[int, ...], Joint | None] = {}
+        self._campaigned: dict[tuple[int, ...], list[Joint]] = {}
         self._settled: dict[tuple[tuple[int, ...], int], int] = {}
         self._heard_before: dict[tuple[object, ...], int] = {}
         self._timed: dict[tuple[State, State], State | None] = {}
@@ -146,9 +152,9 @@ class World:
             while waiting:
                 bit = waiting & -waiting
                 waiting ^= bit
-                one = self._receive(place, k, bit.bit_length() - 1)
-                if one is not None and (one.after != k or one.letters & ~letters):
-                    yield one.move, self._after(ks, place, one, letters, left, past)
+                for option in self._receive(place, k, bit.bit_length() - 1):
+                    if option.after != k or option.letters & ~letters:
+                        yield option.move, self._after(ks, place, option, letters, left, past)
             for joint in self._joint_moves(place, ks):
                 after = list(ks)
                 for at, new in zip(joint.places, joint.after, strict=True):
@@ -209,20 +215,19 @@ class World:
                 if happens.cost and not self.left[left][SPENT_ON.index(happens.cost)]:
                     continue
                 if (k, happens.move) not in self._made:
-                    self._made[k, happens.move] = self._option(happens)
-                if option := self._made[k, happens.move]:
-                    known.append(option)
+                    self._made[k, happens.move] = self._options_of(happens)
+                known += self._made[k, happens.move]
             self._alone[k, left] = known
         return known
 
-    def _receive(self, place: int, k: int, letter: int) -> Option | None:
+    def _receive(self, place: int, k: int, letter: int) -> list[Option]:
         key = (k, letter)
         if key not in self._received:
             node, event = self.nodes[k], Received(self.post.letters[letter].message)
             move = Move("deliver", place, letter)
-            option = self._option(Happens(move, lambda: self.physics.happen(node, event)))
-            self._received[key] = option
-            if option is None or (option.after == k and not option.letters):
+            options = self._options_of(Happens(move, lambda: self.physics.happen(node, event)))
+            self._received[key] = options
+            if all(option.after == k and not option.letters for option in options):
                 self._idle[k] = self._idle.get(k, 0) | 1 << letter
         return self._received[key]
 
@@ -250,37 +255,53 @@ class World:
                 key = (*places, *(ks[one] for one in places))
                 if key not in self._campaigned:
                     self._campaigned[key] = self._campaign(places, ks)
-                if (found := self._campaigned[key]) is not None:
+                if found := self._campaigned[key]:
                     enough.append(set(helpers))
-                    yield found
+                    yield from found
 
-    def _campaign(self, places: tuple[int, ...], ks: tuple[int, ...]) -> Joint | None:
-        self.trying = move = Move("campaign", places[0], sum(1 << one for one in places[1:]))
+    def _campaign(self, places: tuple[int, ...], ks: tuple[int, ...]) -> list[Joint]:
+        move = Move("campaign", places[0], sum(1 << one for one in places[1:]))
         who = [self.nodes[ks[one]] for one in places]
-        found = campaign(who, self.bounds.at_once, self._happen)
-        if found is None or not self._is_within(*found[0]):
-            return None
-        return self._together(move, places, *found)
+        make = partial(campaign, who, self.bounds.at_once, self._happen)
+        return [
+            self._together(decided, places, *found)
+            for decided, found in self._outcomes(move, make)
+            if found is not None and self._is_within(*found[0])
+        ]
 
     def _streams(self, place: int, ks: tuple[int, ...]) -> Iterator[Joint]:
         node = self.nodes[ks[place]]
         for number, letter in enumerate(node.streams):
             to = self.ids.index(letter.to)
             for word in ("arrive", "repeat", "cut"):
-                self.trying = Move(word, place, number)
-                source, receiver, letters = stream(
-                    word, node, number, self.nodes[ks[to]], self.physics
-                )
-                if self._is_within(source, receiver):
-                    yield self._together(self.trying, (place, to), [source, receiver], letters)
+                make = partial(stream, word, node, number, self.nodes[ks[to]], self.physics)
+                for move, found in self._outcomes(Move(word, place, number), make):
+                    source, receiver, letters = found
+                    if self._is_within(source, receiver):
+                        yield self._together(move, (place, to), [source, receiver], letters)
 
-    def _option(self, happens: Happens) -> Option | None:
-        self.trying = happens.move
-        node, letters, said = happens.make()
-        if not self._is_within(node):
-            return None
+    def _options_of(self, happens: Happens) -> list[Option]:
         cost = SPENT_ON.index(happens.cost) if happens.cost else _FREE
-        return Option(happens.move, self._number(node), self._posted(letters), said, cost)
+        return [
+            Option(move, self._number(node), self._posted(letters), replies, cost)
+            for move, (node, letters, replies) in self._outcomes(happens.move, happens.make)
+            if self._is_within(node)
+        ]
+
+    def _outcomes(self, move: Move, make: Callable[[], T]) -> list[tuple[Move, T]]:
+        """Return each distinct result of *make*, and *move* with the choices that lead to it."""
+        self.trying, chooser = move, self.physics.chooser
+        if chooser is None:
+            return [(move, make())]
+        found: list[tuple[Move, T]] = []
+        try:
+            for result in chooser.outcomes(make):
+                self.decisions.update(choice.kind for choice in chooser.made)
+                if all(result != earlier for _, earlier in found):
+                    found.append((move._replace(choices=chooser.made), result))
+        finally:
+            self.trying = move._replace(choices=chooser.made)
+        return found
 
     def _together(
         self,
