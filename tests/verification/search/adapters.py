@@ -108,6 +108,15 @@ def operators() -> Prepared:
     return Prepared(lambda seed, _: _reached(run(seed, clock)), SITUATIONS)
 
 
+def crossing() -> Prepared:
+    from tests.verification.node_simulator.system import install
+
+    clock = install()
+    from tests.verification.node_simulator.crossing import run
+
+    return Prepared(lambda seed, _: _reached(run(seed, clock)), ("two clusters",))
+
+
 def _reached(situations: set[str]) -> Result:
     return Result(dict.fromkeys(situations, 1), description=", ".join(sorted(situations)))
 

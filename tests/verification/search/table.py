@@ -27,6 +27,7 @@ _ROWS = (
     Search("hosts", "a cluster of Replica hosts", adapters.hosts),
     Search("nodes", "a cluster of whole nodes on SQLite", adapters.nodes),
     Search("operators", "whole nodes that are wiped, copied and added again", adapters.operators),
+    Search("crossing", "three nodes on current, older, wiped or restored data", adapters.crossing),
     Search("alone", "one state machine and its store", partial(adapters.nodes, alone=True)),
     Search(
         "clients",

@@ -1,0 +1,21 @@
+"""Some cases of the search `crossing`, and the bugs that its checks catch."""
+
+import pytest
+
+from tests.verification.search.testing import search
+
+pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
+
+
+@pytest.mark.parametrize(
+    "seed, situation",
+    [
+        pytest.param(447, "exit 13", id="all are restored"),
+        pytest.param(1172, "exit 26", id="a witness meets a snapshot"),
+    ],
+)
+def test_a_loss_or_a_split_is_reported_across_restarts(seed, situation):
+    ran = search("crossing", f"--seed={seed}", "--count=1")
+
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert situation in ran.stdout
