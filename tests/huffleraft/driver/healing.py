@@ -2,6 +2,7 @@
 
 from huffleraft import core
 from tests.huffleraft.driver.hosts import read_disk
+from tests.verification.progress.excuses import Excuse
 
 BANDWIDTH = 40_000  # bytes per second, for each direction of each link
 DISK_SPEED = 1_000_000
@@ -139,4 +140,6 @@ def can_announce(run, host, healed):
 
 def forward(run, host):
     world = run.world
-    world.listeners |= {old: name for old, name in world.former.items() if name == host.name}
+    if former := {old: name for old, name in world.former.items() if name == host.name}:
+        run.excuse(Excuse.LOST_ADDRESS)
+        world.listeners |= former

@@ -22,6 +22,7 @@ from huffleraft.driver import (
     journal_from_state,
 )
 from huffleraft.driver.packets import decode_packet
+from tests.verification.progress.completions import IMPORTS
 
 IMPORT_INDEX = 7
 INJECTED_ERROR = "the disk failed"  # a replica must quote this in what it reports
@@ -77,6 +78,7 @@ class Host:
             limits=world.limits,
             uniform=world.rng.uniform,
             snapshot_files=self.has_files,
+            observer=None if isinstance(self, Stranger) else world.watcher,
             new_identity=lambda: world.rng.randrange(1, 1 << 63),
         )
         self.alarm, self.snapshot_at, self.restores = None, 0, 0
@@ -302,6 +304,8 @@ class Host:
                 if isinstance(command, bytes) and isinstance(outcome, core.Committed):
                     assert command in self.state, "O1: a reply came before its command was applied"
                     world.acknowledged = max(world.acknowledged, self.state.index(command) + 1)
+                    if world.imported:
+                        world.watcher.counts[IMPORTS] = 1
                     world.after(0, world.read_on_old_leaders)
                 elif isinstance(command, bytes) and isinstance(outcome, core.Rejected):
                     world.rejected.add(command)

@@ -9,6 +9,7 @@ from huffleraft import core
 from huffleraft.core.policies.retention import ENTRY_OVERHEAD
 from tests.huffleraft.driver.operators import IMPORT, Operator
 from tests.huffleraft.driver.world import World
+from tests.verification.progress.excuses import Excuse
 
 # The bounds, in seconds. The timeouts are the defaults, so the longest election timeout is 1.2.
 RECOVERY = 15
@@ -31,24 +32,30 @@ LIMITS = core.Limits(
 def waits_for_a_disk(leader):
     """Whether *leader* is writing a snapshot, or needs peers that answer but store nothing."""
     server = leader.replica.server
-    heard = {peer: one for peer, one in server.role.progress if one.is_heard}
-    storing = {peer for peer, one in heard.items() if one.stalled_checks < 2}
-    is_quorum = server.configuration.is_quorum
-    if is_quorum({server.id, *heard}) and not is_quorum({server.id, *storing}):
+    if leader.world.watcher.leaderships[server.id, server.current_term].needs_a_stalled_peer(
+        server
+    ):
         return True
     return server.snapshot is not None and server.disk.snapshot_index < server.snapshot.id.index
+
+
+def draw_world(seed, rng):
+    initial = {
+        f"n{number + 1}": f"n{number + 1}.example" for number in range(rng.choice([3, 3, 4, 5]))
+    }
+    retained = rng.choice(TOO_LITTLE) if rng.random() < 0.25 else LIMITS.retained_bytes
+    limits = replace(LIMITS, lease=rng.random() < 0.5, retained_bytes=retained)
+    files, imported = rng.choice([0, 0.3, 1]), rng.choice([b"", b"", IMPORT])
+    return World(seed, limits=limits, initial=initial, files=files, imported=imported)
 
 
 class Run:
     """One run. Its methods raise AssertionError if the healed hosts miss a bound."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, world=None):
         rng = Random(f"progress {seed}")
-        initial = {f"n{one + 1}": f"n{one + 1}.example" for one in range(rng.choice([3, 3, 4, 5]))}
-        retained = rng.choice(TOO_LITTLE) if rng.random() < 0.25 else LIMITS.retained_bytes
-        limits = replace(LIMITS, lease=rng.random() < 0.5, retained_bytes=retained)
-        files, imported = rng.choice([0, 0.3, 1]), rng.choice([b"", b"", IMPORT])
-        self.world = World(seed, limits=limits, initial=initial, files=files, imported=imported)
+        self.world = world or draw_world(seed, rng)
+        self.excuse = self.world.watcher.excuse
         self.operator = Operator(self.world, changes_timing=False)
         self.seed, self.rng, self.hosts = seed, rng, self.world.hosts
         self.reached, self.takes_snapshots = set(), True
@@ -115,8 +122,10 @@ class Run:
                 unexplained_at = world.now
             elif world.now > unexplained_at + REPORT and steps_per_write == 1:
                 self.reached.add("outrun member")
+                self.excuse(Excuse.OUTRUN_MEMBER)
                 steps_per_write, deadline = 10, world.now + RECOVERY  # as the report advises
             if leader and leader.name not in world.healed and waits_for_a_disk(leader):
+                self.excuse(Excuse.WAITING_LEADER)
                 deadline = max(deadline, begin + STUCK_DISK + RECOVERY)
             # By then a leader that lacks a quorum has stepped down, and slow packets have arrived.
             if committed_by.get(leader, 0) > begin + 2 * RESPONSE:
@@ -124,6 +133,7 @@ class Run:
                 if leader.name not in world.healed:
                     # It has a quorum of its own, so a member that it cannot reach has to wait.
                     self.reached.add("leader outside the quorum")
+                    self.excuse(Excuse.OUTSIDE_LEADER)
                     leader.crash()
                     deadline = world.now + RECOVERY
                 elif is_prompt and not behind and not outrun and self.is_settled(leader):
@@ -154,6 +164,7 @@ class Run:
             is_lost = server.configuration.address_of(peer.name) not in world.listeners
             can_answer = peer.replica and not (is_cut or is_lost or peer.sync_time > RECOVERY)
             if can_answer and peer.replica.server.current_term > server.current_term:
+                self.excuse(Excuse.LATER_TERM)
                 return False
         return not server.configuration.is_joint and server.last_applied >= server.membership.index
 

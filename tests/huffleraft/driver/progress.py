@@ -4,6 +4,7 @@ Once the quorum has recovered, each stage in this module puts it through one mor
 docs/verification/progress-check.md states the bounds.
 """
 
+from collections import Counter
 from math import inf
 
 from huffleraft import core
@@ -17,6 +18,8 @@ from tests.huffleraft.driver.healing import (
 )
 from tests.huffleraft.driver.hosts import RESTART_DELAY
 from tests.huffleraft.driver.load import RECOVERY, RESPONSE, STEP, Run
+from tests.verification.progress.completions import BASICS, CHANGES, IMPORTS, TRANSFERS
+from tests.verification.progress.excuses import Excuse
 
 SITUATIONS = (
     "joint configuration",
@@ -38,6 +41,7 @@ SITUATIONS = (
     "lost snapshot file",
     "backlog on a slow link",
 )
+COMPLETES = (*BASICS, CHANGES, IMPORTS, TRANSFERS)
 
 LARGE_SNAPSHOT_SIZE = 6 * DISK_SPEED
 BACKLOG_SECONDS = 20  # how long a slow link needs for the entries that a member has missed
@@ -97,6 +101,7 @@ def take_large_snapshots(run):
     if hosts := [host for host in run.members() if not host.has_files]:
         for host in run.rng.choice([hosts, run.rng.sample(hosts, 1)]):
             host.take_snapshot()
+        run.excuse(Excuse.SNAPSHOT_IN_JOURNAL)
         run.response = seconds + RESPONSE  # their appends wait for the new journal
         # A follower rejects a read that the leader cannot confirm for seconds.
         during, readers = "during a large snapshot in the journal", [world.leader()]
@@ -244,12 +249,13 @@ def prevent_election_of_a_copy(run, host):
     others = run.hosts.keys() - run.world.healed
     known = [one.replica.server.configuration for one in run.hosts.values() if one.replica]
     if any(one.voters and one.is_quorum({host.name, *others}) for one in known):
+        run.excuse(Excuse.ELECTABLE_COPY)
         for name in sorted(others):
             run.hosts[name].crash()
 
 
 def run_progress(seed):
-    """Return the situations that the run reached. Raise AssertionError if it missed a bound."""
+    """Return the counts and situations of the run. Raise AssertionError if it missed a bound."""
     run = Run(seed)
     cause_faults(run)
     heal_a_quorum(run)
@@ -259,4 +265,4 @@ def run_progress(seed):
     take_large_snapshots(run)
     try_one_more_event(run)
     lose_entries(run)
-    return run.reached
+    return run.world.watcher.counts + Counter(run.reached)

@@ -35,7 +35,7 @@ def test_a_host_restarts_after_a_write_of_which_only_the_first_half_reached_the_
 
 @pytest.mark.long
 def test_a_healed_quorum_makes_progress_while_the_other_faults_stay():
-    assert {"snapshot transfer", "lost read request", "lost entries"} <= run_progress(seed=1)
+    assert {"snapshot transfer", "lost read request", "lost entries"} <= set(run_progress(seed=1))
 
 
 @pytest.mark.long

@@ -12,8 +12,10 @@ from huffleraft.driver import (
     DecodeError,
     Timing,
 )
+from huffleraft.driver.packets import ChunkReceived, decode_packet
 from tests.huffleraft.driver.hosts import IMPORT_INDEX, Host
 from tests.huffleraft.driver.operators import IMPORT, LONG, Operator
+from tests.verification.progress.watcher import Watcher
 from tests.verification.timeline import Network
 
 LIMITS = core.Limits(
@@ -45,6 +47,7 @@ class World(Network):
         self.rng, self.is_faulty, self.limits = Random(seed), is_faulty, limits
         self.history, self.acknowledged, self.rejected = imported.split(), 0, set()
         self.reached, self.indexes, self.initial = Counter(), {imported: IMPORT_INDEX}, initial
+        self.watcher = Watcher("hosts")
         self.furthest = None  # the state of the server that has had the highest commit index
         self.committed, self.removed = core.Configuration.of(initial), set()
         self.strangers, self.has_two_origins = {}, False
@@ -114,7 +117,15 @@ class World(Network):
             if self.strangers.keys().isdisjoint((source, target)):
                 self.check_refusal(source, target, error)
             self.reached["a refused packet"] += 1
+        else:
+            if source in host.replica.server.streams:
+                self.note_transfer(target, decode_packet(data).body)
         host.pump()
+
+    def note_transfer(self, leader, body):
+        if isinstance(body, ChunkReceived):
+            leadership = self.watcher.leaderships[leader, body.term]
+            leadership.note_bytes(body.source, body.index, body.received)
 
     def check_refusal(self, source, target, error):
         # A peer that has not heard from the original lately cannot know which one is the copy.

@@ -23,6 +23,13 @@ from tests.verification.client_simulator.world import PROMPT, World
 from tests.verification.search.result import Result
 
 WORKLOADS = ("requests", "watches", "locks", "streams", "watches", "locks")
+COMPLETES = (
+    "request: answered",
+    "SyncClient: request",
+    "watch: change delivered",
+    "stream: change delivered",
+    "lock: granted",
+)
 
 _LIMITS = {
     # Tiny pages of the state hash cost much time here, and no client notices them.

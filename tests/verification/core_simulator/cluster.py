@@ -47,6 +47,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.verification.core_simulator.conditions import DRIFT, Conditions, duration
 from tests.verification.core_simulator.machine import Machine
+from tests.verification.progress.watcher import Watcher
 from tests.verification.timeline import Action, Timeline
 
 Answered: TypeAlias = Callable[[NodeId, Reply | ReadReady], None]
@@ -60,6 +61,8 @@ MOST_PACKETS = 2_000
 """The limit on messages in flight. A correct core stays far below it."""
 COPIES = 8
 """The number of snapshots that a node keeps, for streams that start late."""
+PART_TIME = 100
+"""The milliseconds that one part of a streamed snapshot takes."""
 HEADER = 20
 """The bytes that a message, and each entry in it, takes besides the commands."""
 
@@ -75,7 +78,8 @@ class SimulatedCluster(CoreCluster):
     nothing while it is in ``cut`` or ``broken``. The nodes in ``hasty`` are the first to campaign.
     ``slow_disks`` holds the time that a node takes for each batch of writes, and ``distant`` the
     extra delay of its packets. The next message of the class ``to_lose`` is lost, and so is every
-    append with entries whose term is ``fruitless_term``.
+    append with entries whose term is ``fruitless_term``. With ``has_streams``, a snapshot travels
+    in parts, and fails as soon as one is lost. With ``is_watched``, ``watcher`` sees every step.
     """
 
     def __init__(
@@ -92,6 +96,8 @@ class SimulatedCluster(CoreCluster):
         self.answered, self.told = answered, told
         self.check_clusters = check
         self.steps = 0
+        self.watcher = Watcher("core")
+        self.is_watched, self.has_streams = check, False
         ids = [f"n{number}" for number in range(1, conditions.founders + conditions.spares + 1)]
         self.rates = {node: dice.uniform(1 - DRIFT / 2, 1 + DRIFT / 2) for node in ids}
         self.machines = {node: Machine({}, {}) for node in ids}
@@ -193,6 +199,8 @@ class SimulatedCluster(CoreCluster):
         if self.told is not None:
             self.told(self.timeline.now, node, event, effects)
         self._check_step(old, event, new, effects)
+        if self.is_watched:
+            self.watcher.stepped(old, event, new, effects)
         self.nodes[node].server = new
         for effect in effects[:crash_after]:
             self._carry_out(node, effect)
@@ -388,7 +396,23 @@ class SimulatedCluster(CoreCluster):
                 packet = Packet(self._packets, send.to, send.message, copy, one.boot)
                 self.streams[self._packets] = self.copies[node][send.message.snapshot.id]
             self.network.append(packet)
-            self._set_out(packet)
+            if self.has_streams and isinstance(send, SendSnapshot):
+                self.timeline.after(PART_TIME, partial(self._stream, packet, 1))
+            else:
+                self._set_out(packet)
+
+    def _stream(self, packet: Packet, part: int) -> None:
+        """Deliver one more *part* of the snapshot in *packet*."""
+        source, term = packet.source, packet.message.term
+        is_wanted = self._is(source, packet.boot) and self[source].current_term == term
+        is_cut = self._is_cut(packet) or (packet.to, source) in self.broken
+        if is_cut or not is_wanted or packet.to not in self.running:
+            self._vanish(packet)
+        elif part * PART_TIME >= self.conditions.snapshot_time:
+            self._arrive(packet, keep=False)
+        else:
+            self.watcher.leaderships[source, term].note_bytes(packet.to, packet.number, part)
+            self.timeline.after(PART_TIME, partial(self._stream, packet, part + 1))
 
     def _set_out(self, packet: Packet) -> None:
         """Choose at random whether *packet* arrives, arrives twice or is lost."""

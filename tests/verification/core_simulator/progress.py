@@ -5,7 +5,7 @@ docs/verification/progress.md states the conditions and the bounds. Times are in
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from dataclasses import replace
 from random import Random
 
@@ -28,6 +28,8 @@ from huffleraft.scripts.cluster import addressed
 from tests.huffleraft.core.quorums import who_may_be_missed
 from tests.verification.core_simulator.conditions import ELECTION_MAX, HEARTBEAT, Conditions, draw
 from tests.verification.core_simulator.simulation import Simulation
+from tests.verification.progress.completions import BASICS, CHANGES, TRANSFERS
+from tests.verification.progress.excuses import Excuse
 
 SITUATIONS = (
     "joint configuration",
@@ -43,6 +45,7 @@ SITUATIONS = (
     "leader that cannot commit",
     "stuck disk of a leader that nobody can replace",
 )
+COMPLETES = (*BASICS, CHANGES, TRANSFERS)
 
 RECOVERY = 30 * ELECTION_MAX
 RESPONSE = ELECTION_MAX
@@ -56,7 +59,7 @@ ENOUGH, TOO_LITTLE = 1 << 20, 500  # values of retained_bytes
 STUCK = 10**9
 
 
-def _conditions(dice: Random) -> Conditions:
+def draw_conditions(dice: Random) -> Conditions:
     """Return random conditions, with requests that are small enough for `BANDWIDTH`."""
     drawn = draw(dice)
     limits = replace(
@@ -68,13 +71,25 @@ def _conditions(dice: Random) -> Conditions:
     return replace(drawn, limits=limits, lasts=min(drawn.lasts, 1500), think=100)
 
 
+def healed_conditions(conditions: Conditions) -> Conditions:
+    """Return *conditions* without random faults, and with slow and frequent snapshots."""
+    return replace(
+        conditions.calm(),
+        snapshot_every=SNAPSHOT_EVERY,
+        bandwidth=BANDWIDTH,
+        snapshot_time=SNAPSHOT_TIME,
+    )
+
+
 class Run:
     """One run. Each stage raises AssertionError if the ``healed`` nodes miss a bound."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, conditions: Conditions | None = None) -> None:
         self.dice = Random(f"progress {seed}")
-        self.simulation = Simulation(seed, check=False, conditions=_conditions(self.dice))
+        conditions = conditions or draw_conditions(self.dice)
+        self.simulation = Simulation(seed, check=False, conditions=conditions)
         self.cluster, self.timeline = self.simulation.cluster, self.simulation.timeline
+        self.cluster.is_watched, self.excuse = True, self.cluster.watcher.excuse
         self.healed: set[NodeId] = set()
         self.reached: set[str] = set()
         self.quiet = 0.0
@@ -84,14 +99,18 @@ class Run:
 
     def cause_faults(self) -> None:
         """Inject random faults. Often end in the middle of a change, which those seldom do."""
-        simulation, cluster = self.simulation, self.cluster
-        self.timeline.run(cluster.conditions.lasts)
-        simulation.faults.at_work = simulation.disk_faults.at_work = False
-        simulation.clients.at_work = False
+        self.timeline.run(self.cluster.conditions.lasts)
+        self.end_random_faults()
         for _ in range(20 if self.dice.random() < 0.7 else 0):
             if self._begin_a_change():
                 break
             self.timeline.run(STEP)
+
+    def end_random_faults(self) -> None:
+        """Stop the simulation's own faults and clients."""
+        simulation = self.simulation
+        simulation.faults.at_work = simulation.disk_faults.at_work = False
+        simulation.clients.at_work = False
 
     def _begin_a_change(self) -> bool:
         """Ask for other voters. Return True as soon as a follower's configuration is joint."""
@@ -112,12 +131,7 @@ class Run:
     def heal_a_quorum(self) -> None:
         """Heal a quorum, and give each other node faults that last."""
         cluster = self.cluster
-        cluster.conditions = replace(
-            cluster.conditions.calm(),
-            snapshot_every=SNAPSHOT_EVERY,
-            bandwidth=BANDWIDTH,
-            snapshot_time=SNAPSHOT_TIME,
-        )
+        cluster.conditions = healed_conditions(cluster.conditions)
         # By then the delayed packets and the full disks from before the healing are gone.
         self.quiet = self.timeline.now + 4 * ELECTION_MAX
         cluster.fuses.clear()
@@ -226,7 +240,9 @@ class Run:
         server = self.cluster[leader]
         if server.limits.retained_bytes != TOO_LITTLE:
             return set()
-        return self.healed.intersection(outrun_peers(server))
+        if outrun := self.healed.intersection(outrun_peers(server)):
+            self.excuse(Excuse.OUTRUN_MEMBER)
+        return outrun
 
     # The bounds.
 
@@ -240,6 +256,7 @@ class Run:
         while problem := self._problem(began):
             if self.timeline.now >= began + RECOVERY:
                 for node in self._stand_ins(began):
+                    self.excuse(Excuse.SLOW_SUBSTITUTE)
                     self._stop(node)
                     began = self.timeline.now
             assert self.timeline.now < began + RECOVERY, f"{problem} within {RECOVERY} ms"
@@ -247,6 +264,7 @@ class Run:
             other = self.leader(set(self.cluster.nodes))
             if other and other not in self.healed and self.has_committed(other, began + RESPONSE):
                 self.reached.add("leader outside the quorum")
+                self.excuse(Excuse.OUTSIDE_LEADER)
                 self._stop(other)
                 began = self.timeline.now
         leader = self.leader()
@@ -284,6 +302,7 @@ class Run:
                 return f"{node} did not catch up"
         for node in cluster.running:
             if cluster[node].current_term > server.current_term and self._may_depose(node, leader):
+                self.excuse(Excuse.LATER_TERM)
                 return f"{leader} did not learn the term of {node}"
         return None
 
@@ -378,19 +397,24 @@ class Run:
         assert isinstance(server.role, Leader), f"{leader} was deposed by a wiped member"
         behind = {peer for peer, one in server.role.progress if isinstance(one.mode, Installing)}
         if not server.configuration.is_quorum(self.healed - behind):
+            self.excuse(Excuse.SNAPSHOT_AFTER_WIPE)
             self.recover()
             self._require_leader(leader, server.current_term, "while it sent a snapshot")
-            self.reached.add("snapshot after a wipe")
 
 
-def run_progress(seed: int) -> set[str]:
-    """Run the check with *seed*. Return the situations that it reached after the healing."""
-    run = Run(seed)
+def run_progress(seed: int) -> Counter[str]:
+    """Run the check with *seed*. Return its counts, and the situations after the healing."""
+    _run_stages(run := Run(seed))
+    return run.cluster.watcher.counts + Counter(run.reached)
+
+
+def _run_stages(run: Run) -> None:
     run.cause_faults()
     run.heal_a_quorum()
     leader = run.recover()
     if run.outrun(leader):  # unhealed nodes helped to commit, so the writes never paused
-        return run.reached | {"outrun member"}
+        run.reached.add("outrun member")
+        return
     run.stay_responsive(leader)
     if len(run.cluster[leader].configuration.voters) <= 2 or run.dice.random() < 0.4:
         run.stall_the_leaders_disk(leader)
@@ -400,8 +424,7 @@ def run_progress(seed: int) -> set[str]:
             run.lose_a_read_request(returned)
         elif run.cluster[leader].configuration.is_quorum(run.healed - {leader}):
             run.lose_the_leaders_entries(leader)
-            return run.reached
+            return
         run.wipe(returned)
         run.wait_for_a_needed_snapshot(leader)
         run.stay_responsive(leader)
-    return run.reached

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import time
 import traceback
-from dataclasses import dataclass
+from collections import Counter
+from dataclasses import dataclass, field
 from enum import Enum
 
 from huffleraft.core.invariants import InvariantViolation
@@ -82,6 +83,7 @@ class Tally:
     unknown: int = 0
     cut_short: int = 0
     seconds: float = 0.0
+    completed: Counter[str] = field(default_factory=Counter)
 
 
 def run(
@@ -124,6 +126,7 @@ def run_one(
     except TooManySteps:
         tally.cut_short += 1
     finally:
+        tally.completed += simulation.cluster.watcher.counts
         tally.steps += simulation.cluster.steps
         tally.operations += len(simulation.clients.events) // 2
     if not judge.judges:

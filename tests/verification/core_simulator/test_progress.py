@@ -11,4 +11,4 @@ SEEDS = (1, 2, 6, 12, 20, 24)
 def test_a_healed_quorum_makes_progress_in_every_situation() -> None:
     reached = {situation for seed in SEEDS for situation in run_progress(seed)}
 
-    assert reached == set(SITUATIONS)
+    assert reached >= set(SITUATIONS)

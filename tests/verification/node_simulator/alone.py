@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 import shutil
+from collections import Counter
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from contextvars import Context
@@ -41,12 +42,20 @@ from tests.verification.node_simulator.quiet import check_machine
 from tests.verification.node_simulator.rot import change_a_value, flip_a_bit
 from tests.verification.node_simulator.second import Second
 from tests.verification.node_simulator.tally import Tally
+from tests.verification.progress.completions import (
+    COMPACTIONS,
+    READS,
+    RECOVERIES,
+    SNAPSHOTS,
+    WRITES,
+)
 
 T = TypeVar("T")
 
 ACTIONS = 70
 STEPS_OF_AN_ACTION = 20
 """An action takes about as long as this many steps of the core."""
+COMPLETES = (WRITES, READS, COMPACTIONS, SNAPSHOTS, RECOVERIES)
 CHUNK_BYTES = 700
 ENTRIES_IN_MEMORY = 400
 """A database is slow, so each run also applies this many entries to replicas in memory."""
@@ -75,6 +84,7 @@ class Alone:
         self.applied = self.flushed = 0
         self.under_way: Sequence[Persist] = ()
         self.kept: list[object] = []
+        self.completed = Counter[str]()
 
     def members(self, *learners: str) -> Configuration:
         """Return a configuration with this node as the only voter, and with *learners*."""
@@ -168,6 +178,7 @@ class Alone:
             writes.append(self.compaction(image) if compacts else self.continuation(image))
             image = replay(writes[-1], image)
         await self.write(*writes)
+        self.completed[COMPACTIONS] += sum(write.snapshot is not None for write in writes)
 
     def continuation(self, image: Image) -> Persist:
         """Return a write that appends to the log in *image*, possibly in a new term."""
@@ -198,6 +209,7 @@ class Alone:
         self.applied = last
         results = await self.while_reading(self.do(self.machine.apply(entries)))
         self.referee.check_results(entries, results)
+        self.completed[WRITES] += len(entries)
 
     async def apply_to_second(self, entries: Sequence[Entry]) -> None:
         """Apply *entries* to the reference model and to the reference state machine."""
@@ -220,6 +232,7 @@ class Alone:
         answer = await self.machine.query(query)
         index = self.machine.last_applied
         self.referee.check_answer(query, answer, index, settled=index == before)
+        self.completed[READS] += 1
 
     async def flush(self) -> None:
         """Flush the state machine to disk while more entries are applied and read."""
@@ -271,6 +284,7 @@ class Alone:
         self.applied = self.flushed = copy.index
         self.disk.room = self.chance.choice([0, 1, 2, *[math.inf] * 4])
         await self.while_reading(self.patiently(lambda: self.machine.restore(snapshot)))
+        self.completed[SNAPSHOTS] += 1
 
     async def abandon(self) -> None:
         """Receive the first part of a snapshot whose rest never arrives."""
@@ -392,6 +406,7 @@ class Alone:
             self.disk.is_full = False
         except Died:
             await self.open()
+            self.completed[RECOVERIES] += 1
         self.look_at_memory()
 
 
@@ -416,4 +431,4 @@ async def run_alone(folder: Path, chance: Random) -> Tally:
             await one.act()
     except HuffleraftError as error:
         raise InvariantViolation("MachineGoesOn", f"{type(error).__name__}: {error}") from error
-    return Tally(ACTIONS * STEPS_OF_AN_ACTION, one.applied)
+    return Tally(ACTIONS * STEPS_OF_AN_ACTION, one.applied, completed=one.completed)

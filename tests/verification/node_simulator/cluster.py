@@ -34,13 +34,14 @@ from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.huffleraft.kv.referee import Referee
 from tests.huffleraft.kv.reference.commands import empty_state
 from tests.verification.node_simulator.disks import DISKS, Disk
-from tests.verification.node_simulator.hooks import Moments, listen
+from tests.verification.node_simulator.hooks import Moments, listen, listen_to_transfers
 from tests.verification.node_simulator.hub import DelayingHub
 from tests.verification.node_simulator.limits import count_step
 from tests.verification.node_simulator.oracle import FOR_A_CLIENT, Oracle
 from tests.verification.node_simulator.quiet import check_deadlines
 from tests.verification.node_simulator.records import Records
 from tests.verification.node_simulator.restored import fill_directory
+from tests.verification.progress.watcher import Watcher
 
 T = TypeVar("T")
 
@@ -131,7 +132,7 @@ class NodeCluster:
         self.records.applied = lambda name: (
             store._node._context.machine.last_applied if (store := self.nodes[name].store) else 0
         )
-        self.moments = Moments()
+        self.moments, self.watcher = Moments(), Watcher("nodes")
         self._chance, self._outside, self._folder = chance, copy_context(), folder
         self.hub = self._connect()
         self.nodes: dict[str, SimulatedNode] = {}
@@ -145,6 +146,7 @@ class NodeCluster:
         """References to the nodes' tasks, so that the cleanup code of killed nodes never runs."""
         self.oracle.listen()
         listen(self.records, self.moments)
+        listen_to_transfers(self.records, self.watcher)
 
     def _connect(self) -> DelayingHub:
         return DelayingHub(self.loop, self._chance, self.records.sent)
@@ -212,6 +214,7 @@ class NodeCluster:
     def _observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
         try:
             self.records.observe(old, event, new, effects)
+            self.watcher.stepped(old, event, new, effects)
             count_step(self._settings, old, event, new, effects)
             if (store := self.nodes[new.id].store) is not None:
                 check_deadlines(store, self.records.nodes[new.id].awake_since)

@@ -11,6 +11,7 @@ from huffleraft.core import Configuration
 from tests.verification.node_simulator.disks import QUICK
 from tests.verification.node_simulator.members import ChangingCluster
 from tests.verification.node_simulator.tcp import both_ways
+from tests.verification.progress.excuses import Excuse
 
 STALLING = 5.0
 SLOW_DISKS = (0.02, 0.3, STALLING)
@@ -58,6 +59,7 @@ class Healing:
                 await cluster.start(name)  # it may have been stopping when it was healed
             for one, other in combinations(self.healed, 2):
                 if not cluster.can_meet(one, other):
+                    cluster.watcher.excuse(Excuse.LOST_ADDRESS)
                     await cluster.introduce(one, set(self.healed) - {one})
                     self.since = cluster.loop.now
             await asyncio.sleep(0.1)
@@ -76,6 +78,7 @@ class Healing:
 
     def stop_leader(self) -> None:
         """Kill the leader, and give the others a new period to recover."""
+        self._cluster.watcher.excuse(Excuse.OUTSIDE_LEADER)
         self._cluster.kill(self._cluster.leader())
         self.since = self._cluster.loop.now
 
@@ -106,6 +109,8 @@ class Healing:
 
         if suffice(set()):
             return
+        if self.healed:
+            cluster.watcher.excuse(Excuse.LARGER_QUORUM)
         others = [name for name in cluster.nodes if name not in (*self.healed, *cluster.removed)]
         needed = set(others)
         for name in self._chance.sample(others, len(others)):

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from huffleraft.codec.peer_messages import SnapshotWanted
 from huffleraft.core import Effect, Persist, Server, Snapshot
 from huffleraft.errors import HuffleraftError
 from huffleraft.machine.engine import Engine
@@ -13,11 +14,13 @@ from huffleraft.ports import Recovered, SnapshotCopy
 from huffleraft.raftstore.lifecycle import opening
 from huffleraft.runtime.requests.api import RequestApi
 from huffleraft.runtime.requests.pending import Answer
+from huffleraft.runtime.snapshots.sender import SnapshotSender
 from huffleraft.runtime.step_log import StepLog
 from huffleraft.store.identity import Founding
 from huffleraft.store.sqlite import SqliteStore
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
 from tests.verification.node_simulator.records import Records
+from tests.verification.progress.watcher import Watcher
 
 
 class Moments:
@@ -85,3 +88,17 @@ def listen(records: Records, moments: Moments) -> None:
     SqliteStore.write, SqliteStore.finish_staged, SqliteStore.restore = written, verified, restored
     opening.open_sqlite, StepLog.recovered, RequestApi.write = opened, begun, proposed
     Engine.copy = copied
+
+
+def listen_to_transfers(records: Records, watcher: Watcher) -> None:
+    """Report each acknowledgement of snapshot data to *watcher*, when its leader receives it."""
+    wanted = SnapshotSender.wanted
+
+    def acknowledged(sender: SnapshotSender, source: str, answer: SnapshotWanted) -> None:
+        leader = sender._context.server
+        if source in leader.streams and (offer := records.offers.get((leader.id, answer.number))):
+            leadership = watcher.leaderships[leader.id, offer.install.term]
+            leadership.note_bytes(source, offer.digest, answer.offset)
+        wanted(sender, source, answer)
+
+    SnapshotSender.wanted = acknowledged

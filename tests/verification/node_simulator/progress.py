@@ -17,6 +17,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import itertools
+from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 from random import Random
@@ -37,7 +38,8 @@ from tests.verification.node_simulator.faults import Faults
 from tests.verification.node_simulator.healing import Healing
 from tests.verification.node_simulator.members import ChangingCluster
 from tests.verification.node_simulator.running import ENDED, simulate, watch
-from tests.verification.node_simulator.tally import Progressed
+from tests.verification.progress.completions import BASICS, CHANGES
+from tests.verification.progress.excuses import Excuse
 
 FAULTS_SECONDS = 3.0
 SITUATIONS = (
@@ -50,6 +52,7 @@ SITUATIONS = (
     "member outrun by the writes",
 )
 """What a long search must reach."""
+COMPLETES = (*BASICS, CHANGES)
 
 BOUND_SECONDS = 30.0
 """The time after healing within which the last round must end: 25 maximum election timeouts."""
@@ -67,16 +70,17 @@ TOO_LITTLE = (0, 1_000, 4_000)
 """Values of `retained_bytes` that may not cover one transfer. The writes take 1,200 a second."""
 ENOUGH = (64 << 10, 1 << 20)
 """Values that cover all the writes of a run."""
+SHORT_HISTORY = {"kv.history.HISTORY_BYTES": 3_000, "kv.history._PART_BYTES": 1_000}
 
 
-def run(seed: int, clock: Clock) -> Progressed:
+def run(seed: int, clock: Clock) -> Counter[str]:
     """Run *seed*, like `running.run`. This replaces the sockets of this process for good."""
     gc.disable()  # it would let killed nodes clean up
-    with small_limits({"kv.history.HISTORY_BYTES": 3_000, "kv.history._PART_BYTES": 1_000}):
+    with small_limits(SHORT_HISTORY):
         return simulate(_run, seed, clock)
 
 
-def _settings(chance: Random) -> NodeSettings:
+def draw_settings(chance: Random) -> NodeSettings:
     """Return the default election timeouts, with frequent snapshots and small batches."""
     limits = Limits(
         entries_per_append=4,
@@ -101,44 +105,43 @@ def _settings(chance: Random) -> NodeSettings:
     )
 
 
-async def _run(folder: Path, chance: Random) -> Progressed:
+async def _run(folder: Path, chance: Random) -> Counter[str]:
     await fix_order()
     names = [f"n{number}" for number in range(1, chance.choice([3, 3, 3, 4, 5]) + 1)]
     cluster = ChangingCluster(
-        names, _settings(chance), folder, chance, bandwidth=chance.choice(BANDWIDTHS)
+        names, draw_settings(chance), folder, chance, bandwidth=chance.choice(BANDWIDTHS)
     )
     ENDED.append(cluster)
     async with asyncio.TaskGroup() as tasks:
         background = [tasks.create_task(watch(cluster))]
         await asyncio.gather(*map(cluster.start, names))
-        await _fill(cluster)
-        background.append(tasks.create_task(_write_on(cluster)))
+        await fill(cluster, 12)
+        background.append(tasks.create_task(write_on(cluster, WRITES_A_SECOND)))
         await _disturb(cluster, chance)
         healing = Healing(cluster, chance)
         healing.begin()
         situations = set(_situations(cluster))
         background.append(tasks.create_task(healing.go_on()))
         background.append(tasks.create_task(_note_transfers(cluster, situations)))
-        await _require_progress(cluster, healing, situations)
+        await require_progress(cluster, healing, situations)
         for task in background:
             task.cancel()
-    seconds = round(cluster.loop.now - healing.since, 1)
-    return Progressed(cluster.records.steps, seconds, tuple(sorted(situations)))
+    return cluster.watcher.counts + Counter(situations)
 
 
-async def _fill(cluster: ChangingCluster) -> None:
-    """Store enough that a snapshot takes seconds to send."""
+async def fill(cluster: ChangingCluster, count: int) -> None:
+    """Store *count* large values, so that a snapshot takes seconds to send."""
 
-    async def fill(store: RaftStore) -> None:
-        for number in range(12):
+    async def store_values(store: RaftStore) -> None:
+        for number in range(count):
             await store.set(f"large/{number}", bytes(600), timeout=BOUND_SECONDS)
 
     await cluster.ask("n1", lambda store: store.leader_known())
-    await cluster.ask(cluster.leader(), fill)
+    await cluster.ask(cluster.leader(), store_values)
 
 
-async def _write_on(cluster: ChangingCluster) -> None:
-    """Write at a steady rate, however long each write takes."""
+async def write_on(cluster: ChangingCluster, rate: float) -> None:
+    """Write *rate* times a second, however long each write takes."""
 
     async def write(leader: str) -> None:
         with suppress(Gone, HuffleraftError):
@@ -146,7 +149,7 @@ async def _write_on(cluster: ChangingCluster) -> None:
 
     async with asyncio.TaskGroup() as tasks:
         while True:
-            await asyncio.sleep(1 / WRITES_A_SECOND)
+            await asyncio.sleep(1 / rate)
             if (leader := cluster.leader()) is not None:
                 tasks.create_task(write(leader))
 
@@ -196,15 +199,17 @@ async def _note_transfers(cluster: ChangingCluster, situations: set[str]) -> Non
     situations.add("snapshot transfer")
 
 
-async def _require_progress(
+async def require_progress(
     cluster: ChangingCluster, healing: Healing, situations: set[str]
 ) -> None:
+    """Require `ROUNDS` good rounds in a row by the deadline."""
     passed, problem = 0, "the rounds took too long"
     slow_until, committed, committed_when = 0.0, cluster.committed_at, 0.0
     for number in itertools.count():
         since, pause = healing.since, asyncio.create_task(asyncio.sleep(ROUND_SECONDS))
         found = await _round(cluster, healing, number)
         if excused := found.keys() & _reported(cluster):
+            cluster.watcher.excuse(Excuse.OUTRUN_MEMBER)
             situations.add("member outrun by the writes")
         found = "; ".join(why for name, why in found.items() if name not in excused)
         await pause
@@ -220,6 +225,8 @@ async def _require_progress(
             slow_until = min(now, max(healing.since, committed_when) + STALL_SECONDS)
         if now > max(healing.since, slow_until) + BOUND_SECONDS:
             raise InvariantViolation("QuorumMakesProgress", f"{problem}\n{healing}\n{cluster}")
+        if now > healing.since + BOUND_SECONDS:
+            cluster.watcher.excuse(Excuse.WAITING_LEADER)
         if passed == ROUNDS:
             return
 
@@ -254,6 +261,8 @@ async def _round(cluster: ChangingCluster, healing: Healing, number: int) -> dic
             and cluster.hub.works(name, leader)
         )
     ]
+    if set(cluster.configuration_of(leader).members).intersection(healing.healed) - set(required):
+        cluster.watcher.excuse(Excuse.UNREACHED_MEMBER)
     results = await asyncio.gather(*map(check, required))
     return {name: why for name, why in zip(required, results, strict=True) if why}
 

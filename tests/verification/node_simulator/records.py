@@ -92,7 +92,8 @@ class Records:
         self._settings = settings
         self._now = now
         self._history = History(committed=CommittedFrom(restored) if restored else [])
-        self._offered: dict[tuple[NodeId, int], LogIndex] = {}
+        self.offers: dict[tuple[NodeId, int], SnapshotOffer] = {}
+        """The offer of each stream, by its sender and number."""
 
     # Events of one node.
 
@@ -172,12 +173,12 @@ class Records:
         """Check that *node* may send *message* now."""
         one = self.nodes[node]
         if isinstance(message, SnapshotOffer):
-            self._offered[node, message.number] = message.install.snapshot.last_included_index
+            self.offers[node, message.number] = message
         elif isinstance(message, SnapshotWanted):
             damaged = message.standing is Standing.DAMAGED
             require(not damaged, "NothingIsDamaged", "{} says {}", node, message)
-            if message.standing is Standing.DONE:
-                self._is_installed(one, self._offered.get((to, message.number), 0))
+            if message.standing is Standing.DONE and (to, message.number) in self.offers:
+                self._is_installed(one, self.offers[to, message.number].install.snapshot.id.index)
         one.held = [(held, after) for held, after in one.held if after > one.durable]
         early = [after for held, after in one.held if held is message]
         require(not early, "SentWhenDurable", "{} says {} before write {}", node, message, early)

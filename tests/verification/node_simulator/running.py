@@ -32,6 +32,7 @@ from tests.verification.node_simulator.limits import small_settings
 from tests.verification.node_simulator.quiet import check_counters, check_quiet
 from tests.verification.node_simulator.random_clients import RandomClients
 from tests.verification.node_simulator.tally import Tally
+from tests.verification.progress.completions import IMPORTS
 
 T = TypeVar("T")
 
@@ -141,7 +142,8 @@ async def _run(folder: Path, chance: Random) -> Tally:
             require(False, "EveryNodeServes", "not after a restart: {}", cluster)
         watching.cancel()
     ENDED.append(cluster)
-    return Tally(cluster.records.steps, clients.written, clients.read)
+    completed = {**cluster.watcher.counts, IMPORTS: int(restored_at > 0)}
+    return Tally(cluster.records.steps, clients.written, clients.read, completed)
 
 
 async def watch(cluster: NodeCluster) -> None:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True)
@@ -12,13 +13,4 @@ class Tally:
     steps: int
     written: int
     read: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class Progressed:
-    """The result of a progress run."""
-
-    steps: int
-    seconds: float
-    """The simulated time from the last healing until all requirements were met."""
-    situations: tuple[str, ...]
+    completed: Mapping[str, int] = field(default_factory=dict)

@@ -41,7 +41,7 @@ class TcpLinks(SimulatedNetwork):
         self.delays: dict[Link, float] = {}
         """The longest delay of each slow link, in seconds."""
         self.cuts: set[Link] = set()
-        self._chance, self._bandwidth = chance, bandwidth
+        self._chance, self.bandwidth = chance, bandwidth
         self._free: dict[Link, float] = {}
         self._last: dict[SimulatedSocket, float] = {}
         self._awaited: dict[type, asyncio.Future[Link]] = {}
@@ -69,7 +69,7 @@ class TcpLinks(SimulatedNetwork):
             self._held[socket] = None
             return
         size = len(piece) if isinstance(piece, bytes) else 0
-        self._free[link] = max(self._free.get(link, 0.0), self.loop.now) + size / self._bandwidth
+        self._free[link] = max(self._free.get(link, 0.0), self.loop.now) + size / self.bandwidth
         due = self._free[link] + self._chance.uniform(0, self.delays.get(link, LATENCY))
         due = self._last[socket] = max(due, self._last.get(socket, 0.0))
         self.loop.call_at(due, socket.peer.arrive, piece, context=Context())

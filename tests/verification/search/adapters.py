@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Collection, Mapping
 from contextlib import closing
 from importlib import import_module
 from pathlib import Path
@@ -26,24 +27,30 @@ TRACES_PER_SEED = 25
 def core(judge: str = "both", steps: bool = False) -> Prepared:
     from tests.verification.core_simulator.output import print_step
     from tests.verification.core_simulator.running import Judge, Tally, run_one
+    from tests.verification.progress.completions import BASICS, CHANGES, TRANSFERS
 
     def run(seed: int, _: Path) -> Result:
         tally = Tally()
         found = run_one(seed, Judge(judge), tally, print_step if steps else None)
         return Result(
-            {"steps": tally.steps, "operations": tally.operations},
+            {"steps": tally.steps, "operations": tally.operations, **tally.completed},
             dict([found] if found else []),
             is_complete=not (tally.unknown or tally.cut_short),
         )
 
-    return Prepared(run)
+    return Prepared(run, completes=(*BASICS, CHANGES, TRANSFERS) if Judge(judge).checks else ())
 
 
 def hosts() -> Prepared:
     from tests.huffleraft.driver.test_simulated_hosts import REACHED
     from tests.huffleraft.driver.world import simulate
+    from tests.verification.progress.completions import BASICS, CHANGES, IMPORTS, TRANSFERS
 
-    return Prepared(lambda seed, _: Result(simulate(seed).reached), REACHED)
+    def run(seed: int, _: Path) -> Result:
+        world = simulate(seed)
+        return Result(world.reached + world.watcher.counts)
+
+    return Prepared(run, REACHED, (*BASICS, CHANGES, IMPORTS, TRANSFERS))
 
 
 def nodes(*, alone: bool = False) -> Prepared:
@@ -52,13 +59,16 @@ def nodes(*, alone: bool = False) -> Prepared:
     clock = install()
     from jepsen_lite.targets.huffleraft.small_limits import REACHED
     from tests.verification.node_simulator import limits, running
+    from tests.verification.node_simulator.alone import COMPLETES
+    from tests.verification.progress.completions import BASICS, IMPORTS, TRANSFERS
 
     def run(seed: int, _: Path) -> Result:
         tally = running.run(seed, clock, alone=alone)
         work = f"{tally.steps} steps, {tally.written} writes, {tally.read} reads"
-        return Result({"steps": tally.steps, **REACHED}, description=work)
+        return Result({"steps": tally.steps, **REACHED, **tally.completed}, description=work)
 
-    return Prepared(run, limits.reachable(alone=alone))
+    completes = COMPLETES if alone else (*BASICS, IMPORTS, TRANSFERS)
+    return Prepared(run, limits.reachable(alone=alone), completes)
 
 
 def clients(check: str | None = None, logs: Path | None = None, **choices: object) -> Prepared:
@@ -70,14 +80,15 @@ def clients(check: str | None = None, logs: Path | None = None, **choices: objec
     time.sleep = blocking_sockets.sleep
     from jepsen_lite.targets.huffleraft.simulation.loop import StandardError
     from jepsen_lite.targets.huffleraft.simulation.node import parse_serve_options
-    from tests.verification.client_simulator.run import run
+    from tests.verification.client_simulator.run import COMPLETES, run
 
     parse_serve_options(("serve", "--data-dir=none"))  # import this once, and not in each fork
     sys.stderr = StandardError()
     return Prepared(
         lambda seed, folder: run(
             seed, clock, (logs or folder) / str(seed), stop_at=check, **choices
-        )
+        ),
+        completes=() if choices or check else COMPLETES,
     )
 
 
@@ -85,18 +96,41 @@ def progress(module: str) -> Prepared:
     simulator = import_module(module)
 
     def run(seed: int, _: Path) -> Result:
-        return _reached(set(simulator.run_progress(seed)).intersection(simulator.SITUATIONS))
+        return _progressed(simulator.run_progress(seed), simulator.SITUATIONS)
 
-    return Prepared(run, simulator.SITUATIONS)
+    return Prepared(run, simulator.SITUATIONS, simulator.COMPLETES)
 
 
 def progress_of_nodes() -> Prepared:
     from tests.verification.node_simulator.system import install
 
     clock = install()
-    from tests.verification.node_simulator.progress import SITUATIONS, run
+    from tests.verification.node_simulator.progress import COMPLETES, SITUATIONS, run
 
-    return Prepared(lambda seed, _: _reached(set(run(seed, clock).situations)), SITUATIONS)
+    return Prepared(
+        lambda seed, _: _progressed(run(seed, clock), SITUATIONS), SITUATIONS, COMPLETES
+    )
+
+
+def _progressed(counts: Mapping[str, int], situations: Collection[str]) -> Result:
+    return Result(counts, description=", ".join(sorted(counts.keys() & situations)))
+
+
+def overlap(module: str) -> Prepared:
+    from tests.verification.progress.overlap import COMPLETES
+
+    simulator = import_module(module)
+    return Prepared(lambda seed, _: Result(simulator.run_overlap(seed)), completes=COMPLETES)
+
+
+def overlap_of_nodes() -> Prepared:
+    from tests.verification.node_simulator.system import install
+
+    clock = install()
+    from tests.verification.node_simulator.overlap import run_overlap
+    from tests.verification.progress.overlap import COMPLETES
+
+    return Prepared(lambda seed, _: Result(run_overlap(seed, clock)), completes=COMPLETES)
 
 
 def operators() -> Prepared:

@@ -12,6 +12,7 @@ from jepsen_lite.cli.durations import parse_duration
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.verification.search.plan import COMMAND, Plan
+from tests.verification.search.result import LONG_RUN
 from tests.verification.search.runner import Runner
 from tests.verification.search.table import SEARCHES, Search
 
@@ -97,6 +98,12 @@ def _parser() -> argparse.ArgumentParser:
     add("--for", dest="real_seconds", **time, help="after this much real time in all, such as 1h")
     add("--images", **number, help="after this many disk images of power-loss")
     add("--limits", action="store_true", help="once every required limit or situation is reached")
+    add(
+        "--complete",
+        action="store_true",
+        help=f"run up to {LONG_RUN} seeds despite these limits, until each simulator has completed "
+        "every kind of its work; fail if it has not",
+    )
     add("--keep-going", action="store_true", help="do not stop a search at its first failure")
 
     add = parser.add_argument_group("options of core").add_argument

@@ -37,7 +37,7 @@ def print_totals(searches: Sequence[Totals]) -> None:
     """Print one row for each search, and then each problem. A single search adds its counts."""
     for one in searches:
         if len(searches) == 1 or one.plan.counts:
-            for name in sorted({*one.counts, *one.required}):
+            for name in sorted({*one.counts, *one.required, *one.completes}):
                 print_line(f"{one.search.name:16}{one.counts[name]:>12,}  {name}")
     rows = {
         one.search.name: (one.passed, len(one.failed), one.incomplete, one.seconds)

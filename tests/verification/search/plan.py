@@ -22,6 +22,7 @@ class Plan:
     real_seconds: float = math.inf
     images: float = math.inf
     limits: bool = False
+    complete: bool = False
     keep_going: bool = False
     timeout: float = TIMEOUT_SECONDS
     jobs: int = 1

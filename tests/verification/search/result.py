@@ -34,3 +34,5 @@ class Prepared:
     """Runs one seed in a fork, with an empty temporary folder. An exception is a failure."""
     required: Collection[str] = ()
     """The counts that must not be zero after `LONG_RUN` seeds."""
+    completes: Collection[str] = ()
+    """Like `required`, but so common that `--complete` can wait for them in a short search."""

@@ -75,7 +75,7 @@ class Runner:
 
     def _next_search(self) -> Totals | None:
         has_time = self._elapsed() < self.plan.real_seconds
-        ready = [one for one in self.totals if one.wants_more and (has_time or not one.started)]
+        ready = [totals for totals in self.totals if totals.wants_more(has_time=has_time)]
         return min(ready, key=lambda one: (one.seconds, one.started), default=None)
 
     def _start(self, totals: Totals) -> None:
@@ -94,7 +94,7 @@ class Runner:
                 return None
             return self._abandon(run, HUNG, f"there was no result after {self.plan.timeout:g} s")
         try:
-            result, run.totals.required = run.worker.connection.recv()
+            result, run.totals.required, run.totals.completes = run.worker.connection.recv()
         except (EOFError, OSError):
             return self._abandon(run, CRASHED, "the search could not start, or its worker died")
         self._running.remove(run)

@@ -46,6 +46,17 @@ _ROWS = (
         partial(adapters.progress, "tests.huffleraft.driver.progress"),
     ),
     Search("progress-nodes", "a healed quorum of whole nodes", adapters.progress_of_nodes),
+    Search(
+        "overlap-core",
+        "cores under events that overlap",
+        partial(adapters.overlap, "tests.verification.core_simulator.overlap"),
+    ),
+    Search(
+        "overlap-hosts",
+        "Replica hosts under events that overlap",
+        partial(adapters.overlap, "tests.huffleraft.driver.overlap"),
+    ),
+    Search("overlap-nodes", "whole nodes under events that overlap", adapters.overlap_of_nodes),
     Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),
     Search("power-loss", "restarts from the disk images of power losses", adapters.power_loss),
     Search("conformance", "correct hosts under the conformance check", adapters.conformance),

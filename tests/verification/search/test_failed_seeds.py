@@ -3,6 +3,7 @@
 import pytest
 
 from tests.verification.core_simulator.progress import run_progress
+from tests.verification.progress.excuses import Excuse
 from tests.verification.search.testing import search
 
 FAILED_SEEDS = {
@@ -51,4 +52,4 @@ def test_a_seed_that_once_failed_passes(arguments, situation):
 
 @pytest.mark.long
 def test_a_quorum_that_needs_a_snapshot_after_a_wipe_recovers():
-    assert "snapshot after a wipe" in run_progress(994105105)
+    assert Excuse.SNAPSHOT_AFTER_WIPE.count in run_progress(994105105)

@@ -18,8 +18,8 @@ from tests.verification.search.table import Search
 pytestmark = pytest.mark.long
 
 
-def search_of(run, name="toy", required=()):
-    return Search(name, "", partial(Prepared, run, required))
+def search_of(run, name="toy", required=(), completes=()):
+    return Search(name, "", partial(Prepared, run, required, completes))
 
 
 @pytest.fixture
@@ -32,6 +32,10 @@ def run(capfd):
 
 def passes(seed, folder):
     return Result({"move": 1})
+
+
+def transfers_late(seed, folder):
+    return Result({"transfers": int(seed == 7)})
 
 
 def fails_twice(seed, folder):
@@ -115,6 +119,24 @@ def test_each_search_runs_one_seed_however_short_the_time(run, limit):
     assert code == 0
     assert re.search(r"total +2 +0 +0 ", printed)
     assert "\r" not in printed
+
+
+@pytest.mark.parametrize("limit", ["seconds", "real_seconds", "count"])
+def test_a_search_goes_past_its_limit_until_no_count_is_zero(run, limit):
+    search = search_of(transfers_late, completes=["transfers"])
+    code, printed = run(search, complete=True, **{limit: 1e-9})
+
+    assert code == 0
+    assert re.search(r"toy +5 +0 +0 ", printed)
+
+
+def test_a_count_that_stays_zero_fails_however_short_the_time(run):
+    code, printed = run(
+        search_of(passes, completes=["move", "imports"]), complete=True, seconds=1e-9
+    )
+
+    assert code == 1
+    assert "toy: these counts are zero: imports\n" in printed
 
 
 def test_a_terminal_shows_progress(run, monkeypatch):

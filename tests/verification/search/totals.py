@@ -22,6 +22,7 @@ class Totals:
     counts: Counter[str] = field(default_factory=Counter)
     """The sum of the counts of the runs that did not fail."""
     required: Collection[str] = ()
+    completes: Collection[str] = ()
     is_stopped: bool = False
 
     def add(self, seed: int, result: Result) -> None:
@@ -41,10 +42,17 @@ class Totals:
         return [name for name in self.required if not self.counts[name]]
 
     @property
-    def wants_more(self) -> bool:
+    def never_completed(self) -> list[str]:
+        return [name for name in self.completes if not self.counts[name]]
+
+    def wants_more(self, *, has_time: bool) -> bool:
+        """Whether to start another seed. *has_time* is false once `--for` has run out."""
         plan = self.plan
+        if plan.complete and self.never_completed and not self.failed and self.started < LONG_RUN:
+            return True  # so that the verdict does not depend on the speed of the machine
         return not (
             self.is_stopped
+            or (self.started and not has_time)
             or self.started >= plan.count
             or self.seconds >= plan.seconds
             or self.counts[IMAGES] >= plan.images
@@ -62,4 +70,7 @@ class Totals:
             found.append("no run was completed")
         if self.never_reached and (self.plan.limits or self.passed >= LONG_RUN):
             found.append(f"never reached: {', '.join(self.never_reached)}")
+        is_due = (self.plan.complete and not self.failed) or self.passed >= LONG_RUN
+        if self.never_completed and is_due:
+            found.append(f"these counts are zero: {', '.join(self.never_completed)}")
         return found

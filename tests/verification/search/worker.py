@@ -75,7 +75,7 @@ def _serve(runner: Connection) -> None:
             seed = runner.recv()
             with tempfile.TemporaryDirectory() as folder:
                 result = _run_in_fork(prepared, seed, Path(folder))
-            runner.send((result, sorted(prepared.required)))
+            runner.send((result, sorted(prepared.required), sorted(prepared.completes)))
 
 
 def _run_in_fork(prepared: Prepared, seed: int, folder: Path) -> Result:
