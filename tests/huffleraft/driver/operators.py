@@ -63,6 +63,24 @@ class Operator:
             self.rng.choice(self.actions)()
         self.write_to_strangers()
 
+    def maintain(self):
+        """Grow the cluster back to three voters, or transfer its leadership.
+
+        Random changes mostly remove members, which leaves no voter to transfer to.
+        """
+        world = self.world
+        if not (leader := world.leader()):
+            return
+        members = leader.replica.server.configuration
+        if self.rng.randint(1, 2) < len(members.voters):
+            leader.request(leader.replica.transfer_leadership(None, world.now), "transfer")
+        elif members.learners:
+            promoted, *others = self.rng.sample(members.learners, len(members.learners))
+            world.change_members(leader, {*members.voters, promoted}, others)
+        else:
+            spares = [host.name for host in world.in_service() if host.name not in members.voters]
+            world.change_members(leader, members.voters, [self.rng.choice(spares)])
+
     def write_to_the_leader(self):
         if leader := self.world.leader():
             self.world.propose(leader)

@@ -3,13 +3,14 @@
 from dataclasses import replace
 from random import Random
 
+from huffleraft.driver import Timing
 from tests.huffleraft.driver.healing import DISK_SPEED
 from tests.huffleraft.driver.load import LIMITS, RESPONSE, Run
 from tests.huffleraft.driver.world import World
 from tests.verification.progress.overlap import LENGTHS, SIZES, Overlap
 
 CHECK = 1.2  # seconds
-WRITES_PER_CHECK = 3
+WRITES_PER_CHECK = 2
 BANDWIDTH = 10_000  # bytes per second
 SNAPSHOT_BYTES_PER_CHECK = 7_000  # what heartbeats and headers leave of the bandwidth
 
@@ -80,7 +81,8 @@ def run_overlap(seed):
     transfer, checks = rng.choice(LENGTHS)
     initial = {f"n{number}": f"n{number}.example" for number in range(1, rng.choice(SIZES) + 1)}
     limits = replace(LIMITS, lease=rng.random() < 0.5, bytes_per_append=2000, trailing_entries=2)
-    world = World(seed, limits=limits, initial=initial, files=rng.choice([0, 0.5, 1]))
+    files, timing = rng.choice([0, 0.5, 1]), Timing(heartbeat=0.2)
+    world = World(seed, limits=limits, initial=initial, files=files, timing=timing)
     run = Run(seed, world)
     world.healed, world.checks_packets = set(world.hosts), False
     world.snapshot_size = transfer * SNAPSHOT_BYTES_PER_CHECK
@@ -94,7 +96,7 @@ def run_overlap(seed):
     behind.start()
 
     events = HostEvents(run)
-    events.start(checks)
+    events.start(transfer, checks)
     for _ in range(checks * WRITES_PER_CHECK):
         run.operator.write_to_the_leader()
         run.step(CHECK / WRITES_PER_CHECK)

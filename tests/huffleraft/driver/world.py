@@ -247,9 +247,12 @@ def simulate(seed, actions=200):
         operator.change_timing()
         world.run(rng.choice([1, 4]))
     gentleness = rng.choice([0, 0.8])
+    is_maintained = Random(f"maintenance {seed}").random() < 0.5
     for _ in range(actions):
         world.run(world.rng.expovariate(15))
         world.act(is_gentle=rng.random() < gentleness)
         operator.act()
+        if is_maintained and rng.random() < 0.2:
+            operator.maintain()
     world.heal()
     return world

@@ -90,7 +90,7 @@ def run_overlap(seed: int) -> Counter[str]:
     cluster.power_on(behind)
 
     events = CoreEvents(run)
-    events.start(checks)
+    events.start(transfer, checks)
     for _ in range(checks * WRITES_PER_CHECK):
         run.write(ELECTION_MAX // WRITES_PER_CHECK)
     events.stop()

@@ -116,7 +116,7 @@ async def _run(folder: Path, rng: Random) -> Counter[str]:
         await cluster.start(behind)
 
         events = NodeEvents(cluster, rng, tasks)
-        events.start(checks)
+        events.start(transfer, checks)
         await asyncio.sleep(checks * CHECK)
         events.stop()
 

@@ -18,12 +18,13 @@ from tests.verification.progress.watcher import NEEDED_SNAPSHOTS, SILENT_COMPACT
 OVERLAPS = "completed: events that overlapped another"
 COMPLETES = (*BASICS, OVERLAPS, NEEDED_SNAPSHOTS, SILENT_COMPACTIONS)
 
-LENGTHS = ((2, SILENT_CHECKS + 14), (6, SILENT_CHECKS + 18), (40, 44), (40, 44))
+LENGTHS = ((1, SILENT_CHECKS + 12), (4, SILENT_CHECKS + 16), *[(40, 42)] * 3)
 """How long a snapshot takes to send if nothing interrupts it, and how long the events then last."""
-SIZES = (3, 3, 3, 3, 4, 5)
+SIZES = (*[3] * 8, 4, 5)
 
+_STALL = 17
 _LONG = 2 * SILENT_CHECKS
-_DURATIONS = (*[0.5, 2, 2, 5, 5] * 4, _LONG)
+_DURATIONS = (*[0.5, 3, 5, 5] * 8, _LONG)
 
 Event = Callable[[str], Iterator[None]]
 """A generator that starts something on a member, yields once, and then undoes it."""
@@ -55,15 +56,17 @@ class Overlap(ABC):
     def hand_over(self, name: str) -> Iterator[None]:
         """Ask the leader to transfer its leadership to *name*."""
 
-    def start(self, checks: float) -> None:
-        """Schedule the events of the next *checks* quorum checks."""
+    def start(self, transfer: float, checks: float) -> None:
+        """Schedule the events of the next *checks*, while a snapshot that takes *transfer* is sent."""
+        # Usually wait until the transfer has ended, or has lasted longer than a leader waits.
+        calm = min(transfer + 4, _STALL) if self.rng.random() < 0.8 else 0
         nuisances = [*self.nuisances, *([] if self._spares_the_leader else [self.hand_over])]
-        for events, count in ((self.outages, self.rng.choice([8, 30, 30])), (nuisances, 8)):
+        for events, count in ((self.outages, self.rng.choice([10, 60, 60, 60])), (nuisances, 8)):
             chosen = self.rng.sample(events, self.rng.randint(1, len(events)))
             for event in self.rng.choices(chosen, k=count):
                 begin = partial(self._begin, event, self.rng.choice(_DURATIONS))
-                self.after(self.rng.uniform(0, checks), begin)
-        self._watcher.on_snapshot_sent = self._strike
+                self.after(self.rng.uniform(calm, checks), begin)
+        self._watcher.on_snapshot_received = self._strike
 
     def stop(self) -> None:
         """End all events."""
@@ -77,9 +80,9 @@ class Overlap(ABC):
         return {(name, other)[::step] for other in names if other != name for step in directions}
 
     def _strike(self, name: str) -> None:
-        """Often take out a member that has just got a snapshot. Random times would miss that."""
-        if self.rng.random() < 0.7:
-            checks = self.rng.choice([2, _LONG, _LONG])
+        """Often take out a member before it has stored its snapshot. Random times miss that."""
+        if self.rng.random() < 0.9:
+            checks = self.rng.choice([2, *[_LONG] * 4])
             self.after(0, partial(self._begin, self.rng.choice(self.outages), checks, name))
 
     def _begin(self, event: Event, checks: float, name: str | None = None) -> None:

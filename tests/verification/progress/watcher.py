@@ -20,7 +20,7 @@ class Watcher:
         self.counts = Counter[str]()
         self.leaderships = defaultdict[tuple[str, int], Leadership](Leadership)
         """The record of each leader, by its id and term."""
-        self.on_snapshot_sent: Callable[[str], None] = lambda _peer: None
+        self.on_snapshot_received: Callable[[str], None] = lambda _peer: None
         self._completions = Completions(self.counts)
 
     def excuse(self, excuse: Excuse) -> None:
@@ -42,6 +42,8 @@ class Watcher:
         """Check and count one step. Raise InvariantViolation if a leader breaks a rule."""
         self._completions.note(old, event, new, effects)
         if not isinstance(old.role, core.Leader):
+            if isinstance(event, core.Received) and new.snapshot is not old.snapshot:
+                self.on_snapshot_received(new.id)
             return
         leadership = self.leaderships[old.id, old.current_term]
         leadership.note(old, event)
@@ -53,5 +55,3 @@ class Watcher:
             if leadership.silent_peers(new).intersection(new.peers):
                 self.counts[SILENT_COMPACTIONS] += 1
             leadership.check_compaction(new, event.index)
-        elif isinstance(event, core.SnapshotSent) and event.ok:
-            self.on_snapshot_sent(event.to)
