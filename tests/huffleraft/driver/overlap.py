@@ -78,7 +78,7 @@ class HostEvents(Overlap):
 def run_overlap(seed):
     """Run *seed*, and return its counts. Raise AssertionError if a rule or a bound is broken."""
     rng = Random(f"overlap {seed}")
-    transfer, checks = rng.choice(LENGTHS)
+    transfer, checks = LENGTHS[seed % len(LENGTHS)]
     initial = {f"n{number}": f"n{number}.example" for number in range(1, rng.choice(SIZES) + 1)}
     limits = replace(LIMITS, lease=rng.random() < 0.5, bytes_per_append=2000, trailing_entries=2)
     files, timing = rng.choice([0, 0.5, 1]), Timing(heartbeat=0.2)

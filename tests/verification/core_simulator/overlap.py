@@ -75,7 +75,7 @@ class CoreEvents(Overlap):
 def run_overlap(seed: int) -> Counter[str]:
     """Run *seed*, and return its counts. Raise AssertionError if a rule or a bound is broken."""
     rng = Random(f"overlap {seed}")
-    transfer, checks = rng.choice(LENGTHS)
+    transfer, checks = LENGTHS[seed % len(LENGTHS)]
     drawn = healed_conditions(draw_conditions(rng))
     limits = replace(drawn.limits, retained_bytes=ENOUGH)
     run = Run(seed, replace(drawn, founders=rng.choice(SIZES), spares=0, limits=limits))

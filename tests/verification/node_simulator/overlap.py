@@ -6,6 +6,7 @@ from collections import Counter
 from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -93,12 +94,11 @@ def run_overlap(seed: int, clock: Clock) -> Counter[str]:
     """Run *seed*, like `progress.run`, and return its counts."""
     gc.disable()  # it would let killed nodes clean up
     with small_limits(progress.SHORT_HISTORY):
-        return simulate(_run, seed, clock)
+        return simulate(partial(_run, *LENGTHS[seed % len(LENGTHS)]), seed, clock)
 
 
-async def _run(folder: Path, rng: Random) -> Counter[str]:
+async def _run(transfer: int, checks: int, folder: Path, rng: Random) -> Counter[str]:
     await fix_order()
-    transfer, checks = rng.choice(LENGTHS)
     names = [f"n{number}" for number in range(1, rng.choice(SIZES) + 1)]
     drawn = progress.draw_settings(rng)
     limits = replace(drawn.limits, retained_bytes=max(progress.ENOUGH))

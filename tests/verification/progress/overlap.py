@@ -18,7 +18,7 @@ from tests.verification.progress.watcher import NEEDED_SNAPSHOTS, SILENT_COMPACT
 OVERLAPS = "completed: events that overlapped another"
 COMPLETES = (*BASICS, OVERLAPS, NEEDED_SNAPSHOTS, SILENT_COMPACTIONS)
 
-LENGTHS = ((1, SILENT_CHECKS + 12), (4, SILENT_CHECKS + 16), *[(40, 42)] * 3)
+LENGTHS = ((1, SILENT_CHECKS + 14), (40, 42), (4, SILENT_CHECKS + 18), (40, 42))
 """How long a snapshot takes to send if nothing interrupts it, and how long the events then last."""
 SIZES = (*[3] * 8, 4, 5)
 
