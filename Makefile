@@ -174,14 +174,15 @@ schedules: with-test ## test the core on random event schedules, with a new seed
 	HYPOTHESIS_PROFILE=$(PROFILE) $(BIN)/python -m pytest -n 2 -m "" tests/verification/properties/test_any_schedule.py $(ARGS)
 
 search: with-spec ## run all simulators and searches with fresh seeds; print totals, and how to repeat each failure (FOR=, CORES=, ONLY=, SEED=, BUG=)
-	$(SEARCH) $(ONLY) --for $(FOR) $(addprefix --bug ,$(filter-out all,$(BUG))) --keep-going $(ARGS)
+	$(SEARCH) $(ONLY) --for $(FOR) $(addprefix --bug ,$(filter-out all,$(BUG))) --keep-going --complete $(ARGS)
 
 simulation: with-test ## run the simulators of the core, of hosts, of nodes and of clients (SEED=, CPU= seconds for each)
-	$(SEARCH) core hosts nodes alone clients --seconds $(CPU) --counts $(ARGS)
+	$(SEARCH) core hosts nodes alone clients --seconds $(CPU) --complete --counts $(ARGS)
 
 progress: with-test ## check that a connected quorum makes progress while all other faults stay (SIMULATORS=, SEED=, COUNT= runs of each)
 	$(if $(strip $(SIMULATORS)),,$(error SIMULATORS is empty; choose from core, hosts and nodes))
-	$(SEARCH) $(addprefix progress-,$(SIMULATORS)) --count $(COUNT) --keep-going --counts $(ARGS)
+	$(SEARCH) $(addprefix progress-,$(SIMULATORS)) --count $(COUNT) --keep-going --complete --counts $(ARGS)
+	$(SEARCH) $(addprefix overlap-,$(SIMULATORS)) --count $$((($(COUNT) + 4) / 5)) --keep-going --complete --counts $(ARGS)
 
 worlds: with-test ## explore every reachable state of small clusters of cores and check the invariants (WORLD=, BOUND=small)
 	$(BIN)/python -m tests.verification.state_explorer --world $(WORLD) --bound $(BOUND) $(ARGS)

@@ -22,6 +22,7 @@ from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.outcome.wording import sentence
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.workload.catalogue import WORKLOADS
+from tests.verification.progress.excuses import Excuse
 
 COMMAND: Final = "python -m docs.site.tables"
 
@@ -103,6 +104,12 @@ def _exits() -> Cells:
         )
 
 
+def _excuses() -> Cells:
+    yield "Exception", "Simulators", "When it applies", "What is allowed"
+    for excuse in Excuse:
+        yield excuse.label, ", ".join(excuse.simulators), excuse.case, excuse.allowance
+
+
 def _as_code(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
@@ -119,6 +126,7 @@ TABLES: Final[Mapping[str, Callable[[], Cells]]] = {
     "models": _models,
     "workloads": _workloads,
     "gaps": _gaps,
+    "excuses": _excuses,
     "exits": _exits,
 }
 

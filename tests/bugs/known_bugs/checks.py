@@ -79,6 +79,8 @@ class Progress(Check):
     simulator: str
     message: str
     seed: int = 1
+    search: str = "progress"
+    """The value "overlap" selects the runs with overlapping events."""
 
 
 @dataclass(frozen=True)

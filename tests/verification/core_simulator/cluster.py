@@ -47,6 +47,7 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.verification.core_simulator.conditions import DRIFT, Conditions, duration
 from tests.verification.core_simulator.machine import Machine
+from tests.verification.progress.excuses import Excuse
 from tests.verification.progress.watcher import Watcher
 from tests.verification.timeline import Action, Timeline
 
@@ -79,7 +80,8 @@ class SimulatedCluster(CoreCluster):
     ``slow_disks`` holds the time that a node takes for each batch of writes, and ``distant`` the
     extra delay of its packets. The next message of the class ``to_lose`` is lost, and so is every
     append with entries whose term is ``fruitless_term``. With ``has_streams``, a snapshot travels
-    in parts, and fails as soon as one is lost. With ``is_watched``, ``watcher`` sees every step.
+    in parts, and fails as soon as one is lost. With ``reports_streams``, a quorum check is given
+    the peers that have taken a part. With ``is_watched``, ``watcher`` sees every step.
     """
 
     def __init__(
@@ -97,7 +99,8 @@ class SimulatedCluster(CoreCluster):
         self.check_clusters = check
         self.steps = 0
         self.watcher = Watcher("core")
-        self.is_watched, self.has_streams = check, False
+        self.is_watched, self.has_streams, self.reports_streams = check, False, False
+        self._advancing: dict[NodeId, set[NodeId]] = {}
         ids = [f"n{number}" for number in range(1, conditions.founders + conditions.spares + 1)]
         self.rates = {node: dice.uniform(1 - DRIFT / 2, 1 + DRIFT / 2) for node in ids}
         self.machines = {node: Machine({}, {}) for node in ids}
@@ -320,7 +323,8 @@ class SimulatedCluster(CoreCluster):
             self._ring_at(node, timer, wait)
             return
         del self.deadlines[node][timer]
-        self.event(node, TimerExpired(timer))
+        advancing = self._advancing.pop(node, ()) if timer is Timer.CHECK_QUORUM else ()
+        self.event(node, TimerExpired(timer, advancing=tuple(sorted(advancing))))
 
     # Disks.
 
@@ -406,12 +410,18 @@ class SimulatedCluster(CoreCluster):
         source, term = packet.source, packet.message.term
         is_wanted = self._is(source, packet.boot) and self[source].current_term == term
         is_cut = self._is_cut(packet) or (packet.to, source) in self.broken
+        leadership = self.watcher.leaderships[source, term]
         if is_cut or not is_wanted or packet.to not in self.running:
+            if not self.reports_streams:
+                self.watcher.excuse(Excuse.UNREPORTED_RETRY)
+                leadership.doubt(packet.to)
             self._vanish(packet)
         elif part * PART_TIME >= self.conditions.snapshot_time:
             self._arrive(packet, keep=False)
         else:
-            self.watcher.leaderships[source, term].note_bytes(packet.to, packet.number, part)
+            leadership.note_bytes(packet.to, packet.number, part)
+            if self.reports_streams:
+                self._advancing.setdefault(source, set()).add(packet.to)
             self.timeline.after(PART_TIME, partial(self._stream, packet, part + 1))
 
     def _set_out(self, packet: Packet) -> None:

@@ -86,7 +86,7 @@ def run_overlap(seed: int) -> Counter[str]:
     for _ in range(2 * SNAPSHOT_EVERY):
         run.write()
     cluster.conditions = replace(cluster.conditions, snapshot_time=transfer * ELECTION_MAX)
-    cluster.has_streams = True
+    cluster.has_streams, cluster.reports_streams = True, rng.random() < 0.75
     cluster.power_on(behind)
 
     events = CoreEvents(run)

@@ -69,6 +69,11 @@ class Excuse(Enum):
         "Appends wait for a snapshot that is written inside the journal.",
         "Requests may take that much longer, and followers need not serve reads.",
     )
+    UNREPORTED_RETRY = (
+        ("core",),
+        "A snapshot transfer fails, and the host does not report whether transfers advance.",
+        "For 16 quorum checks, the leader may give way although the retry advances.",
+    )
     ELECTABLE_COPY = (
         ("hosts",),
         "A copy of a member could form a quorum with hosts that do not hear from the leader.",

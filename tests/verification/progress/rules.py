@@ -16,6 +16,8 @@ RECENT_CHECKS = 12
 """A peer that stored something within this many checks is advancing. A leader waits for 16."""
 SILENT_CHECKS = 52
 """A peer is long silent after this many checks without a response. A leader waits up to 50."""
+DOUBTED_CHECKS = 16
+"""How long a leader doubts a retried snapshot, if its host does not report that it advances."""
 DISK_CHECKS = 2
 """A disk that finished a write within this many checks is working. A leader waits for 3."""
 
@@ -27,6 +29,7 @@ class _Peer:
     has_responded: bool = False
     """Whether it has responded to a message of Raft since the last check."""
     match: int = 0
+    doubted_until: int = 0
     received: dict[Hashable, int] = field(default_factory=dict)
     """The most bytes that it has had of each snapshot."""
 
@@ -59,6 +62,10 @@ class Leadership:
         if received > peer.received.get(snapshot, 0):
             peer.received[snapshot], peer.advanced_at = received, self._checks
 
+    def doubt(self, name: str) -> None:
+        """Do not count a peer as advancing during the next `DOUBTED_CHECKS`."""
+        self._peers[name].doubted_until = self._checks + DOUBTED_CHECKS
+
     def check_quorum(self, old: core.Server, new: core.Server) -> None:
         """Require that a leader whose quorum advances stays at this quorum check."""
         advancing = {old.id}
@@ -66,7 +73,8 @@ class Leadership:
             peer = self._peers[name]
             if peer.match == old.log.last_index:
                 peer.advanced_at = self._checks
-            if peer.has_responded and self._checks - peer.advanced_at < RECENT_CHECKS:
+            is_advancing = peer.doubted_until <= self._checks < peer.advanced_at + RECENT_CHECKS
+            if peer.has_responded and is_advancing:
                 advancing.add(name)
         if old.configuration.is_quorum(advancing) and self._checks - self._wrote_at < DISK_CHECKS:
             stays, message = isinstance(new.role, core.Leader), "{} gave way although {} advance"

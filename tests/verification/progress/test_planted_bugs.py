@@ -17,7 +17,7 @@ SEEDS_TRIED = 150
 def search_of(check):
     if isinstance(check, Leases):
         return "leases"
-    return "hosts" if isinstance(check, Hosts) else f"progress-{check.simulator}"
+    return "hosts" if isinstance(check, Hosts) else f"{check.search}-{check.simulator}"
 
 
 def find_failure(bug, check):

@@ -53,6 +53,12 @@ def hosts() -> Prepared:
     return Prepared(run, REACHED, (*BASICS, CHANGES, IMPORTS, TRANSFERS))
 
 
+def leases() -> Prepared:
+    from tests.verification.lease_simulator.cluster import REQUIRED, simulate
+
+    return Prepared(lambda seed, _: Result(simulate(seed)), REQUIRED)
+
+
 def nodes(*, alone: bool = False) -> Prepared:
     from tests.verification.node_simulator.system import install
 

@@ -25,6 +25,7 @@ class Search:
 _ROWS = (
     Search("core", "a cluster of cores", adapters.core, ("judge", "steps")),
     Search("hosts", "a cluster of Replica hosts", adapters.hosts),
+    Search("leases", "Replica hosts with unequal and changing promises", adapters.leases),
     Search("nodes", "a cluster of whole nodes on SQLite", adapters.nodes),
     Search("operators", "whole nodes that are wiped, copied and added again", adapters.operators),
     Search("crossing", "three nodes on current, older, wiped or restored data", adapters.crossing),
