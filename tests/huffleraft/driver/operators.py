@@ -9,8 +9,9 @@ Identities make a mistake harmless only under a condition, so the operator keeps
 - A copy runs beside its original only while one leader stays and hears from the original.
 - An older copy replaces a member's storage only while the leader to which it acknowledged stays.
 
-Neither kind of copy may form a quorum with voters that do not hear from the leader, because those
-would elect it. Both need a stable leader, so they are stages of `tests.huffleraft.driver.progress`.
+A copy beside its original must not form a quorum with voters that do not hear from the leader,
+because those would elect it. Both kinds of copy need a stable leader, so they are stages of
+`tests.huffleraft.driver.progress`.
 """
 
 from zlib import crc32

@@ -231,7 +231,6 @@ def lose_entries(run):
     others = [one for one in run.members() if one is not host]
     run.serve(RESPONSE, "before a member lost entries", readers=others)
     host.crash()
-    prevent_election_of_a_copy(run, host)
     host.journal, host.files = disk
     host.has_lost_data, host.halts, acknowledged = True, [], world.acknowledged
     host.start()

@@ -13,6 +13,8 @@ from tests.verification.timeline import Timeline
 
 DISKS: Final = 0.3
 """The fraction of simulations in which disks also fill up or fail."""
+ADMINISTERED: Final = 0.5
+"""The fraction of simulations that have an `Administrator`."""
 
 
 class DiskFaults:
@@ -178,3 +180,21 @@ class Faults:
 
     def _is_paused(self, node: NodeId) -> bool:
         return self.cluster.paused.get(node, 0) > self.timeline.now
+
+
+class Administrator(Faults):
+    """In some simulations, keeps asking the leader for membership changes and transfers.
+
+    Those of `Faults` are few, and nearly all of them are rejected.
+    """
+
+    def __init__(self, cluster: SimulatedCluster, timeline: Timeline, dice: Random) -> None:
+        super().__init__(cluster, timeline, dice)
+        self.kinds = [self.change_members, self.transfer]
+        self.at_work = dice.random() < ADMINISTERED
+
+    def _next(self) -> None:
+        self.timeline.after(self.dice.randint(1, 100), self._strike)
+
+    def _somebody(self) -> NodeId:
+        return self.dice.choice(self._leaders() or sorted(self.cluster.nodes))

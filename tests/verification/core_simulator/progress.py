@@ -21,6 +21,7 @@ from huffleraft.core import (
     ReadReady,
     ReadRequested,
     Ref,
+    TransferRequested,
     outrun_peers,
 )
 from huffleraft.kv.commands import Set, encode_command
@@ -391,6 +392,14 @@ class Run:
         self.healed.remove(node)
         self.reached.add("lost entries")
 
+    def hand_over(self) -> None:
+        """Require recovery after a request to transfer the leadership to a healed member."""
+        if (leader := self.leader()) and (followers := self.followers(leader)):
+            ref = self.cluster.new_ref()
+            self.cluster.ask(leader, [ref], TransferRequested(ref, self.dice.choice(followers)))
+            self.timeline.run(STEP)
+            self.recover()
+
     def wait_for_a_needed_snapshot(self, leader: NodeId) -> None:
         """Require recovery under *leader*, if its quorum needs a member that gets a snapshot."""
         server = self.cluster[leader]
@@ -405,6 +414,7 @@ class Run:
 def run_progress(seed: int) -> Counter[str]:
     """Run the check with *seed*. Return its counts, and the situations after the healing."""
     _run_stages(run := Run(seed))
+    run.hand_over()
     return run.cluster.watcher.counts + Counter(run.reached)
 
 

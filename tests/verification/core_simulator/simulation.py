@@ -8,7 +8,7 @@ from huffleraft.core import NodeId
 from tests.verification.core_simulator.clients import Client, Clients
 from tests.verification.core_simulator.cluster import SimulatedCluster, Told
 from tests.verification.core_simulator.conditions import ELECTION_MAX, Conditions, draw
-from tests.verification.core_simulator.faults import DiskFaults, Faults
+from tests.verification.core_simulator.faults import Administrator, DiskFaults, Faults
 from tests.verification.core_simulator.healing import Healing
 from tests.verification.core_simulator.judging import Judgement, judge
 from tests.verification.core_simulator.operations import Operation
@@ -35,7 +35,7 @@ class Simulation:
         conditions: Conditions | None = None,
     ) -> None:
         dice = Random(f"simulation {seed}")
-        self.check, self.monitor = check, monitor
+        self.seed, self.check, self.monitor = seed, check, monitor
         self.timeline = Timeline()
         conditions = conditions or draw(dice)
         requests = PendingRequests(self.timeline, dice)
@@ -55,7 +55,9 @@ class Simulation:
         """
         if self.monitor:
             self.cluster.observe(Monitor())
+        administrator = Administrator(self.cluster, self.timeline, Random(f"requests {self.seed}"))
         self.timeline.run(self.cluster.conditions.lasts)
+        administrator.at_work = False
         self.faults.at_work = self.disk_faults.at_work = self.clients.at_work = False
         healing = Healing(self.cluster, self.timeline, self.faults.dice)
         self._require_well(healing, healing.heal_a_quorum())

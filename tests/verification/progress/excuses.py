@@ -14,8 +14,8 @@ class Excuse(Enum):
         ("core", "hosts", "nodes"),
         "A leader outside the healed quorum keeps committing.",
         (
-            "The check stops it, and restarts the deadline. A node is stopped only if it is slow, and "
-            "still commits after the deadline."
+            "The check stops it, and restarts the deadline. A node is stopped only if it is "
+            "slow, and still commits after the deadline."
         ),
     )
     UNREACHED_MEMBER = (
@@ -32,8 +32,8 @@ class Excuse(Enum):
         ("core", "hosts", "nodes"),
         "The run makes `retained_bytes` too small, and the leader reports a member as outrun.",
         (
-            "That member may stay behind. After 3 s, hosts slow down to one write a second, and the "
-            "deadline restarts."
+            "That member may stay behind. After 3 s, hosts slow down to one write a second, "
+            "and the deadline restarts."
         ),
     )
     SLOW_SUBSTITUTE = (
@@ -76,7 +76,7 @@ class Excuse(Enum):
     )
     ELECTABLE_COPY = (
         ("hosts",),
-        "A copy of a member could form a quorum with hosts that do not hear from the leader.",
+        "A copy that runs beside a member could be elected by hosts that miss the leader.",
         "The check stops those hosts first, because they cannot tell the copy from the member.",
     )
 

@@ -57,7 +57,7 @@ class Overlap(ABC):
         """Ask the leader to transfer its leadership to *name*."""
 
     def start(self, transfer: float, checks: float) -> None:
-        """Schedule the events of the next *checks*, while a snapshot that takes *transfer* is sent."""
+        """Schedule the events of the next *checks*, beside a *transfer* of that many checks."""
         # Usually wait until the transfer has ended, or has lasted longer than a leader waits.
         calm = min(transfer + 4, _STALL) if self.rng.random() < 0.8 else 0
         nuisances = [*self.nuisances, *([] if self._spares_the_leader else [self.hand_over])]
