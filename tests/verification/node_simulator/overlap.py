@@ -33,7 +33,7 @@ class NodeEvents(Overlap):
         self.cluster, self.hub = cluster, cluster.hub
         self._tasks, self._outside = tasks, copy_context()
         self.timers = []
-        self.outages = [self.kill, self.cut, self.pause, self.fill_disk]
+        self.outages = [self.crash, self.cut, self.pause, self.fill_disk]
         self.nuisances = [self.write_slowly, self.reset_connection]
 
     def after(self, checks, action):
@@ -54,7 +54,7 @@ class NodeEvents(Overlap):
         self._tasks.create_task(ask(self.cluster.leader()))
         yield
 
-    def kill(self, name):
+    def crash(self, name):
         self.cluster.kill(name)
         yield
         self._tasks.create_task(self.cluster.start(name))

@@ -53,6 +53,10 @@ class Overlap(ABC):
         """Return the state of the leader with the latest term."""
 
     @abstractmethod
+    def crash(self, name: str) -> Iterator[None]:
+        """Kill *name*, and restart it. This must be one of the `outages`."""
+
+    @abstractmethod
     def hand_over(self, name: str) -> Iterator[None]:
         """Ask the leader to transfer its leadership to *name*."""
 
@@ -82,8 +86,9 @@ class Overlap(ABC):
     def _strike(self, name: str) -> None:
         """Often take out a member before it has stored its snapshot. Random times miss that."""
         if self.rng.random() < 0.9:
-            checks = self.rng.choice([2, *[_LONG] * 4])
-            self.after(0, partial(self._begin, self.rng.choice(self.outages), checks, name))
+            checks = self.rng.choice([2, *[_LONG] * 7])
+            outage = self.rng.choice([self.crash, self.crash, self.rng.choice(self.outages)])
+            self.after(0, partial(self._begin, outage, checks, name))
 
     def _begin(self, event: Event, checks: float, name: str | None = None) -> None:
         if self._is_stopped or not (leader := self.leader()):
