@@ -165,7 +165,7 @@ class _Translator:
             case "TimerExpired" if event["timer"] == "stickiness":
                 return "Forget", "0"
             case "TimerExpired" if event["timer"] == "election" and not led:
-                return ("Timeout" if after["role"]["type"] != "Follower" else "Nothing"), "0"
+                return ("Timeout" if _campaigns(before, step) else "Nothing"), "0"
             case "TimerExpired" if event["timer"] == "check-quorum" and led and not leads:
                 return "CheckQuorum", "0"
             case "StorageFailed" | "StopRequested" if led:
@@ -248,6 +248,13 @@ NOTHING = "<<>>"
 def _durable(server: Json) -> int:
     """Return how many of the server's writes since its last start are known to be durable."""
     return int(server["disk"]["issued"]) - len(server["disk"]["outstanding"])
+
+
+def _campaigns(before: Json, step: Step) -> bool:
+    """Whether an election timeout began a campaign. A server in any role may sit one out."""
+    role = step["server"]["role"]
+    sends = any(effect["type"] == "Send" for effect in step["effects"])
+    return bool(role["type"] != "Follower" and (sends or role != before["role"]))
 
 
 def _changes_only_details(before: Json, after: Json) -> bool:

@@ -16,6 +16,7 @@ from huffleraft.spec import Checker, find_specification
 from huffleraft.spec.tools import Tools
 from huffleraft.spec.traces import explain, follow, rewrite, steps_of, tell_rejection
 from tests.support.amounts import amount
+from tests.verification.trace_check.any_decisions import walks_with_any_decisions
 from tests.verification.trace_check.any_schedule import TracedCluster, any_schedules, pieces_of
 from tests.verification.trace_check.corruption import FIELDS, cases
 from tests.verification.trace_check.detection import notices
@@ -78,7 +79,7 @@ def test_a_long_trace_is_accepted_piece_by_piece(tlc: Tools) -> None:
 @pytest.mark.deep
 @pytest.mark.timeout(900)
 def test_any_schedule_is_what_the_specification_allows(tlc: Tools) -> None:
-    traces = any_schedules(50)
+    traces = [*any_schedules(50), *walks_with_any_decisions(range(6))]
 
     with Checker(tlc) as checker:
         rejected, _ = follow(checker, find_specification(), traces)

@@ -30,6 +30,7 @@ from huffleraft.core import (
 from huffleraft.core.invariants import require
 from huffleraft.core.state import Transition
 from huffleraft.scripts.cluster import CoreCluster
+from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.packets import Packet
 from huffleraft.scripts.recording import RecordingCluster
 from huffleraft.scripts.scenario import Scenario
@@ -59,6 +60,7 @@ class PathScript:
         world: World,
         moves: Sequence[Move],
         look: Callable[[CoreCluster], None] = lambda _: None,
+        observer: Observer | None = None,
     ) -> None:
         """Build the script for *moves*. After each move, *look* is called with the cluster."""
         self.start = start_of(world.bounds)
@@ -66,7 +68,9 @@ class PathScript:
         self.broken: str | None = None
         self.has_decisions = world.bounds.any_decisions
         self._world = world
-        self._story = Scenario(check_steps=world.physics.check_steps, cluster_type=_Cluster)
+        self._story = Scenario(
+            check_steps=world.physics.check_steps, cluster_type=_Cluster, observer=observer
+        )
         self._asked: dict[Ref, tuple[NodeId, LogIndex]] = {}
         try:
             for line in self.start:
