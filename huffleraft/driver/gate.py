@@ -14,6 +14,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, NamedTuple, TypeVar
+from zlib import crc32
 
 from huffleraft.core import ORIGIN, EntryId, Leader, NodeId, Server, Term
 from huffleraft.driver.driver import Driver
@@ -29,6 +30,7 @@ KNOWN_MAX: Final = 4_096
 
 _NONCES_KEPT: Final = 16
 _TERMS_KEPT: Final = 128
+_CHECKED_BYTES: Final = 1 << 16
 
 
 class Refused(NamedTuple):
@@ -119,9 +121,9 @@ class Gate:
         server, report = self.server, self._reports.get(peer)
         identities, known = server.configuration.identities, self._recall(peer, server)
         applied = entry_at(server.log, server.last_applied)
-        disputed = (
-            self._disputed(report.passport) if report and self._now() < report.until else None
-        )
+        if report and self._now() < report.until and (disputed := self._disputed(report.passport)):
+            # A later entry might not show the split to the peer.
+            applied = min(applied, disputed, key=lambda entry: entry.index)
         return Passport(
             identities.cluster if identities else None,
             self._storage,
@@ -130,8 +132,8 @@ class Gate:
             promise_of(self._driver.timing, server.limits),
             boot=server.boot,
             last=server.log.last_id,
-            # Only this entry may show the peer a split, if we have compacted our log since.
-            applied=disputed if disputed and disputed.index < applied.index else applied,
+            applied=applied,
+            checksum=self._checksum(applied),
             reminder=known.stored,
             reminded_storage=known.latest.storage,
         )
@@ -212,22 +214,41 @@ class Gate:
         return Refused(cause, cause.explain(self._id, peer, detail))
 
     def _disputed(self, theirs: Passport) -> EntryId | None:
-        """Return a committed entry of ours that rules out the one in *theirs*."""
+        """Return the entry at which our log rules out the committed one in *theirs*, if it does."""
+        differs = theirs.checksum and self._checksum(theirs.applied) not in (0, theirs.checksum)
+        if differs or self._is_overtaken(theirs):
+            return theirs.applied
         ours = [entry for bounds in self._terms.values() for entry in bounds]
         ours.append(nearest_committed(self.server, theirs.applied))
         return next((entry for entry in ours if conflict(entry, theirs.applied)), None)
+
+    def _checksum(self, entry: EntryId) -> int:
+        """Return the checksum of *entry*, or 0 if our log does not have it."""
+        log = self.server.log
+        if entry.index < log.first_index or not log.agrees_with(entry):
+            return 0
+        payload = log[entry.index].payload
+        return 1 + crc32(payload[:_CHECKED_BYTES] if isinstance(payload, bytes) else b"")
+
+    def _is_overtaken(self, theirs: Passport) -> bool:
+        """Return whether we lead, and *theirs* has an entry of our term that we never created."""
+        server, entry = self.server, theirs.applied
+        is_our_term = isinstance(server.role, Leader) and entry.term == server.current_term
+        return is_our_term and entry.index > server.log.last_index
 
     def _is_witness(self, peer: NodeId, theirs: Passport, address: str) -> bool:
         """Return whether a split from the process at *address* endangers our own entries.
 
         It does not if that process is a clone elsewhere, or if our side has a leader of its own.
+        A leader that is overtaken halts anyway, because its next entries would erase the evidence.
         """
         server, known = self.server, self.server.configuration.identities
         if not (known and theirs.cluster and known.cluster.number == theirs.cluster.number):
             return False
+        leader = None if self._is_overtaken(theirs) else server.leader
         if theirs.nonce == self.admitted(peer):
-            return server.leader in (None, peer)
-        return server.leader is None and address == server.configuration.address_of(peer)
+            return leader in (None, peer)
+        return leader is None and address == server.configuration.address_of(peer)
 
     # Recording the outcome.
 

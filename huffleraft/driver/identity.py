@@ -46,6 +46,8 @@ class Passport:
     reminder: EntryId = field(default=ORIGIN, metadata={"since": 3})
     """A committed entry that the receiver has stored, on `reminded_storage`."""
     reminded_storage: int = field(default=0, metadata={"since": 3})
+    checksum: int = field(default=0, metadata={"since": 3})
+    """A checksum of the entry `applied`, or 0. It exposes a term that was used twice."""
 
 
 NO_PASSPORT: Final = Passport(None, 0, 0, 0, 0.0)

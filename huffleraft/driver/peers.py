@@ -149,16 +149,20 @@ class Peers:
     def _check(self, node: NodeId, peer: _Peer, packet: Packet) -> bool:
         server, body = self._driver.server, packet.body
         leads = isinstance(body, core.AppendEntriesRequest | SnapshotChunk)
-        if not (peer.format.is_settled and packet.format == peer.format.version):
+        is_complete = peer.format.is_settled and packet.format == peer.format.version
+        if packet.sender is None and not is_complete:
             self._ask_for_identity(node, peer, packet)
         elif why := check_origin(server, self.origin, node, packet.origin, leads=leads):
             if not has_something_to_lose(server):  # so that it cannot form a second cluster
                 self._driver.handle(core.StopRequested(why, HaltCause.WRONG_CLUSTER), self._now)
             self._refuse(node, peer, packet, Refused(Mismatch.OTHER_CLUSTER, why))
-        elif (refused := self.gate.objection(node, packet.passport)) is None:
+        elif refused := self.gate.objection(node, packet.passport):
+            if refused.cause is not Mismatch.OUTDATED or self._is_running(node, packet):
+                self._refuse(node, peer, packet, refused)
+        elif is_complete:
             return not self._is_rival(node, peer, packet, packet.passport.nonce)
-        elif refused.cause is not Mismatch.OUTDATED or self._is_running(node, packet):
-            self._refuse(node, peer, packet, refused)
+        else:
+            self._ask_for_identity(node, peer, packet)
         return False
 
     def _ask_for_identity(self, node: NodeId, peer: _Peer, packet: Packet) -> None:

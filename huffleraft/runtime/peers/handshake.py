@@ -53,7 +53,7 @@ _EntryId: TypeAlias = tuple[Number, Number]
 
 
 class Introduction(msgspec.Struct, array_like=True, tag="introduction", frozen=True):
-    """The fields of a `driver.identity.Passport`, and those that expose an outdated copy.
+    """The fields of a `driver.identity.Passport`, except for the boot number.
 
     It is part of the handshake from version 7 on, and is sent again as a frame when it changes.
     Each entry is given as its term, which is 0 if unknown, and its index.
@@ -73,6 +73,7 @@ class Introduction(msgspec.Struct, array_like=True, tag="introduction", frozen=T
     reminded_storage: Number = 0
     receiver: _NodeId | None = None
     """The node for which this is meant. Another one may be at that node's address by now."""
+    checksum: Number = 0
 
 
 class Hello(msgspec.Struct, array_like=True, tag="hello", frozen=True):

@@ -29,6 +29,7 @@ def introduce(gate: Gate, peer: NodeId) -> Introduction:
         (ours.reminder.term, ours.reminder.index),
         ours.reminded_storage,
         receiver=peer,
+        checksum=ours.checksum,
     )
 
 
@@ -49,6 +50,7 @@ def passport_of(frame: Hello | Welcome | Refusal | Introduction) -> Passport:
         EntryId(*theirs.applied),
         EntryId(*theirs.reminder),
         theirs.reminded_storage,
+        theirs.checksum,
     )
 
 

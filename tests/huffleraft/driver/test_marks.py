@@ -81,6 +81,26 @@ def test_a_witness_that_was_only_cut_off_keeps_the_last_copy(compacts, elections
     assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
 
 
+@pytest.mark.parametrize("seed, writes", list(product(range(2), (0, 1, 2, 5))))
+def test_older_copies_that_use_the_term_of_a_witness_again_are_noticed(seed, writes):
+    cluster = working()
+    older = dict(cluster.journals)
+    for names, commands in ("abc", [b"paid"] * 2), ("ab", [b"other"] * writes):
+        cluster.up.clear()
+        cluster.random.seed(seed)
+        for name in names:
+            cluster.journals[name] = older[name]
+            cluster.start(name)
+        cluster.run(1.5)
+        assert all(cluster.commits(*cluster.leaders(), command) for command in commands)
+    last = decode_journal(cluster.journals["c"]).log.last_id
+    assert last.term == cluster.up["a"].server.current_term
+    cluster.start("c", last_applied=last.index)
+    cluster.run(2)
+    assert set(cluster.causes.values()) == {HaltCause.CONTRADICTION}
+    assert commands_in(cluster.journals["c"]) == [b"first", b"paid", b"paid"]
+
+
 def test_two_entries_conflict_exactly_if_no_log_has_both():
     logs = list(combinations_with_replacement((1, 2, 3), 3))
     entries = [EntryId(*pair) for pair in product((1, 2, 3), repeat=2)]

@@ -2,8 +2,11 @@
 
 from dataclasses import replace
 
-from huffleraft.driver.packets import decode_packet, encode_packet
-from tests.huffleraft.driver.instant_cluster import Cluster
+import pytest
+
+from huffleraft.driver import DecodeError
+from huffleraft.driver.packets import ChunkReceived, decode_packet, encode_packet
+from tests.huffleraft.driver.instant_cluster import Cluster, working
 
 GREETING_OF_0_5_0 = bytes.fromhex(
     "68720200000058fa3a099dcae2fd8d0000003c000000000000000161000000016201000000000000"
@@ -20,6 +23,13 @@ def formats_sent_after(cluster, packet):
     sent = [decode_packet(data) for _, data in replica.outgoing()]
     assert {type(packet.body).__name__ for packet in sent} == {"Greeting", "PreVoteRequest"}
     return {packet.format for packet in sent}
+
+
+def test_a_stranger_is_refused_before_its_format_is_known():
+    cluster = working()
+    packet = replace(decode_packet(GREETING_OF_0_5_0), body=ChunkReceived("b", 1, 1, 0, 0))
+    with pytest.raises(DecodeError, match="b does not have the storage"):
+        cluster.up["a"].receive(encode_packet(packet), cluster.now)
 
 
 def test_the_format_follows_a_peer_through_an_upgrade_and_a_rollback():

@@ -11,7 +11,7 @@ BUGS = (
     bug("imports-are-compared-by-their-checksums", Hosts("was admitted", 6),
         patch("driver.origins", "(self.imported, other.imported)", "(0, 0)")),
     bug("a-replica-ignores-the-promises-of-its-peers", Hosts("a stale read", 15),
-        patch("driver.gate", "theirs.promise,", "1e9,")),
+        patch("driver.gate", "self._driver.peer_promised(", "(")),
     bug("a-restart-ends-the-promise-of-a-replica", Hosts("a stale read", 13),
         patch("driver.driver", "now + disk.promise", "now + 0 * disk.promise")),
     bug("a-restoring-replica-counts-as-ready", Progress("hosts", "during a slow restore", 2),
