@@ -10,6 +10,7 @@ from huffleraft import core
 from huffleraft.core import Entry, EntryId, HaltCause, Log
 from huffleraft.driver import Replica, Timing, decode_journal, encode_image
 from huffleraft.driver.loss import Loss, check_leader, conflict
+from huffleraft.driver.packets import decode_packet, encode_packet
 from tests.huffleraft.driver.instant_cluster import working
 from tests.huffleraft.driver.test_crossed_states import commands_in, cross
 from tests.huffleraft.driver.test_identities import LOST, led_by, split
@@ -95,6 +96,8 @@ def test_older_copies_that_use_the_term_of_a_witness_again_are_noticed(seed, wri
         assert all(cluster.commits(*cluster.leaders(), command) for command in commands)
     last = decode_journal(cluster.journals["c"]).log.last_id
     assert last.term == cluster.up["a"].server.current_term
+    if writes == 5:  # a later leader sends only the entries that follow those of c
+        led_by(led_by(cluster, "a"), "b")
     cluster.start("c", last_applied=last.index)
     cluster.run(2)
     assert set(cluster.causes.values()) == {HaltCause.CONTRADICTION}
@@ -169,6 +172,22 @@ def test_nothing_is_sent_or_served_until_the_mark_is_durable(is_writing):
     assert reply == core.Reply(ref, core.Rejected(core.Reason.HALTED, None))
     assert halt.cause is decode_journal(write.data).mark.cause is LOST
     assert replica.next_write() is None
+
+
+@pytest.mark.parametrize("cause", [LOST, HaltCause.CONTRADICTION])
+def test_evidence_in_a_message_is_stored_although_the_passport_shows_none(cause):
+    cluster = led_by(working(), "a")
+    cluster.compact()
+    cluster.up["a"].read(cluster.now)
+    packet = decode_packet(dict(cluster.up["a"].outgoing())["c"])
+    term = packet.body.term + 1
+    if cause is LOST:
+        packet.body = core.Reminder("a", term, EntryId(term, 99))
+    else:
+        packet.body = core.AppendEntriesRequest("a", term, EntryId(term, 2), (), 0, 0)
+    cluster.up["c"].receive(encode_packet(packet), cluster.now)
+    cluster.serve("c")
+    assert cluster.causes["c"] is decode_journal(cluster.journals["c"]).mark.cause is cause
 
 
 def test_a_member_that_cannot_store_its_mark_halts_and_reports_that():
