@@ -17,6 +17,7 @@ from anyio import to_thread
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.runtime.findings import KnownDifference
 from huffleraft.store.memory import MemoryDisk
+from huffleraft.store.os_errors import directory_errors
 from huffleraft.system.file_sync import sync
 
 _FILE: Final = "diverged.json"
@@ -30,8 +31,8 @@ class _Document(msgspec.Struct, frozen=True):
 class DivergedFile:
     """The differences that are saved on *disk*. It implements `DifferenceStore`.
 
-    Raises ConfigurationInvalid if the file cannot be read, because the node would otherwise forget
-    that its state may be wrong.
+    Raises ConfigurationInvalid if the file is damaged, and DataDirUnwritable if it cannot be read,
+    because the node would otherwise forget that its state may be wrong.
     """
 
     def __init__(self, disk: Path | MemoryDisk) -> None:
@@ -40,7 +41,7 @@ class DivergedFile:
         try:
             if (text := self._read()) is not None:
                 self.saved = msgspec.json.decode(text, type=_Document).differences
-        except (OSError, msgspec.MsgspecError, UnicodeDecodeError) as error:
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
             raise ConfigurationInvalid(
                 f"{_FILE} in the data directory cannot be read ({error}); it records which "
                 "members' states differ, so replace it with the same file of another member, or "
@@ -50,11 +51,12 @@ class DivergedFile:
     def _read(self) -> bytes | None:
         if isinstance(self._disk, MemoryDisk):
             return self._disk.diverged or None
-        try:
-            with (self._disk / _FILE).open("rb") as stream:
-                return stream.read(_FILE_BYTES_MAX)
-        except FileNotFoundError:
-            return None
+        with directory_errors(self._disk):
+            try:
+                with (self._disk / _FILE).open("rb") as stream:
+                    return stream.read(_FILE_BYTES_MAX)
+            except FileNotFoundError:
+                return None
 
     async def save(self, differences: tuple[KnownDifference, ...]) -> None:
         """Durably replace the file, or delete it if there are no *differences*. Raises OSError."""

@@ -134,6 +134,14 @@ class Operators(Check):
 
 
 @dataclass(frozen=True)
+class Crossing(Check):
+    """The search `crossing` must fail the check *name* at *seed*."""
+
+    name: str
+    seed: int
+
+
+@dataclass(frozen=True)
 class Processes(Check):
     """A test with real processes must report a failure of the check called *name*.
 

@@ -8,7 +8,13 @@ import pytest
 
 from huffleraft import RaftStore
 from huffleraft.core import AppendEntriesRequest
-from huffleraft.errors import Contradicted, DataDirEmpty, EntriesLost, OtherCluster
+from huffleraft.errors import (
+    Contradicted,
+    DataDirEmpty,
+    DataDirUnwritable,
+    EntriesLost,
+    OtherCluster,
+)
 from huffleraft.errors.exits import MarkFile
 from huffleraft.raftstore.lifecycle import bootstrap as first_start
 from huffleraft.raftstore.lifecycle.marks import Mark, describe_marks
@@ -99,3 +105,10 @@ def test_a_restored_node_is_refused_only_in_the_place_of_a_member_of_a_running_q
         pass
     with opening("n3", "refused", bootstrap=None):
         assert not describe_marks(tmp_path / "refused")
+
+
+@pytest.mark.parametrize("name", ["entries-lost.txt", "other-cluster.txt", "diverged.json"])
+def test_a_read_error_refuses_the_start_with_a_code_that_is_retried(tmp_path, name):
+    (tmp_path / name).mkdir()
+    with pytest.raises(DataDirUnwritable), RaftStore.open(tmp_path):
+        pass

@@ -52,13 +52,17 @@ class Case:
     """How many elections the cluster held after the older copies were taken."""
 
     @property
+    def loses_writes(self):
+        """Whether an older majority can elect a leader before it meets the current member."""
+        return [self.states[number] for number in self.order] == ["older", "older", "current"]
+
+    @property
     def reuses_a_term(self):
         """Whether an older majority elects a leader in a term that the current member has seen.
 
-        Different entries may then have the same term and index, which only state hashes can show.
+        Different entries may then have the same term and index, and may first show in state hashes.
         """
-        sequence = [self.states[number] for number in self.order]
-        return self.elections > 0 and sequence == ["older", "older", "current"]
+        return self.loses_writes and self.elections > 0
 
     @property
     def leaves_no_evidence(self):
@@ -183,8 +187,10 @@ class Crossing:
         hashing = self.site.settings.verify_interval if self.case.reuses_a_term else 0
         await asyncio.sleep(SETTLE_SECONDS + hashing)
         for machine, state in self.states.items():
+            # In a reused term, each side may have the only copy of a write.
+            codes = EXITS[state] | ({26} if self.case.reuses_a_term else set())
             for error in machine.exits:
-                require(error.exit_code in EXITS[state], "AdviceFits", "{}: {}", state, error)
+                require(error.exit_code in codes, "AdviceFits", "{}: {}", state, error)
                 self.situations.add(f"exit {error.exit_code}")
         held = {machine: await self._keys_of(machine) for machine in self._running()}
         for first, second in combinations(held, 2):
@@ -201,8 +207,7 @@ class Crossing:
                 self.situations.add("two clusters")
         for machine, state in self.states.items():
             if state == "current" and machine.exits:
-                have_lost = [other for other in held if not held[other] >= set(self.site.keys)]
-                require(len(have_lost) == 2, "HealthyNodesGoOn", "{}", machine.exits[0])
+                require(self.case.loses_writes, "HealthyNodesGoOn", "{}", machine.exits[0])
             if state == "older" and held.get(machine, set()) >= set(self.site.keys):
                 self.situations.add("caught up")
 

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.bugs.known_bugs.catalogue import select
+from tests.bugs.known_bugs.checks import Crossing
 from tests.verification.search.testing import search
 
 pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
@@ -19,3 +21,13 @@ def test_a_loss_or_a_split_is_reported_across_restarts(seed, situation):
 
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert situation in ran.stdout
+
+
+@pytest.mark.repeat
+@pytest.mark.parametrize(
+    "bug, check", [pytest.param(bug, check, id=bug.name) for bug, check in select(Crossing)]
+)
+def test_a_planted_bug_is_caught(bug, check):
+    ran = search("crossing", f"--seed={check.seed}", "--count=1", f"--bug={bug.name}")
+
+    assert (ran.returncode, check.name in ran.stdout) == (1, True), ran.stdout + ran.stderr

@@ -1,7 +1,7 @@
 """Bugs in the rules by which whole nodes recognize each other."""
 
 from tests.bugs.known_bugs.bug import bug, patch
-from tests.bugs.known_bugs.checks import Operators
+from tests.bugs.known_bugs.checks import Crossing, Operators
 
 GATE, NETWORK = "driver.gate", "runtime.peers.network"
 
@@ -38,5 +38,13 @@ BUGS = [
         patch(GATE, "theirs.promise,", "1e9,")),
     bug("node-flushes-no-keys", Operators("NoWriteIsLost", 2),
         patch("machine.memtable", "flushing.rows | flushing.saved, ", "{}, ")),
+    bug("node-witness-leaves-no-mark", Crossing("EvidenceIsKept", 404),
+        patch("raftstore.lifecycle.marks", "mark.write(_text(str(error), loss))", "pass")),
+    bug("node-witness-is-called-outdated", Crossing("AdviceFits", 404),
+        patch("runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
+    bug("node-forgets-compacted-terms", Crossing("LastCopyIsKept", 1172),
+        patch("driver.gate", "self._keep_terms(old)", "pass")),
+    bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
+        patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
 ]
 # fmt: on
