@@ -112,12 +112,13 @@ def _differs_from_correct_core(taken: Step) -> bool:
 
 
 def _trace(call: Callable[[], object], found: dict[tuple[str, str], _Function]) -> None:
-    """Make *call*, and add the functions of the core that it runs to *found*."""
+    """Make *call*, and add the functions of the rules that it runs to *found*."""
 
     def on_call(frame: FrameType, _event: str, _argument: Any) -> Any:
         module, code = frame.f_globals.get("__name__", ""), frame.f_code
         generated = code.co_filename.startswith("<")  # such as the methods of a dataclass
-        if not module.startswith("huffleraft.core.") or generated or code.co_name == "replace":
+        is_rule = module.rpartition(".")[0] == "huffleraft.core"  # and so not a policy
+        if not is_rule or generated or code.co_name == "replace":
             return None
         # The lines of a comprehension or a lambda belong to the function around it.
         key = module, code.co_qualname.partition(".<locals>")[0]

@@ -52,6 +52,12 @@ def test_format_4_keeps_identities_and_causes(tmp_path):
     assert replayed_to_its_end(tmp_path).covered == ("halt",)  # and no membership change
 
 
+def test_format_5_keeps_the_peers_whose_snapshots_advance(tmp_path):
+    """A lone voter elects itself, and checks its quorum."""
+    assert stored(tmp_path, 5)[-1].event == core.TimerExpired(core.Timer.CHECK_QUORUM, ("n2",))
+    replayed_to_its_end(tmp_path)
+
+
 @pytest.mark.parametrize(
     "body",
     [
