@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from huffleraft import core
 from huffleraft.core import Event, Leader, NodeId, Progress, Server
-from huffleraft.core.decisions import Budget, Decisions
+from huffleraft.core.decisions import Decisions
 from huffleraft.core.policies.decide import decide, decide_at_check, note_outcome
 from huffleraft.core.policies.giving_way import STALLED_CHECKS
 from huffleraft.core.policies.notes import with_notes
@@ -25,7 +25,7 @@ def step_as_in_format(format_: int, server: Server, event: Event) -> Transition:
     noted, decisions = _decide_as_in_format_4(server, event)
     if format_ == 2 and event == _QUORUM_CHECK and _has_waited_for_its_disk(server):
         decisions = Decisions(step_down=True)
-    new, effects = _apply_with_catch_up_limits(noted, event, decisions)
+    new, effects = apply_rules(noted, event, decisions)
     return note_outcome(new, decisions, effects), effects
 
 
@@ -67,24 +67,6 @@ def _active_if_probed(_peer: NodeId, progress: Progress) -> Progress:
 def _has_waited_for_its_disk(server: Server) -> bool:
     role, pending = server.role, server.disk.outstanding
     return isinstance(role, Leader) and bool(pending) and pending[0].number == role.disk_witness
-
-
-def _apply_with_catch_up_limits(server: Server, event: Event, decisions: Decisions) -> Transition:
-    """Apply the rules, with higher limits for a peer that lacks committed entries."""
-    limits = server.limits
-
-    def budget(leader: Server, peer: NodeId, progress: Progress) -> Budget:
-        count, size = decisions.budget(replace(leader, limits=limits), peer, progress)
-        if progress.next_index <= leader.commit_index and isinstance(progress.mode, core.Replicate):
-            return count, size
-        return min(count, limits.entries_per_append), min(size, limits.bytes_per_append)
-
-    higher = replace(
-        limits, entries_per_append=limits.catch_up_entries, bytes_per_append=limits.catch_up_bytes
-    )
-    server = replace(server, limits=higher)
-    server, effects = apply_rules(server, event, replace(decisions, budget=budget))
-    return replace(server, limits=limits), effects
 
 
 def _for_peers(server: Server, change: Callable[[NodeId, Progress], Progress]) -> Server:

@@ -5,23 +5,27 @@ from __future__ import annotations
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.decisions import Budget
 from huffleraft.core.log import Entry
-from huffleraft.core.state import Server
-from huffleraft.core.types import LogIndex
+from huffleraft.core.state import Progress, Replicate, Server
 
 _RECORD_OVERHEAD = 128
 """An ample estimate of the bytes that encoding adds to each member of a configuration."""
 
 
-def next_batch(server: Server, first: LogIndex, budget: Budget) -> tuple[Entry, ...]:
-    """Return as many entries, starting at *first*, as the limits and the *budget* allow.
+def next_batch(server: Server, progress: Progress, budget: Budget) -> tuple[Entry, ...]:
+    """Return as many of a peer's next entries as the limits and the *budget* allow.
 
-    An entry is never split, so the first one is included however large it is.
+    An entry is never split, so the first one is included however large it is. The limits are
+    higher for a peer that lacks committed entries, so that it can gain on the writes. Probes keep
+    the normal limits, because a probe may be rejected.
     """
     most_entries, most_bytes = budget
     if most_entries <= 0:
         return ()
-    last = first + min(most_entries, server.limits.entries_per_append) - 1
-    byte_limit = min(most_bytes, server.limits.bytes_per_append)
+    limits, first = server.limits, progress.next_index
+    limit, byte_limit = limits.entries_per_append, limits.bytes_per_append
+    if first <= server.commit_index and isinstance(progress.mode, Replicate):
+        limit, byte_limit = limits.catch_up_entries, limits.catch_up_bytes
+    last, byte_limit = first + min(limit, most_entries) - 1, min(byte_limit, most_bytes)
     entries = server.log.between(first, last)
     has_no_configuration = server.membership.index < first
     if has_no_configuration and server.log.bytes_between(first, last) <= byte_limit:

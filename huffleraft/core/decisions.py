@@ -19,7 +19,7 @@ Budget: TypeAlias = tuple[int, int]
 
 def unlimited(server: Server, _peer: NodeId, _progress: Progress) -> Budget:
     """Return the largest budget that the server's limits allow."""
-    return server.limits.entries_per_append, server.limits.bytes_per_append
+    return server.limits.catch_up_entries, server.limits.catch_up_bytes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -168,7 +168,7 @@ def _replicate_entries(
 ) -> tuple[Progress, list[Effect]]:
     sends: list[Effect] = []
     while may_send(progress, server.log, server.limits):
-        entries = next_batch(server, progress.next_index, decisions.budget(server, peer, progress))
+        entries = next_batch(server, progress, decisions.budget(server, peer, progress))
         if not entries and isinstance(progress.mode, Replicate):
             break
         request = _request(server, role, progress, entries)

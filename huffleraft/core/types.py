@@ -60,7 +60,7 @@ class Timer(Enum):
     HEARTBEAT = "heartbeat"
     """Makes the leader contact its peers, even if it has no entries to send.  §3.4"""
     CHECK_QUORUM = "check-quorum"
-    """Makes the leader check that a quorum is still responding.  §6.2"""
+    """Makes the leader check that a quorum, and its own disk, are still responding.  §6.2"""
     STICKINESS = "stickiness"
     """Leader stickiness: while this timer runs, the server ignores vote requests. §4.2.3
 
@@ -81,6 +81,10 @@ class Vote:
 
 
 _MAY_BE_ZERO = ("trailing_entries", "trailing_bytes", "promotion_lag", "lease", "retained_bytes")
+_AT_LEAST = (
+    ("catch_up_entries", "entries_per_append"),
+    ("catch_up_bytes", "bytes_per_append"),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,9 +104,12 @@ class Limits:
     bytes_in_flight: int = 16 << 20
     """Once the requests in flight to a peer hold this many bytes, the next request waits."""
     catch_up_entries: int = 8192
-    """Has no effect. `entries_per_append` also applies to a peer that is catching up."""
+    """Maximum entries in one AppendEntries request to a peer that lacks committed entries."""
     catch_up_bytes: int = 4 << 20
-    """Has no effect. `bytes_per_append` also applies to a peer that is catching up."""
+    """Maximum bytes in one AppendEntries request to a peer that lacks committed entries.
+
+    An entry larger than this is sent alone.
+    """
     uncommitted_bytes: int = 16 << 20
     """Maximum bytes appended but not yet committed.  Requests beyond this are rejected."""
     command_bytes: int = (2 << 20) + (16 << 10)
@@ -130,6 +137,13 @@ class Limits:
             value, minimum = getattr(self, name), 0 if name in _MAY_BE_ZERO else 1
             if value < minimum:
                 msg = f"limit {name} is {value}; it must be at least {minimum}"
+                raise ValueError(msg)
+        for larger, smaller in _AT_LEAST:
+            if getattr(self, larger) < getattr(self, smaller):
+                msg = (
+                    f"limit {larger} is {getattr(self, larger)}; it must be at least {smaller} "
+                    f"({getattr(self, smaller)}), since catching up uses larger batches"
+                )
                 raise ValueError(msg)
         if self.uncommitted_bytes < self.command_bytes:
             msg = (

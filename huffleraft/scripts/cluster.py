@@ -61,7 +61,7 @@ from huffleraft.scripts.observer import Observer
 from huffleraft.scripts.packets import Packet
 from huffleraft.scripts.timers import Timers
 
-ONE_AT_A_TIME = Limits(entries_per_append=1, trailing_entries=1)
+ONE_AT_A_TIME = Limits(entries_per_append=1, catch_up_entries=1, trailing_entries=1)
 """The default limits of a script.
 
 Each request carries one entry, as in raft.tla, because large batches hide the rule of §3.6.2. One

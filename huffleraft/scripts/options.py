@@ -48,7 +48,7 @@ class ClusterOptions:
                 sticky = True
             elif word == "batch":
                 batch = arguments.number("the batch size", 1)
-                limits |= {"entries_per_append": batch}
+                limits |= {"entries_per_append": batch, "catch_up_entries": batch}
             elif name in _LIMITS and equals:
                 limits[name] = parse_number(value, name)
             elif equals:

@@ -22,10 +22,13 @@ def check_flow_control(new: Server, effects: tuple[Effect, ...]) -> None:
 def _check_request_size(server: Server, request: AppendEntriesRequest) -> None:
     """Check that an AppendEntries request is within the size limits.
 
-    A request with a single entry may be of any size.
+    The limits are higher for a peer that is catching up. A request with a single entry may be of
+    any size.
     """
     limits, entries = server.limits, request.entries
-    limit, byte_limit = limits.entries_per_append, limits.bytes_per_append
+    behind = bool(entries) and entries[0].index <= server.commit_index
+    limit = limits.catch_up_entries if behind else limits.entries_per_append
+    byte_limit = limits.catch_up_bytes if behind else limits.bytes_per_append
     size = sum(entry.size for entry in entries)
     require(
         len(entries) <= limit and (size <= byte_limit or len(entries) == 1),

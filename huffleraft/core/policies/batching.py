@@ -51,5 +51,5 @@ def _for_repeated_probe(server: Server, progress: Progress) -> Budget:
     The response shows where the logs match even if the request has no entries.
     """
     few = REPEATED_ENTRIES, server.limits.bytes_per_append
-    entries = next_batch(server, progress.next_index, few)
+    entries = next_batch(server, progress, few)
     return few if sum(map(size_in_request, entries)) <= REPEATED_BYTES else _NOTHING

@@ -51,12 +51,12 @@ def require_fitting(limits: Limits) -> None:
 
     Trying to send such a request would halt the node.
     """
-    longest = max(limits.command_bytes, limits.bytes_per_append)
-    longest += limits.entries_per_append * _ENTRY_BYTES + _REQUEST_BYTES
-    if limits.entries_per_append > ENTRIES_MAX or longest > FRAME_BYTES_MAX:
+    longest = max(limits.command_bytes, limits.catch_up_bytes)
+    longest += limits.catch_up_entries * _ENTRY_BYTES + _REQUEST_BYTES
+    if limits.catch_up_entries > ENTRIES_MAX or longest > FRAME_BYTES_MAX:
         raise ValueError(
-            f"entries_per_append ({limits.entries_per_append}) and bytes_per_append "
-            f"({limits.bytes_per_append}) allow requests of {longest} bytes; a frame has at most "
+            f"catch_up_entries ({limits.catch_up_entries}) and catch_up_bytes "
+            f"({limits.catch_up_bytes}) allow requests of {longest} bytes; a frame has at most "
             f"{FRAME_BYTES_MAX} bytes and {ENTRIES_MAX} entries: lower them"
         )
 

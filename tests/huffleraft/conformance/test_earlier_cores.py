@@ -3,8 +3,7 @@
 from huffleraft import core
 from huffleraft.conformance.earlier_cores import step_as_in_format
 from huffleraft.core import Received, SnapshotSent, Timer, TimerExpired
-from tests.huffleraft.core.building import appended, durable, sent
-from tests.huffleraft.core.test_beyond_the_figure import committed_without_n2
+from tests.huffleraft.core.building import durable
 from tests.huffleraft.core.test_retention import sending
 from tests.huffleraft.core.test_stalls import N3_KEEPS_UP, NEEDS_SNAPSHOT, leads
 
@@ -16,16 +15,6 @@ def replayed(server, *events):
     for event in events:
         server = durable(step_as_in_format(4, server, event)[0])
     return server
-
-
-def test_a_peer_caught_up_in_larger_batches():
-    limits = core.Limits(entries_per_append=1, catch_up_entries=4, appends_in_flight=1)
-    response = Received(appended("2:2", 3, term=2))
-
-    server, effects = step_as_in_format(4, committed_without_n2(limits), response)
-
-    assert [len(request.entries) for request in sent(effects, "n2")] == [4]
-    assert server.limits == limits
 
 
 def test_a_leader_gave_way_after_an_interrupted_stream():

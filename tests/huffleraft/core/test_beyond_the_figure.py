@@ -40,6 +40,7 @@ from huffleraft.core import (
     Vote,
     recover,
 )
+from huffleraft.core.types import replace
 from tests.huffleraft.core.building import (
     append,
     appended,
@@ -218,13 +219,30 @@ def committed_without_n2(limits: Limits) -> Server:
     return server
 
 
-def test_10_2_2_the_catch_up_limits_are_accepted_and_have_no_effect() -> None:
-    for ignored in (1, 4):
-        limits = Limits(entries_per_append=2, catch_up_entries=ignored, appends_in_flight=1)
+def test_10_2_2_a_peer_that_lacks_committed_entries_catches_up_in_larger_batches() -> None:
+    limits = Limits(
+        entries_per_append=1, catch_up_entries=4, appends_in_flight=1, bytes_per_append=10
+    )
+    server = committed_without_n2(limits)
 
-        _, effects = receive(committed_without_n2(limits), appended("2:2", 4, term=2))
+    server, effects = receive(server, appended("2:2", 3, term=2))
 
-        assert [len(request.entries) for request in appends(effects)] == [2]
+    assert [[one.index for one in request.entries] for request in appends(effects)] == [
+        [4, 5, 6, 7]
+    ]
+
+    few_bytes = replace(limits, catch_up_bytes=20)
+    server, effects = receive(committed_without_n2(few_bytes), appended("2:2", 3, term=2))
+    assert [[one.index for one in request.entries] for request in appends(effects)] == [[4, 5]]
+
+
+def test_10_2_2_large_catch_up_batches_are_not_sent_until_the_peer_accepts_an_append() -> None:
+    limits = Limits(entries_per_append=1, catch_up_entries=4, appends_in_flight=1)
+    server = committed_without_n2(limits)
+
+    _, effects = receive(server, refused("3:2", "2:2", term=2))
+
+    assert [[one.index for one in request.entries] for request in appends(effects)] == [[3]]
 
 
 def test_10_2_2_large_entries_are_not_resent_to_an_unresponsive_peer() -> None:

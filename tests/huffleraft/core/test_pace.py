@@ -101,7 +101,8 @@ def check_configurations(mode, width):
     log = server.log.append(tuple(Entry(2, index, large) for index in range(3, 300)))
     server = replace(server, log=log, membership=Membership(large, log.last_index))
 
-    entries = next_batch(server, 3, budget(server, "n2", Progress(3, 2, mode, pace=Pace(1 << 30))))
+    progress = Progress(3, 2, mode, pace=Pace(1 << 30))
+    entries = next_batch(server, progress, budget(server, "n2", progress))
 
     assert entries or mode.repeats
     assert sum(len(encode(Entry, one, 2)) for one in entries) <= DATAGRAM_LIMITS.bytes_per_append

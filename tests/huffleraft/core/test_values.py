@@ -82,6 +82,8 @@ def test_inconsistent_limits_are_rejected() -> None:
         Limits(appends_in_flight=0)
     with pytest.raises(ValueError, match="the largest command never fits"):
         Limits(uncommitted_bytes=5, command_bytes=6)
+    with pytest.raises(ValueError, match="catching up uses larger batches"):
+        Limits(entries_per_append=9, catch_up_entries=8)
 
 
 def test_a_configuration_needs_a_voter_and_no_member_can_have_two_roles() -> None:

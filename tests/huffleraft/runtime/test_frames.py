@@ -191,7 +191,7 @@ def test_a_snapshot_is_offered_with_nothing_but_its_request() -> None:
 
 
 @pytest.mark.parametrize(
-    "limits", [Limits(bytes_per_append=8 << 20), Limits(entries_per_append=1 << 17)]
+    "limits", [Limits(catch_up_bytes=8 << 20), Limits(catch_up_entries=1 << 17)]
 )
 def test_limits_that_allow_longer_requests_than_a_frame_holds_are_refused(limits: Limits) -> None:
     require_fitting(Limits())
@@ -200,9 +200,9 @@ def test_limits_that_allow_longer_requests_than_a_frame_holds_are_refused(limits
 
 
 def test_the_longest_request_that_limits_allow_fits_a_frame() -> None:
-    limits = Limits(bytes_per_append=7 << 20)
-    most = limits.entries_per_append
-    command = bytes(limits.bytes_per_append // most)
+    limits = Limits(catch_up_bytes=7 << 20)
+    most = limits.catch_up_entries
+    command = bytes(limits.catch_up_bytes // most)
     first = 1 << 62
     entries = tuple(Entry(first, first + place, command) for place in range(most))
     name = "n" * 64

@@ -66,6 +66,7 @@ def draw_conditions(dice: Random) -> Conditions:
     limits = replace(
         drawn.limits,
         bytes_per_append=1000,
+        catch_up_bytes=1000,
         bytes_in_flight=min(drawn.limits.bytes_in_flight, 3000),
         retained_bytes=TOO_LITTLE if dice.random() < 0.2 else ENOUGH,
     )

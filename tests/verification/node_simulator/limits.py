@@ -5,10 +5,12 @@ from __future__ import annotations
 from random import Random
 
 from huffleraft.core import (
+    AppendEntriesRequest,
     Effect,
     Event,
     Limits,
     Reply,
+    Send,
     Server,
     SnapshotTaken,
 )
@@ -37,6 +39,8 @@ SETTINGS = {
         "bytes_per_append": (100, 300),
         "appends_in_flight": (1, 2, 2, 8),
         "bytes_in_flight": (60, 60, 64 << 10),
+        "catch_up_entries": (4, 4, 64),
+        "catch_up_bytes": (300, 300, 8_000),
         "uncommitted_bytes": (750, 64 << 10),
         "command_bytes": (750,),
         "trailing_entries": (0, 4, 4),
@@ -56,8 +60,6 @@ SETTINGS = {
 """The values from which a run chooses. Bounds are chosen again at every start of a node."""
 
 NOT_SIMULATED = {
-    "catch_up_entries": "it has no effect",
-    "catch_up_bytes": "it has no effect",
     "frames_waiting": "TCP links only",
     "frame_bytes_waiting": "TCP links only",
     "newcomers_heard": "TCP links only",
@@ -107,6 +109,8 @@ def count_step(
         )
     for effect in effects:
         match effect:
+            case Send(message=AppendEntriesRequest(entries=entries)):
+                REACHED["catch_up_entries"] += len(entries) == int(limits.catch_up_entries)
             case Reply(outcome=Rejected(reason=Reason.OVERLOADED)):
                 REACHED["uncommitted_bytes"] += 1
 

@@ -87,6 +87,8 @@ def draw_settings(chance: Random) -> NodeSettings:
         bytes_per_append=300,
         appends_in_flight=chance.choice([1, 8]),
         bytes_in_flight=600,
+        catch_up_entries=16,
+        catch_up_bytes=600,
         trailing_entries=chance.choice([0, 2]),
         promotion_lag=chance.choice([4, 1_000]),
         retained_bytes=chance.choice(TOO_LITTLE if chance.random() < 0.3 else ENOUGH),

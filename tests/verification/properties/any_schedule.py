@@ -263,7 +263,9 @@ class AnyScheduleOfBatches(AnySchedule):
 
     limits: ClassVar[Limits] = Limits(
         entries_per_append=3,
+        catch_up_entries=5,
         bytes_per_append=5,
+        catch_up_bytes=8,
         appends_in_flight=3,
         bytes_in_flight=6,
         command_bytes=16,
