@@ -108,6 +108,7 @@ def test_the_code_view_leads_with_the_function_that_decided(script, bug, names):
     functions = call("code", lines(script), bug=bug, frame=frame)["functions"]
     assert [function["name"] for function in functions][: len(names)] == names
     assert all(function["ran"] for function in functions)
+    assert not any("policies" in function["file"] for function in functions)
 
 
 def test_no_code_runs_when_time_passes():
