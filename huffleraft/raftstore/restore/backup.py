@@ -32,6 +32,7 @@ from huffleraft.errors import BackupUnusable, SnapshotDamaged
 from huffleraft.kv.key_rows import HISTORY, shift_indexes
 from huffleraft.machine.former_members import MEMBERS_KEY, machine_in, updated
 from huffleraft.ports import Row
+from huffleraft.raftstore.lifecycle.listed_peers import RESTORED_ADDRESS
 from huffleraft.raftstore.restore.workspace import restore_into
 from huffleraft.store.backup import read_backup
 from huffleraft.store.identity import Founding, Identity
@@ -44,9 +45,6 @@ INDEXES_SKIPPED: Final = 1 << 32
 The old cluster may have kept running after the backup, but it cannot have appended this many
 entries. The new indexes are therefore higher than all of the old ones.
 """
-
-_NOWHERE: Final = "restored:0"
-"""A placeholder for the node's address, which is not known until the node first starts."""
 
 
 def restore_backup(file: Path, data_dir: Path, node_id: NodeId | None = None) -> Identity:
@@ -87,7 +85,9 @@ async def _fill(stream: BinaryIO, data_dir: Path, identity: Identity) -> None:
     founding = Founding(identity.node_id, identity.cluster_id, None)
     first = next(pages, None)
     machine = machine_in(_members_row(first))
-    configuration = Configuration.of({identity.node_id: _NOWHERE}, level=NEWEST, machine=machine)
+    configuration = Configuration.of(
+        {identity.node_id: RESTORED_ADDRESS}, level=NEWEST, machine=machine
+    )
     # Derive the new log index from the Unix time, at 100,000 indexes per second. No cluster can
     # append entries that fast, so any cluster that was restored earlier is still at a lower index.
     # The new index is low enough to pass an empty node's plausibility check (`core.possible`).
