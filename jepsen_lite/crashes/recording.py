@@ -17,12 +17,14 @@ from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.values import show
 
 PRINT: Final = "print"
+BEGIN_SYNC: Final = "begin_sync"
+"""Precedes one of the `SYNCS`, with the same ticket, if anything happened while that was held."""
 SYNCS: Final = frozenset({"sync", "write_back"})
 WRITES: Final = frozenset({"write", "truncate", "fallocate"})
 CREATIONS: Final = frozenset({"create", "mknod", "mkdir", "symlink"})
 NAMINGS: Final = CREATIONS | {"link", "unlink", "rmdir", "rename"}
 CHANGES: Final = WRITES | NAMINGS
-METHODS: Final = SYNCS | CHANGES | {"create_unnamed", "set_attributes", "close", "write_out"}
+METHODS: Final = SYNCS | CHANGES | {BEGIN_SYNC, "create_unnamed", "set_attributes", "close", "write_out"}
 """The methods of `Disk` that are recorded."""
 
 

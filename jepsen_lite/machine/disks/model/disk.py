@@ -118,6 +118,29 @@ class Disk(Names):
         if self._ext4 and self.trouble is not Trouble.FAILING_SYNC:
             self._flush_range(file, start, end)
 
+    def begin_sync(
+        self,
+        inode: int | None = None,
+        data_only: bool = False,
+        *,
+        ticket: int,
+        span: tuple[int, int] | None = None,
+    ) -> None:
+        """Note what a slow sync covers. That makes nothing durable yet.
+
+        Finish it by passing the same *ticket* to `sync`, or to `write_back` if there is no *inode*.
+        """
+        journal = self._journal
+        found = self._root if inode is None else self._inode(inode)
+        awaited = min(self._awaited(found, data_only, span), journal.position)
+        for file in self._dirty_since if inode is None else [found]:
+            if isinstance(file, File) and (file.dirty or file.growths):
+                flush = Flush(file, *span or ())
+                flush.position = journal.position
+                journal.underway.append(flush)
+        journal.position += 1
+        self._begun[ticket] = journal.position, awaited
+
     def sync(
         self,
         inode: int,
@@ -125,20 +148,25 @@ class Disk(Names):
         *,
         is_retry: bool = False,
         span: tuple[int, int] | None = None,
+        ticket: int | None = None,
     ) -> None:
         """Do what `fsync` does to a file or a directory, or `fdatasync` if *data_only*.
 
         *is_retry* means that the last failure has been reported. Even on a failing disk, the sync
         of a file then succeeds, unless there are new pages to write. *span* limits the sync to the
-        pages between two offsets, as for a write with `O_DSYNC`.
+        pages between two offsets, as for a write with `O_DSYNC`. With a *ticket*, it covers only
+        what preceded that `begin_sync`.
         """
         found = self._inode(inode)
         self._syncs += 1
         is_spared = is_retry and isinstance(found, File) and not found.dirty
         if self.trouble is Trouble.FAILING_SYNC and not is_spared:
             self._fail_sync(found)
+        if ticket is not None:
+            self._finish_sync(found, *self._begun.pop(ticket))
+            return
         if self._ext4 and self._journal.pending:
-            self._journal.commit_overwrites()
+            self._journal.commit_overwrites(NOW)
             self._journal.commit_before(self._awaited(found, data_only, span))
         if span and isinstance(found, File):
             self._flush_range(found, *span)
@@ -223,6 +251,8 @@ class Disk(Names):
 
     def _lose_power(self, choice: int | Outcome) -> list[Change]:
         """Store what survives, mount the disk again, and return the changes that were undone."""
+        self._begun.clear()
+        self._journal.underway.clear()
         if isinstance(choice, int):
             random = Random(choice)
             commit_some(self._journal, random, ext4=self._ext4)
@@ -305,6 +335,17 @@ class Disk(Names):
         elif inode.cached.size != size or inode.filled.total != inode.mapped.total:
             changes.append(inode.reshaped_at)
         return max([inode.created_at, *changes])
+
+    def _finish_sync(self, inode: Inode, began: int, awaited: int) -> None:
+        journal = self._journal
+        if self._ext4:
+            journal.commit_overwrites(began)
+            journal.commit_before(awaited)
+        journal.commit(position for position in journal.owned_by(inode) if position < began)
+        self._last_sync = max(self._last_sync, began)
+        if isinstance(inode, File):
+            inode.ever_synced = True
+            journal.finish_writes(inode, began)
 
     def _fail_sync(self, inode: Inode) -> None:
         self._failed_syncs += 1

@@ -7,7 +7,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from itertools import takewhile
 
-from jepsen_lite.machine.disks.model.changes import Change, FileChange, Key, NameChange
+from jepsen_lite.machine.disks.model.changes import Change, FileChange, Flush, Key, NameChange
 from jepsen_lite.machine.disks.model.inodes import Directory, File, Inode
 from jepsen_lite.machine.disks.model.twins import Twins
 
@@ -23,6 +23,8 @@ class Journal:
         self.pending: OrderedDict[int, Change] = OrderedDict()
         self.position = 0
         """How many changes and writes there have been. It puts them all in one order."""
+        self.underway: list[Flush] = []
+        """What unfinished syncs are writing, oldest first. A power loss can ignore it."""
         self.cost = 0
         self.weight = 0
         self._settle = settle
@@ -33,6 +35,7 @@ class Journal:
         """Return the same journal for a copy of the disk."""
         twin: Journal = copy.copy(self)
         twin.pending = OrderedDict((at, each.copy(twins)) for at, each in self.pending.items())
+        twin.underway = [flush.copy(twins) for flush in self.underway]
         twin._settle, twin._latest = settle, dict(self._latest)
         twin._owned = {twins.of(inode): set(owned) for inode, owned in self._owned.items()}
         return twin
@@ -99,10 +102,23 @@ class Journal:
                 stack += self.pending[position].needs
         for position in sorted(chosen):
             change = self.pending[position]
+            if self.underway and isinstance(change, FileChange):
+                self.finish_writes(change.file, position)
             change.store()
             self._remove(change)
             for inode in change.inodes:
                 self._settle(inode)
+
+    def finish_writes(self, file: File, moment: int) -> None:
+        """Store what syncs began to write to *file* before *moment*.
+
+        Its earlier changes must be durable, and its later ones must not be.
+        """
+        for flush in tuple(self.underway):
+            if flush.file is file and flush.position < moment:
+                self.underway.remove(flush)
+                flush.store()
+                self._settle(file)
 
     def commit_all(self) -> None:
         """Make every change durable."""
@@ -124,11 +140,11 @@ class Journal:
             chosen.append(exception)
         self.commit(chosen)
 
-    def commit_overwrites(self) -> None:
-        """Make the changes durable that only wait for the device to empty its cache."""
+    def commit_overwrites(self, moment: int) -> None:
+        """Commit the changes before *moment* that only wait for the device to empty its cache."""
         for file in self.files():
             overwrites = takewhile(lambda change: change.in_place, self.changes_of(file))
-            self.commit(change.position for change in overwrites)
+            self.commit(change.position for change in overwrites if change.position < moment)
 
     def abandon(self) -> list[Change]:
         """Remove all changes without storing them, and return them."""

@@ -137,9 +137,9 @@ class TracedDisk(Disk):
             raise
         self._add(name, path, detail)
 
-    def write_back(self, *, asked: bool = False) -> None:
+    def write_back(self, *, asked: bool = False, ticket: int | None = None) -> None:
         """Make everything durable, and remember that as a call of `sync`."""
-        super().write_back(asked=asked)
+        super().write_back(asked=asked, ticket=ticket)
         self.note("sync", "" if asked else "(by jepsen-lite)")
 
     def link(self, inode: int, parent: int, name: bytes) -> Attributes:

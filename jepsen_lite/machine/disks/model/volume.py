@@ -64,6 +64,8 @@ class Volume:
         self._dirty_since: OrderedDict[File, int] = OrderedDict()
         self._writing_since: OrderedDict[File, int] = OrderedDict()
         self._last_sync = 0
+        self._begun: dict[int, tuple[int, int]] = {}
+        """For each unfinished sync, when it began, and up to where it commits the journal."""
         self._flips = Flips()
         self._snapshots: list[Snapshot] = []
         self._snapshot_cost = self._inode_cost = 0
@@ -82,6 +84,7 @@ class Volume:
         twin._writing_since = OrderedDict(
             (twins.of(f), at) for f, at in self._writing_since.items()
         )
+        twin._begun = dict(self._begun)
         twin._flips = self._flips.copy(twins)
         twin._snapshots, twin._snapshot_cost = [], 0
         twin._unmodelled = list(self._unmodelled)
@@ -107,19 +110,26 @@ class Volume:
         while journal.pending and now - journal.oldest().time >= COMMIT_AFTER:
             journal.commit([journal.oldest().position])
 
-    def write_back(self, *, asked: bool = False) -> None:
+    def write_back(self, *, asked: bool = False, ticket: int | None = None) -> None:
         """Make everything durable, except the pages of failed syncs, as `sync` does.
 
         *asked* means that the program itself called for it, so that it counts as a sync.
+        With a *ticket*, this covers only what preceded that `begin_sync`.
         """
         if asked:
             self._syncs += 1
             for inode in self._inodes.values():
                 if isinstance(inode, File):
                     inode.ever_synced = True
-        self._journal.commit_all()
-        for file in list(self._dirty_since):
-            self._store(file)
+        if ticket is None:
+            self._journal.commit_all()
+            for file in list(self._dirty_since):
+                self._store(file)
+            return
+        began, _ = self._begun.pop(ticket)
+        self._journal.commit_before(began)
+        for file in {flush.file for flush in self._journal.underway}:
+            self._journal.finish_writes(file, began)
 
     def hold(self, inode: int) -> None:
         """Count a reference of the kernel, which keeps an inode without names alive."""
@@ -277,6 +287,7 @@ class Volume:
     def _store(self, file: File) -> None:
         """Make the dirty pages of *file* durable. None of its changes may be in the journal."""
         self._cancel_writeback(file)
+        self._journal.finish_writes(file, self._journal.position)
         if file.dirty or file.growths:
             file.store()
             self._flips.note_sync(file)

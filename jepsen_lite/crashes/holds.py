@@ -1,0 +1,150 @@
+"""Make syncs slow, so that whatever does not wait for a sync is recorded before it finishes."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from struct import pack
+from typing import Final
+
+from jepsen_lite.crashes.idleness import Observer, Watch
+from jepsen_lite.machine.namespaces.privileges import call_libc
+from jepsen_lite.machine.threads import Reason
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.report.wording import count
+
+HOLD_SECONDS_MAX: Final = 4.0
+"""How long to wait for idleness. Each hold that reaches this cap halves it."""
+TOTAL_SECONDS_MAX: Final = 60.0
+
+EARLY_REPLIES: Final = "replies that do not wait for a sync"
+
+_OVERTAKES_MAX: Final = 2
+_PAUSE_SECONDS: Final = (0.0002, 0.005)
+"""The shortest and the longest time between two looks at the program."""
+
+
+@dataclass(eq=False)
+class _Hold:
+    thread: int
+    finish: Callable[[], object]
+    is_thorough: bool
+    overtakes: int = 0
+
+
+class Holds:
+    """The syncs that wait until the program is idle. Call `tick` whenever `timer` is readable.
+
+    They finish one at a time, and the newest first, which a careless program expects the least.
+    """
+
+    def __init__(self, enabled: bool) -> None:
+        self.enabled = enabled
+        self.observer = Observer()
+        self.has_delayed = False
+        """Whether a sync has waited for another thread."""
+        self._held: list[_Hold] = []
+        self._kinds: Counter[Hashable] = Counter()
+        self._tickers: set[Hashable] = set()
+        self._watch: Watch | None = None
+        self._since = self._spent = 0.0
+        self._cut_short = self._hurried = 0
+        self._has_hidden_threads = False
+
+    @cached_property
+    def timer(self) -> int:
+        """A descriptor, which stays open until this process exits."""
+        return call_libc("timerfd_create", time.CLOCK_MONOTONIC, os.O_CLOEXEC)
+
+    @property
+    def seconds(self) -> float:
+        """For how long at least one sync has been held."""
+        return self._spent + (time.monotonic() - self._since if self._held else 0)
+
+    def hold(self, thread: int, kind: Hashable, finish: Callable[[], object]) -> None:
+        """Call *finish* once all but *thread* are idle. Similar syncs have an equal *kind*."""
+        if not self._held:
+            self._since = time.monotonic()
+        self._kinds[kind] += 1
+        self._held.append(_Hold(thread, finish, is_thorough=self._kinds[kind].bit_count() == 1))
+        self._watch = None
+        self.tick()
+
+    def tick(self) -> None:
+        """Let one sync finish, if its time has come."""
+        if not self._held:
+            return
+        overdue = (hold for hold in self._held if hold.overtakes >= _OVERTAKES_MAX)
+        hold, waited = next(overdue, self._held[-1]), time.monotonic() - self._since
+        if self._is_idle(hold):
+            self._release(hold)
+        elif waited >= HOLD_SECONDS_MAX * 0.5**self._cut_short or self.seconds >= TOTAL_SECONDS_MAX:
+            self._cut_short += len(self._held)
+            self.release_all()
+        else:
+            self.has_delayed = True
+            self._set_timer(waited / 8)
+
+    def release_all(self) -> None:
+        """Let every sync finish now."""
+        while self._held:
+            self._release(self._held[0])
+
+    def allowance(self, seconds: float) -> Iterator[float]:
+        """Yield how much is left of *seconds*, until nothing is. Holds do not count."""
+        deadline, left = time.monotonic() - self.seconds + seconds, seconds
+        while left > 0:
+            yield max(left, _PAUSE_SECONDS[1])
+            left = deadline + self.seconds - time.monotonic()
+
+    def gaps(self) -> tuple[Gap, ...]:
+        """Return the reasons why an early reply could have been recorded after its sync."""
+        gaps, syncs = [], count(self._kinds.total(), "sync")
+        if self._cut_short:
+            reason = f"{self._cut_short:,} of {syncs} could not be held until the run was idle"
+            remedy = "test a smaller piece of work, without busy loops, on an idle machine"
+            gaps.append(Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy))
+        if self._has_hidden_threads:
+            reason = "this machine hides what the run's threads are waiting for"
+            remedy = "run the program as your own user, or give jepsen-lite CAP_SYS_PTRACE"
+            gaps.append(Gap(GapCode.MAY_NOT_LOOK, EARLY_REPLIES, reason, remedy))
+        if self._hurried:
+            reason = f"{self._hurried:,} of {syncs} repeated earlier ones, and did not wait for them"
+            remedy = "test an unusual operation on its own"
+            gaps.append(Gap(GapCode.SAMPLED, "some replies from periodic threads", reason, remedy))
+        return tuple(gaps)
+
+    def _is_idle(self, hold: _Hold) -> bool:
+        looks = 1 if self._watch else 2  # A lone thread need not wait for the timer.
+        self._watch = watch = self._watch or Watch(
+            time.monotonic(), self._tickers, is_thorough=hold.is_thorough
+        )
+        for _ in range(looks):
+            sleepers = self.observer.sleepers({held.thread for held in self._held})
+            reasons = {wait.reason for wait in (sleepers or {}).values()}
+            if watch.is_idle(time.monotonic(), sleepers):
+                self._hurried += watch.has_skipped_tickers
+                self._has_hidden_threads |= Reason.HIDDEN in reasons
+                return True
+            if sleepers is None or reasons - {Reason.PROCESS}:
+                break
+        return False
+
+    def _release(self, hold: _Hold) -> None:
+        self._spent, self._since, self._watch = self.seconds, time.monotonic(), None
+        for older in self._held[: self._held.index(hold)]:
+            older.overtakes += 1
+        self._held.remove(hold)
+        if self._held or self.has_delayed:
+            self._set_timer(0)
+        hold.finish()
+
+    def _set_timer(self, seconds: float) -> None:
+        """Make the timer unreadable, and start it again if a sync is waiting."""
+        shortest, longest = _PAUSE_SECONDS
+        nanoseconds = int(1e9 * min(max(seconds, shortest), longest)) if self._held else 0
+        call_libc("timerfd_settime", self.timer, 0, pack("4l", 0, 0, 0, nanoseconds), None)

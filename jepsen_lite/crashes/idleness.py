@@ -1,0 +1,126 @@
+"""Decide when a program has done all that it can do without the result of a sync.
+
+A runnable thread is never idle, however long it has to wait for a core. Neither is a thread in a
+short timed wait, unless it is a *ticker*: one that keeps returning to such a wait.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Collection, Hashable, Mapping
+from typing import Final, TypeAlias
+
+from jepsen_lite.machine.threads import Reason, Thread, Wait, threads_below, wait_of
+
+SHORT_SLEEP: Final = 1.0
+SHORT_TIMEOUT: Final = 0.4
+"""A longer timeout is probably one that the program does not expect to reach."""
+
+_TICKS: Final = 4
+_TICKING_SECONDS: Final = 0.25
+"""A thread is a ticker after `_TICKS` waits that span this time."""
+_PATIENCE_SECONDS: Final = 1.2 * SHORT_SLEEP
+"""Once no thread was runnable for this long in all, each short wait has had time to end."""
+_GRACE_SECONDS: Final = 0.05
+"""The time for what /proc does not show, such as an alarm or a delayed packet."""
+_LOOKUP_SECONDS: Final = 0.02
+
+Sleepers: TypeAlias = Mapping[Thread, Wait]
+
+
+class Observer:
+    """Looks at the descendants of this process, without ever waiting for them."""
+
+    def __init__(self) -> None:
+        self.ignored: Collection[int] = ()
+        """The processes that are not part of the program."""
+        self._waits: dict[Thread, Wait] = {}
+        self._lookup: threading.Thread | None = None
+
+    def sleepers(self, held: Collection[int]) -> Sleepers | None:
+        """Return the waits of all but the *held* threads, or None if one of them may be running."""
+        if self._lookup and self._lookup.is_alive():
+            return None
+        threads = threads_below(os.getpid(), self.ignored, held)
+        if any(thread.is_runnable for thread in threads):
+            return None
+        if threads != self._waits.keys():
+            # A lookup can wait for a call that this thread has yet to serve.
+            self._lookup = threading.Thread(target=self._look_up, args=[threads], daemon=True)
+            self._lookup.start()
+            self._lookup.join(_LOOKUP_SECONDS)
+        return self._waits if threads == self._waits.keys() else None
+
+    def _look_up(self, threads: set[Thread]) -> None:
+        self._waits = {thread: self._waits.get(thread) or wait_of(thread.id) for thread in threads}
+
+
+class Watch:
+    """Judges a series of looks at a program, from the time *now*.
+
+    *tickers* are those that earlier watches found, and this one adds to them. A watch that
+    *is_thorough* waits for them all the same, because a ticker may be the one that replies.
+    """
+
+    def __init__(self, now: float, tickers: set[Hashable], *, is_thorough: bool) -> None:
+        self.has_skipped_tickers = False
+        self._tickers = tickers
+        self._is_thorough = is_thorough
+        self._last_look = now
+        self._previous: Sleepers | None = None
+        self._quiet_seconds = 0.0
+        self._ticks: dict[int, dict[Thread, float]] = {}
+        """For each thread, when each of its short waits was first seen."""
+
+    def is_idle(self, now: float, sleepers: Sleepers | None) -> bool:
+        """Take one look into account, and return whether the program is idle."""
+        previous, self._previous = self._previous, sleepers
+        elapsed, self._last_look = now - self._last_look, now
+        if sleepers is None:
+            return False
+        waking = {thread: wait for thread, wait in sleepers.items() if _may_end_soon(wait)}
+        for thread in waking:
+            self._ticks.setdefault(thread.id, {}).setdefault(thread, now)
+        # A look takes time, in which one thread can wake another. A second look reveals that.
+        if previous is None or _without_ticks(previous) != _without_ticks(sleepers):
+            return False
+        self._quiet_seconds += elapsed
+        awaited = {thread for thread, wait in waking.items() if not self._is_ticking(thread, wait)}
+        if self._quiet_seconds >= _PATIENCE_SECONDS:
+            # A loop in a shell ticks by starting one `sleep` after another.
+            self._tickers |= {thread.parent for thread in awaited if self._is_successor(thread)}
+        elif self._is_thorough:
+            has_events = any(wait.reason is Reason.EVENT for wait in sleepers.values())
+            if awaited or (has_events and self._quiet_seconds < _GRACE_SECONDS):
+                return False
+        elif all({(each.id, waking[each].call), each.parent} & self._tickers for each in awaited):
+            self.has_skipped_tickers = bool(awaited)
+        else:
+            return False
+        self._tickers |= {(thread.id, wait.call) for thread, wait in waking.items()}
+        return True
+
+    def _is_ticking(self, thread: Thread, wait: Wait) -> bool:
+        """Return whether *thread* has been in short or unknown waits for long enough."""
+        times = self._ticks[thread.id].values()
+        has_repeated = len(times) >= _TICKS or not _is_short(wait)
+        return has_repeated and self._last_look - min(times) >= _TICKING_SECONDS
+
+    def _is_successor(self, thread: Thread) -> bool:
+        """Return whether a sibling of *thread* was in a short wait too, and has exited."""
+        gone = self._ticks.keys() - {sleeper.id for sleeper in self._previous or ()}
+        return any(other.parent == thread.parent for at in gone for other in self._ticks[at])
+
+
+def _is_short(wait: Wait) -> bool:
+    return wait.seconds <= (SHORT_SLEEP if wait.reason is Reason.TIME else SHORT_TIMEOUT)
+
+
+def _may_end_soon(wait: Wait) -> bool:
+    return _is_short(wait) or wait.reason in {Reason.OTHER, Reason.HIDDEN}
+
+
+def _without_ticks(sleepers: Sleepers) -> set[Hashable]:
+    """Return a value that changes whenever a thread runs, except from one short wait to another."""
+    return {thread.id if _is_short(wait) else thread for thread, wait in sleepers.items()}
