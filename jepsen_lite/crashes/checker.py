@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
+import mmap
 import re
 import signal
 from collections import deque
-from collections.abc import Generator, Hashable, Iterable
-from contextlib import closing
+from collections.abc import Generator, Hashable, Iterable, Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
 from jepsen_lite.crashes.options import Action, UserCheck
+from jepsen_lite.crashes.places import filled
 from jepsen_lite.crashes.recording import lines_of
-from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox
+from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, why_no_mounts
 from jepsen_lite.crashes.states import Point, State
-from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.model import SnapshotEntry
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.disks.values import Losses
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import clip
 
 _Request: TypeAlias = tuple[list[SnapshotEntry], bytes, float]
@@ -54,7 +56,8 @@ class Checker:
         self.directory = directory
         self.seconds = seconds
         self._check = check
-        self.jobs = jobs
+        self.jobs = 1 if why_no_mounts() else jobs
+        self._was_ambiguous = mmap.mmap(-1, 1)  # shared with the processes of the checks
         self._known: dict[Hashable, Rejection | None] = {}
         self._idle: list[_Worker] = []
         self._busy: set[_Worker] = set()
@@ -65,10 +68,23 @@ class Checker:
             return check
 
         def call() -> None:
-            if check(lines_of(acknowledged)) is False:
+            if (returned := check(lines_of(acknowledged))) is False:
                 raise AssertionError("the check returned False")
+            with suppress(Exception):  # An array, for example, is neither true nor false.
+                if returned is not None and not returned:
+                    self._was_ambiguous[0] = 1
 
         return call
+
+    def gaps(self) -> Iterator[Gap]:
+        """Yield a gap if the check has returned a value that could mean success or failure."""
+        if self._was_ambiguous[0]:
+            yield Gap(
+                GapCode.PARTLY_CHECKED,
+                "the result of the check",
+                "it returned 0 or another false value, which counts as a pass unless it is False",
+                "return True, False or None",
+            )
 
     def check_alone(self, entries: Iterable[SnapshotEntry], acknowledged: bytes) -> Exit:
         """Check the files *entries*, even if they were checked before."""
@@ -122,14 +138,13 @@ class Checker:
         self._idle.append(worker)
         return ended
 
-    def _run(self, mounts: Mounts, request: _Request) -> Exit:
+    def _run(self, mounts: Mounts | None, request: _Request) -> Exit:
         entries, acknowledged, seconds = request
-        mounts.mount_empty(self.directory)
-        copying.save(entries, self.directory, exist_ok=True)
-        with closing(Program(self.action(acknowledged), self.directory, acknowledged)) as program:
-            ended = program.wait(seconds)
-        mounts.unmount(self.directory)
-        return ended
+        with (
+            filled(mounts, self.directory, entries),
+            closing(Program(self.action(acknowledged), self.directory, acknowledged)) as program,
+        ):
+            return program.wait(seconds)
 
 
 def message_of(ended: Exit) -> str:

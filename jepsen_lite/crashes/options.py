@@ -41,10 +41,8 @@ class Options:
     def __post_init__(self) -> None:
         if (self.replay is None) == (self.run is None):
             raise InvalidPlan("give either --run or --replay")
-        if self.replay and (self.setup or self.directory or self.errors):
-            raise InvalidPlan(
-                "--replay runs no program, so it excludes --setup, --dir and --errors"
-            )
+        if self.replay and (self.setup or self.errors):
+            raise InvalidPlan("--replay runs no program, so it excludes --setup and --errors")
         for name, one in {"run": self.run, "check": self.check, "setup": self.setup}.items():
             if not (_is_program(one) or (one is None and name != "check")):
                 raise InvalidPlan(f"the {name} must be a command or a plain function, not {one!r}")

@@ -123,7 +123,8 @@ def record(
 ) -> Take:
     """Run *action* for up to *seconds*, with a copy of *disk* mounted on *directory*."""
 
-    def serve(mounts: Mounts, _: None) -> Take:
+    def serve(mounts: Mounts | None, _: None) -> Take:
+        assert mounts is not None
         recorder = Recorder(disk, injection)
         drive = Drive(recorder.as_disk(), directory, mounts, select.epoll())
         drive.mount()
@@ -150,6 +151,6 @@ def record(
             recorder.events, ended, disk.counts().unmodelled, not is_over, not missed_syncs[0]
         )
 
-    with closing(Sandbox(serve)) as sandbox:
+    with closing(Sandbox(serve, needs_mounts=True)) as sandbox:
         sandbox.submit(None)
         return sandbox.result()

@@ -1,7 +1,7 @@
-"""Run a user's command or function in a private mount namespace, and leave no process behind.
+"""Run a user's command or function, and leave no process behind.
 
-Each `Sandbox` is a forked process. It mounts something on the directory under test, so that all
-programs find their own files at the same path. It then starts a `Program`, and outlives it.
+Each `Sandbox` is a forked process, with a private mount namespace if the machine allows one. It
+provides the files in the directory under test, starts a `Program`, and outlives it.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ import sys
 import time
 import traceback
 import warnings
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Final, Generic, NamedTuple, NoReturn, TypeVar
 
@@ -26,7 +27,7 @@ from jepsen_lite.machine.disks.boot import new_boot_id
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.proxy.server import CommandRefused
-from jepsen_lite.support.descriptors import close_all_but
+from jepsen_lite.support.descriptors import close_all_but, open_directories
 
 _STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 _LOG_BYTES: Final = 8192
@@ -35,6 +36,9 @@ _PR_SET_CHILD_SUBREAPER: Final = 36
 
 _R = TypeVar("_R")
 _T = TypeVar("_T")
+
+_cleanups: list[Callable[[], object]] = []
+"""What a sandbox must still do if it is stopped."""
 
 
 class Exit(NamedTuple):
@@ -47,16 +51,23 @@ class Exit(NamedTuple):
 
 
 class Sandbox(Generic[_R, _T]):
-    """A new process and mount namespace, in which *function* handles one request at a time."""
+    """A new process, in which *function* handles one request at a time.
 
-    def __init__(self, function: Callable[[Mounts, _R], _T]) -> None:
+    The function gets the mounts of a new namespace, or None if the machine allows none. With
+    *needs_mounts*, `result` raises FaultUnavailable on such a machine.
+    """
+
+    def __init__(
+        self, function: Callable[[Mounts | None, _R], _T], *, needs_mounts: bool = False
+    ) -> None:
+        self._has_mounts = needs_mounts or why_no_mounts() is None
         self._ours, self._theirs = multiprocessing.Pipe()
         parent = os.getpid()
         self._process = _fork(lambda: self._main(function, parent))
         self._theirs.close()
 
     def submit(self, request: _R) -> None:
-        """Start a call of the function, under a new boot ID."""
+        """Start a call of the function, under a new boot ID if there is a namespace."""
         with suppress(ConnectionError):  # `result` reports it
             self._ours.send(request)
 
@@ -76,7 +87,7 @@ class Sandbox(Generic[_R, _T]):
         self._process.join()
         self._ours.close()
 
-    def _main(self, function: Callable[[Mounts, _R], _T], parent: int) -> NoReturn:
+    def _main(self, function: Callable[[Mounts | None, _R], _T], parent: int) -> NoReturn:
         gc.freeze()  # A collection would copy all of the parent's memory.
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGTERM, _abandon)
@@ -88,9 +99,11 @@ class Sandbox(Generic[_R, _T]):
             _abandon()
         os.register_at_fork(after_in_child=self._theirs.close)
         try:
-            request, mounts = self._theirs.recv(), Mounts(None, in_place=True)
+            request = self._theirs.recv()
+            mounts = Mounts(None, in_place=True) if self._has_mounts else None
             while True:
-                new_boot_id()
+                if mounts:
+                    new_boot_id()
                 self._theirs.send(function(mounts, request))
                 request = self._theirs.recv()
         except CommandRefused as error:
@@ -190,6 +203,35 @@ class Program:
             self._has_children = False
 
 
+@cache
+def why_no_mounts() -> str | None:
+    """Return why a sandbox cannot have a mount namespace on this machine, or None."""
+
+    def mount(mounts: Mounts | None, _: None) -> None:
+        assert mounts is not None
+        mounts.mount_empty(Path("/dev"))  # Any directory would do, because the mount is private.
+
+    with closing(Sandbox(mount, needs_mounts=True)) as sandbox:
+        sandbox.submit(None)
+        try:
+            sandbox.result()
+        except FaultUnavailable as error:
+            return str(error)
+    return None
+
+
+@contextmanager
+def cleaning_up(cleanup: Callable[[], object]) -> Iterator[None]:
+    """After the block, or if this sandbox is stopped, kill its descendants and call *cleanup*."""
+    _cleanups.append(cleanup)
+    try:
+        yield
+    finally:
+        _kill_descendants()
+        cleanup()
+        _cleanups.remove(cleanup)
+
+
 def read_available(pipe: int) -> bytes:
     """Return what a non-blocking *pipe* holds, up to its default capacity."""
     try:
@@ -204,6 +246,7 @@ def _fork(main: Callable[[], object]) -> multiprocessing.process.BaseProcess:
     def start() -> None:
         # Only the parent should see a daemon, which it stops when it exits. We may have children.
         multiprocessing.current_process().daemon = False
+        _cleanups.clear()
         main()
 
     process = multiprocessing.get_context("fork").Process(target=start, daemon=True)
@@ -251,12 +294,16 @@ def _perform(action: Action, directory: Path) -> None:
 
 
 def _abandon(*_: object) -> NoReturn:
-    """Kill all descendants of this process, and exit."""
+    """Kill all descendants of this process, clean up, and exit."""
     signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
     signal.set_wakeup_fd(-1)
     # A process that waits for the disk cannot die until the connection is closed.
-    close_all_but(0, 1, 2)
+    # Directories stay open, because a lock on one keeps other tests out until we have cleaned up.
+    close_all_but(0, 1, 2, *open_directories())
     _kill_descendants()
+    for cleanup in _cleanups:
+        with suppress(OSError):
+            cleanup()
     os._exit(0)
 
 

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.crashes import sensitivity
+from jepsen_lite.crashes import replay, sensitivity
 from jepsen_lite.crashes.advice import advise
 from jepsen_lite.crashes.causes import Cause, group
 from jepsen_lite.crashes.checker import Checked, Checker, gist_of, message_of
 from jepsen_lite.crashes.first_run import record_run, refusal
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.page import write_page
+from jepsen_lite.crashes.places import directory_under_test
 from jepsen_lite.crashes.recording import Recording, SavedRecording
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, write_results
 from jepsen_lite.crashes.sandbox import Exit
@@ -29,7 +29,6 @@ from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import describe_gap, headline_of, untested_sentences
 from jepsen_lite.plan import CrashModel, InvalidPlan
 from jepsen_lite.report.wording import count
-from jepsen_lite.support import folders
 
 CAUSES_MAX: Final = 10
 """How many causes are shown."""
@@ -41,12 +40,12 @@ FIRST_TIMEOUT: Final = 120.0
 def perform(options: Options) -> CrashResult:
     """Run a crash test in a new run folder."""
     saved = _read(options.replay) if options.replay else None
-    folder, place = _make_folders(
-        options.runs, os.fsdecode(saved.directory) if saved else options.directory
-    )
     run, seconds = options.run, options.timeout or FIRST_TIMEOUT
     jobs = options.jobs or usable_cores()
-    with folders.in_use(folder), closing(Checker(options.check, place, jobs, seconds)) as checker:
+    with (
+        directory_under_test(options, saved and replay.recorded_path(saved)) as (folder, place),
+        closing(Checker(options.check, place, jobs, seconds)) as checker,
+    ):
         options.progress("recording")
         began = time.monotonic()
         if run is not None:
@@ -54,6 +53,8 @@ def perform(options: Options) -> CrashResult:
         assert saved is not None
         run_seconds = options.timeout or _generous_timeout(began)
         saved.write(folder)
+        if options.replay:
+            saved = replay.adapt(saved, place)
         main = saved.under(CrashModel(options.crash_model))
         search = Search(checker, options)
         search.gaps += saved.gaps
@@ -64,6 +65,7 @@ def perform(options: Options) -> CrashResult:
             if options.errors and run is not None:
                 search.fail_calls(main, run, run_seconds)
         failures = _explain(main, search, checker, folder, options)
+        search.gaps += checker.gaps()
         result = _judge(search, failures, options, folder)
         write_results(result)
         write_page(result)
@@ -75,22 +77,6 @@ def _read(folder: Path) -> SavedRecording:
         return SavedRecording.read(folder)
     except (OSError, ValueError) as error:
         raise InvalidPlan(f"cannot read the recording in {folder}: {error}") from None
-
-
-def _make_folders(runs: Path, directory: str | os.PathLike[str] | None) -> tuple[Path, Path]:
-    """Return a new run folder, and the directory under test."""
-    runs, place = runs.resolve(), None if directory is None else Path(directory).resolve()
-    if place and any(one.is_relative_to(place) for one in (runs, Path(__file__).resolve())):
-        raise InvalidPlan(
-            f"--dir must hold only the data, and neither {runs} nor jepsen-lite itself"
-        )
-    try:
-        folder = folders.new_run_folder(runs, 0)
-        place = place or folder / "data"
-        place.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise InvalidPlan(f"cannot create {error.filename}: {error.strerror}") from None
-    return folder, place
 
 
 def _generous_timeout(began: float) -> float:
@@ -216,6 +202,8 @@ def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
     """Yield the reasons why the check could have rejected the files of a correct program."""
     if any(gap.code is GapCode.SYNCS_UNSEEN for gap in search.gaps):
         yield LOSS_UNPROVEN
+    if replay.MOVED in search.gaps:
+        yield replay.MOVED_AND_FAILED
     if callable(options.check) and (library := loaded_reader()):
         yield Gap(
             GapCode.UNMODELLED,

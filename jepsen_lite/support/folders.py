@@ -103,6 +103,11 @@ def run_folders(runs: Path) -> list[Path]:
     return sorted(path for path in found if path.is_dir() and not path.is_symlink())
 
 
+def is_run_name(name: str) -> bool:
+    """Return whether *name* is that of a run folder, temporary or not."""
+    return name.startswith(TEMPORARY) or _NAME.fullmatch(name) is not None
+
+
 def new_temporary_folder(name: str) -> Path:
     """Create a temporary folder for a run whose files are usually discarded."""
     return Path(tempfile.mkdtemp(prefix=f"{TEMPORARY}{name}-"))

@@ -51,7 +51,8 @@ class Mounts:
     If the process *beside* has its own user namespace, we join it, because a node can only be in
     one. This process must not have started a thread yet.
 
-    With *in_place*, a mount hides an existing directory, and only our descendants can use it.
+    With *in_place*, a mount hides the directory, and only our descendants can use it. A missing
+    directory is created in the namespace alone.
     """
 
     def __init__(self, beside: int | None, *, in_place: bool = False) -> None:
@@ -62,7 +63,8 @@ class Mounts:
         """The start of a command that enters the namespace."""
         self.only_owner: tuple[int, int] | None = None
         """The only user and group that exist in the namespace, unless all of them do."""
-        os.close(_open_device())
+        if not in_place:
+            os.close(_open_device())
         self._real_root = os.open("/", os.O_PATH)
         self._mounted: set[Path] = set()
         if _enter_user_namespace(beside):
@@ -86,17 +88,23 @@ class Mounts:
         with step("mount a file system"):
             if directory in self._mounted:
                 _unmount(directory)
-            elif not self._in_place:
+            elif self._in_place:
+                self._provide(directory)
+            else:
                 self._make_mount_point(directory)
             self._mounted.add(directory)
             _mount("jepsen-lite", directory, "fuse", _MS_NOSUID | _MS_NODEV | _MS_NOATIME, options)
         return device
 
     def mount_empty(self, directory: Path) -> None:
-        """Hide *directory* under a fresh tmpfs with the same mode and owner."""
+        """Hide *directory* under a fresh tmpfs with its mode, and its owner unless *in_place*."""
         with step("mount a file system"):
+            owner = self.only_owner
+            if self._in_place:
+                self._provide(directory)
+                owner = os.geteuid(), os.getegid()
             status = directory.stat()
-            uid, gid = self.only_owner or (status.st_uid, status.st_gid)
+            uid, gid = owner or (status.st_uid, status.st_gid)
             options = f"mode={stat.S_IMODE(status.st_mode):o},uid={uid},gid={gid}"
             _mount("jepsen-lite", directory, "tmpfs", _MS_NOSUID | _MS_NODEV, options)
 
@@ -110,6 +118,25 @@ class Mounts:
             directory.rmdir()
             if not self._is_covered(directory.parent):
                 self._uncover(directory.parent)
+
+    def _provide(self, directory: Path) -> None:
+        """If *directory* is missing, replace its nearest ancestor with a view that includes it."""
+        ancestor = next(filter(os.path.isdir, (directory, *directory.parents)))
+        if ancestor == directory:
+            return
+        here, real = Path.cwd(), os.open(ancestor, os.O_PATH)
+        self.mount_empty(ancestor)
+        view = ancestor if ancestor.name else Path("/..")  # Only ".." enters a mount on the root.
+        view.chmod(0o755)
+        (view / directory.relative_to(ancestor)).mkdir(parents=True)
+        with suppress(PermissionError):
+            for child in Path(f"/proc/self/fd/{real}").iterdir():
+                with suppress(OSError):
+                    _show(child, view / child.name)
+        os.close(real)
+        if view != ancestor:
+            os.chroot(view)
+            os.chdir(here)
 
     def _make_mount_point(self, directory: Path) -> None:
         if not self._is_covered(directory.parent):
@@ -153,6 +180,18 @@ def show_siblings(pid: int, directory: Path) -> None:
     for sibling in directory.parent.iterdir():
         with suppress(OSError):  # it is visible already
             way_in(pid, sibling).symlink_to(Path(OUTSIDE, sibling.name))
+
+
+def _show(source: Path, target: Path) -> None:
+    """Make *source* visible under the new name *target*."""
+    if source.is_symlink():
+        target.symlink_to(source.readlink())
+        return
+    if source.is_dir():
+        target.mkdir()
+    else:
+        target.touch(exist_ok=False)
+    bind(source, target, recursive=True)
 
 
 def _open_device() -> int:

@@ -1,0 +1,49 @@
+"""The imitated container refuses what Docker refuses, so that a test in it proves something."""
+
+import subprocess
+
+import pytest
+
+from tests.support.container import CAPABILITIES, LEFT_PROCESSES, in_container, require_container
+
+pytestmark = pytest.mark.deep
+
+
+@pytest.fixture
+def shell(tmp_path):
+    require_container()
+    tmp_path.chmod(0o777)
+
+    def run(command, as_root=False):
+        words = in_container("env", "LC_ALL=C", "sh", "-c", command, as_root=as_root)
+        return subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    return run
+
+
+@pytest.mark.parametrize("as_root", [False, True])
+def test_fuse_mounts_and_namespaces_are_refused(shell, as_root):
+    for command, error in {
+        "cat /dev/fuse": "No such file",
+        "cat /dev/net/tun": "No such file",
+        "unshare --user true": "not permitted",
+        "unshare --mount true": "not permitted",
+        "unshare --net true": "not permitted",
+        "mount -t tmpfs none .": "permission denied" if as_root else "superuser",
+    }.items():
+        done = shell(command, as_root)
+        assert done.returncode != 0
+        assert error in done.stderr
+
+
+@pytest.mark.parametrize("as_root, capabilities", [(False, 0), (True, CAPABILITIES)])
+def test_only_root_has_capabilities(shell, as_root, capabilities):
+    user, _, effective = shell("id -u; grep CapEff /proc/self/status", as_root).stdout.split()
+    assert (user == "0", int(effective, 16)) == (as_root, capabilities)
+
+
+@pytest.mark.parametrize(
+    "command, code", [("exit 3", 3), ("setsid --fork true | cat", LEFT_PROCESSES)]
+)
+def test_even_a_dead_orphan_is_reported(shell, command, code):
+    assert shell(command).returncode == code
