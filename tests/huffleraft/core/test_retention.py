@@ -81,8 +81,9 @@ def test_5_1_the_wait_for_a_peer_that_stores_a_snapshot_is_longer_but_ends() -> 
 
 
 def test_5_1_further_streams_to_a_silent_peer_do_not_restart_the_wait() -> None:
+    silent = checked(sending(), 51)
     for results in product((True, False), repeat=3):
-        server = checked(sending(), 51)
+        server = silent
         for ok in results:
             server = written(take(server, SnapshotSent("n2", ok))[0], 10)
             assert server.log.base.index == server.log.last_index - 1
@@ -90,7 +91,7 @@ def test_5_1_further_streams_to_a_silent_peer_do_not_restart_the_wait() -> None:
 
 
 def test_5_1_the_byte_limit_also_ends_the_wait_for_a_peer_that_stores_a_snapshot() -> None:
-    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 40)
+    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 20)
 
     assert written(server, 10).log.base.index == 3
     server, _ = take(written(server, 101), TimerExpired(Timer.HEARTBEAT))
@@ -109,6 +110,12 @@ def test_5_1_a_peer_that_needs_more_than_the_limit_is_reported_until_it_has_caug
     assert "n2 cannot catch up" in explain_outrun(server, "n2")
     server, _ = receive(server, InstallSnapshotResponse("n2", 2, match=16))
     assert outrun_peers(checked(server, 1)) == ()
+
+
+def test_5_1_a_snapshot_that_is_not_newer_changes_nothing_on_a_leader() -> None:
+    server = written(sending(), 10)
+
+    assert take(server, SnapshotTaken(5)) == (server, ())
 
 
 def test_5_1_only_a_leader_reports_outrun_peers() -> None:

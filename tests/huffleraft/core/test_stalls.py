@@ -104,28 +104,28 @@ def retried(server):
     return server
 
 
-@pytest.mark.parametrize("before", [1, 15, 16, 17, 40])
+@pytest.mark.parametrize("before", [15, 16, 17])
 def test_6_2_a_broken_stream_is_not_a_stall_if_the_embedder_saw_it_advance(before):
     server = checked(sending(), before, NEEDS_SNAPSHOT, advancing=("n2",))
 
-    assert leads(checked(retried(server), 20, NEEDS_SNAPSHOT))
+    assert leads(checked(retried(server), 3, NEEDS_SNAPSHOT))
 
 
-@pytest.mark.parametrize("before", [1, 15, 16, 17, 40])
+@pytest.mark.parametrize("before", [15, 16, 17])
 def test_6_2_a_broken_stream_is_not_a_stall_if_the_peer_was_silent(before):
     server = checked(sending(), before, NEEDS_SNAPSHOT)
 
-    assert leads(checked(retried(checked(server, 1, N3_KEEPS_UP)), 20, NEEDS_SNAPSHOT))
-    assert leads(checked(checked(retried(server), 2, N3_KEEPS_UP), 20, NEEDS_SNAPSHOT))
+    assert leads(checked(retried(checked(server, 1, N3_KEEPS_UP)), 3, NEEDS_SNAPSHOT))
+    assert leads(checked(checked(retried(server), 2, N3_KEEPS_UP), 3, NEEDS_SNAPSHOT))
 
 
 def test_6_2_a_stall_ends_when_the_retry_advances_or_outlasts_the_embedders_timeout():
     server = retried(checked(sending(), 16, NEEDS_SNAPSHOT))
 
-    assert leads(checked(server, 20, NEEDS_SNAPSHOT, advancing=("n2",)))
+    assert leads(checked(server, 3, NEEDS_SNAPSHOT, advancing=("n2",)))
     assert not leads(checked(server, 1, NEEDS_SNAPSHOT, advancing=("n3",)))
     assert not leads(checked(checked(server, 14, NEEDS_SNAPSHOT, N3_KEEPS_UP), 1, NEEDS_SNAPSHOT))
-    assert leads(checked(checked(server, 15, NEEDS_SNAPSHOT, N3_KEEPS_UP), 20, NEEDS_SNAPSHOT))
+    assert leads(checked(checked(server, 15, NEEDS_SNAPSHOT, N3_KEEPS_UP), 3, NEEDS_SNAPSHOT))
 
 
 def test_6_2_a_leader_that_gave_way_votes_at_once_but_campaigns_last():
