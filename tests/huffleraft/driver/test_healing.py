@@ -2,32 +2,35 @@
 
 import pytest
 
-from tests.huffleraft.driver.healing import cause_faults, heal_a_quorum
-from tests.huffleraft.driver.load import Run
+from tests.huffleraft.driver.healing import heal_a_quorum
+from tests.huffleraft.driver.load import LIMITS, Run
 from tests.huffleraft.driver.progress import return_a_member
+from tests.huffleraft.driver.world import INITIAL, World
 
 
 @pytest.mark.long
 def test_the_healed_hosts_are_a_quorum_for_a_change_that_is_in_no_log_yet():
-    run = Run(3701735437)
-    cause_faults(run)
-    assert run.world.leader().replica._requests._changes, "find a seed that leaves a change waiting"
+    run = Run(1, world := World(1, is_faulty=False, limits=LIMITS))
+    while not ((leader := world.leader()) and leader.replica.server.configuration.identities):
+        assert world.now < 10, "no leader recorded the identities"
+        world.run(0.001)
+    world.change_members(leader, ["n2", "n3"], [])
+    assert leader.replica._requests._changes, "the change did not have to wait"
 
     heal_a_quorum(run)
+    assert world.healed >= {"n2", "n3"}
     run.recover("healing a quorum")
-
-    assert run.world.committed.voters == ("n2", "n3")
 
 
 @pytest.mark.long
 def test_the_return_of_one_member_does_not_correct_the_address_of_another():
-    run = Run(3252621242)
-    cause_faults(run)
-    heal_a_quorum(run)
-    run.recover("healing a quorum")
-    listed = run.world.committed.address_of("n5")
-    assert listed not in (None, run.hosts["n5"].address), "find a seed in which n5 has moved"
+    initial = {**INITIAL, "n4": "n4.example", "n5": "n5.example"}
+    run = Run(1, world := World(1, is_faulty=False, limits=LIMITS, initial=initial))
+    world.healed = set(initial) - {"n5"}
+    run.hosts["n5"].move(knows_address=False)
+    run.recover("a move")
 
     return_a_member(run)
 
-    assert run.world.committed.address_of("n5") == listed
+    assert run.spare.name != "n5", "choose a seed in which another member returns"
+    assert world.committed.address_of("n5") == "n5.example"
