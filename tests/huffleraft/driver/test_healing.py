@@ -9,16 +9,17 @@ from tests.huffleraft.driver.world import INITIAL, World
 
 
 @pytest.mark.long
-def test_the_healed_hosts_are_a_quorum_for_a_change_that_is_in_no_log_yet():
+@pytest.mark.parametrize("voters", [{"n1", "n2"}, {"n2", "n3"}, {"n1", "n3"}])
+def test_the_healed_hosts_are_a_quorum_for_a_change_that_is_in_no_log_yet(voters):
     run = Run(1, world := World(1, is_faulty=False, limits=LIMITS))
     while not ((leader := world.leader()) and leader.replica.server.configuration.identities):
         assert world.now < 10, "no leader recorded the identities"
         world.run(0.001)
-    world.change_members(leader, ["n2", "n3"], [])
+    world.change_members(leader, voters, [])
     assert leader.replica._requests._changes, "the change did not have to wait"
 
     heal_a_quorum(run)
-    assert world.healed >= {"n2", "n3"}
+    assert world.healed >= voters
     run.recover("healing a quorum")
 
 

@@ -12,7 +12,7 @@ BUGS = (
         patch("driver.origins", "(self.imported, other.imported)", "(0, 0)")),
     bug("a-replica-ignores-the-promises-of-its-peers", Hosts("a stale read", 15),
         patch("driver.gate", "self._driver.peer_promised(", "(")),
-    bug("a-restart-ends-the-promise-of-a-replica", Hosts("a stale read", 13),
+    bug("a-restart-ends-the-promise-of-a-replica", Hosts("a stale read", 27),
         patch("driver.driver", "now + disk.promise", "now + 0 * disk.promise")),
     bug("a-restoring-replica-counts-as-ready", Progress("hosts", "during a slow restore", 2),
         patch("driver.replica", "is_ready=not self._snapshots.restoring", "is_ready=True")),
