@@ -5,17 +5,19 @@ from __future__ import annotations
 import os
 import textwrap
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 
-from jepsen_lite.crashes.checker import message_of
+from jepsen_lite.crashes.checker import gist_of, message_of
+from jepsen_lite.crashes.holds import EARLY_REPLIES
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.crashes.recorder import LINGER_SECONDS, Recorder, Take, record
 from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.unseen import is_written_outside
-from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan
 
 
@@ -36,11 +38,12 @@ def record_run(
     for name, action in {"setup": setup, "run": run}.items():
         if action is not None:
             began[name] = time.time_ns() - 10**7  # The times of files lag by up to a tick.
-            take = takes[name] = record(
-                action, disk, directory, seconds, acknowledges=name == "run"
-            )
+            attempt = partial(record, action, disk, directory, seconds, acknowledges=name == "run")
+            take = _take_run(attempt) if name == "run" else attempt(watches_edge=False)
+            takes[name] = take
             if take.exit.status != 0:
                 reasons = "".join(f"; it {what}" for what in take.unmodelled)
+                reasons += "".join(f"; {gap.reason}" for gap in _crossings(take))
                 raise refusal(f"the {name} fails without a crash{reasons}", take.exit)
             disk = Recording(disk, take.events).final_disk()
     gaps = list(_gaps_of(takes))
@@ -55,6 +58,23 @@ def record_run(
     return SavedRecording(2, bytes(directory), before, takes["run"].events, gaps)
 
 
+def _take_run(attempt: Callable[..., Take]) -> Take:
+    """Record the run with slow syncs. If it fails, find out whether those are to blame."""
+    slow = attempt(slow_syncs=True)
+    if not slow.exit.status or slow.unmodelled or _crossings(slow):
+        return slow
+    if (fast := attempt(watches_edge=False)).exit.status != 0:
+        return slow
+    reason = f"the run failed with slow syncs ({gist_of(slow.exit)}), and was repeated without"
+    remedy = "raise the program's own timeouts, and make it repeat a call that fails with EINTR"
+    gap = Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy)
+    return fast._replace(gaps=(*fast.gaps, gap))
+
+
+def _crossings(take: Take) -> list[Gap]:
+    return [gap for gap in take.gaps if gap.code is GapCode.EDGE_CROSSED]
+
+
 def _gaps_of(takes: Mapping[str, Take]) -> Iterator[Gap]:
     run = takes["run"]
     for what in run.unmodelled:
@@ -66,8 +86,7 @@ def _gaps_of(takes: Mapping[str, Take]) -> Iterator[Gap]:
             "the run wrote nothing in the directory under test",
             "use relative paths, or name the program's directory with --dir",
         )
-    if not run.sees_global_syncs:
-        yield UNSEEN_SYNCS
+    yield from run.gaps
     for name, take in takes.items():
         if take.left_processes:
             yield Gap(

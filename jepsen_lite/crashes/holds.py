@@ -113,7 +113,7 @@ class Holds:
             remedy = "run the program as your own user, or give jepsen-lite CAP_SYS_PTRACE"
             gaps.append(Gap(GapCode.MAY_NOT_LOOK, EARLY_REPLIES, reason, remedy))
         if self._hurried:
-            reason = f"{self._hurried:,} of {syncs} repeated earlier ones, and did not wait for them"
+            reason = f"{self._hurried:,} of {syncs} were repetitions, and did not wait for them"
             remedy = "test an unusual operation on its own"
             gaps.append(Gap(GapCode.SAMPLED, "some replies from periodic threads", reason, remedy))
         return tuple(gaps)

@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import errno
-import mmap
 import os
 import select
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import Any, Final, NamedTuple, cast
 
+from jepsen_lite.crashes.causes import pattern_of
+from jepsen_lite.crashes.holds import Holds
+from jepsen_lite.crashes.interceptor import Interceptor
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.crashes.recording import METHODS, PRINT, Event, StillDisk
+from jepsen_lite.crashes.recording import BEGIN_SYNC, CHANGES, METHODS, PRINT, Event, StillDisk
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, read_available
 from jepsen_lite.machine.disks.drive import Drive
-from jepsen_lite.machine.disks.global_syncs import watch_syncs
 from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.disks.mounts import Mounts
+from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.plan import InvalidPlan
 
 BYTES_MAX: Final = 1 << 30
@@ -43,7 +46,8 @@ class Take(NamedTuple):
     exit: Exit
     unmodelled: tuple[str, ...]
     left_processes: bool
-    sees_global_syncs: bool
+    gaps: tuple[Gap, ...]
+    """The recorder's blind spots that the program may have touched."""
 
 
 class Recorder:
@@ -53,11 +57,17 @@ class Recorder:
     it was printed. With several threads it may follow some more, which promises less, not more.
     """
 
-    def __init__(self, disk: StillDisk, injection: Injection | None = None) -> None:
+    def __init__(
+        self, disk: StillDisk, injection: Injection | None = None, holds: Holds | None = None
+    ) -> None:
         self.events: list[Event] = []
         self.read_output: Callable[[], bytes] = bytes
         self._disk = disk
         self._injection = injection
+        self._holds = holds
+        self._tickets = count()
+        self._last_sync = 0
+        self._has_printed = False
         self._output = bytearray()
         self._now = self._bytes = self._fallible = 0
 
@@ -84,6 +94,51 @@ class Recorder:
         if end := len(self._output) if is_complete else self._output.rfind(b"\n") + 1:
             self.events.append(Event(PRINT, (bytes(self._output[:end]),), {}, self._now))
             del self._output[:end]
+            self._has_printed = True
+
+    def request_sync(
+        self,
+        thread: int,
+        done: Callable[[int], object],
+        inode: int | None,
+        data_only: bool = False,
+        span: tuple[int, int] | None = None,
+    ) -> None:
+        """Begin a sync of *inode*, or of the whole disk, for which *thread* waits.
+
+        Call *done* with the error number or 0 once it has finished, which may be at once.
+        """
+        scope = {"data_only": data_only, "span": span}
+        try:
+            if inode is None:
+                self._call("write_back", asked=True)
+            else:
+                self._call("sync", inode, **scope)
+        except OSError as error:
+            done(error.errno or errno.EIO)
+            return
+        if not (self._holds and self._holds.enabled):
+            done(0)
+            return
+        # The program cannot see what is durable, so only the recording needs the delay.
+        sync = self.events.pop()
+        changes = CHANGES & {event.name for event in self.events[self._last_sync :]}
+        kind = inode and pattern_of(self._disk.path_of(inode)), changes, self._has_printed
+        self._last_sync = len(self.events)
+        begin = sync._replace(name=BEGIN_SYNC, options={**scope, "ticket": next(self._tickets)})
+        self.events.append(begin)
+        self._holds.hold(thread, kind, partial(self._finish_sync, begin, sync, done))
+
+    def _finish_sync(self, begin: Event, sync: Event, done: Callable[[int], object]) -> None:
+        self.record_output()
+        events = self.events
+        last = next(at for at in reversed(range(len(events))) if events[at].name != "close")
+        if events[last] is begin:
+            events[last] = sync
+        else:
+            options = {**sync.options, "ticket": begin.options["ticket"]}
+            events.append(sync._replace(options=options, time=self._now))
+        done(0)
 
     def _call(self, name: str, *args: Any, **options: Any) -> Any:
         if name != "close":  # The kernel reports a close late, so the output may be newer.
@@ -111,6 +166,20 @@ class Recorder:
             )
 
 
+def wait_for(program: Program, holds: Holds, seconds: float) -> tuple[Exit, bool]:
+    """Serve *program* and its *holds*. Return how it ended, and whether all its processes did."""
+    program.watch(holds.timer, holds.tick)
+    for left in holds.allowance(seconds):
+        if (ended := program.wait(left)).status is not None:
+            break
+    is_over = ended.status is not None and any(
+        map(program.wait_for_all, holds.allowance(LINGER_SECONDS))
+    )
+    holds.enabled = False
+    holds.release_all()
+    return ended, is_over
+
+
 def record(
     action: Action,
     disk: StillDisk,
@@ -120,36 +189,39 @@ def record(
     stdin: bytes = b"",
     acknowledges: bool = True,
     injection: Injection | None = None,
+    slow_syncs: bool = False,
+    watches_edge: bool = True,
 ) -> Take:
     """Run *action* for up to *seconds*, with a copy of *disk* mounted on *directory*."""
 
     def serve(mounts: Mounts | None, _: None) -> Take:
         assert mounts is not None
-        recorder = Recorder(disk, injection)
+        holds = Holds(slow_syncs)
+        recorder = Recorder(disk, injection, holds)
         drive = Drive(recorder.as_disk(), directory, mounts, select.epoll())
+        drive.request_sync = recorder.request_sync
         drive.mount()
         device = drive.device
         assert device is not None
         output, stdout = os.pipe()
         os.set_blocking(output, False)
         recorder.read_output = partial(read_available, output)
-        missed_syncs = mmap.mmap(-1, 1)  # shared with the program's process
+        interceptor = Interceptor(directory, slow_syncs=slow_syncs, watches_edge=watches_edge)
+        holds.observer.ignored = interceptor.helpers
 
         def prepare() -> None:
             os.close(device)
-            watch_syncs(directory, partial(missed_syncs.__setitem__, 0, 1))
+            interceptor.install()
 
         program = Program(action, directory, stdin, stdout if acknowledges else None, prepare)
         program.watch(device, drive.serve)
         program.watch(output, recorder.buffer_output)
-        ended = program.wait(seconds)
-        is_over = ended.status is not None and program.wait_for_all(LINGER_SECONDS)
+        ended, is_over = wait_for(program, holds, seconds)
         while is_over and device in dict(program.poller.poll(0)):
             drive.serve()
         recorder.record_output(is_complete=is_over)
-        return Take(
-            recorder.events, ended, disk.counts().unmodelled, not is_over, not missed_syncs[0]
-        )
+        gaps = *holds.gaps(), *interceptor.gaps(has_lost_naming=drive.has_lost_naming)
+        return Take(recorder.events, ended, disk.counts().unmodelled, not is_over, gaps)
 
     with closing(Sandbox(serve, needs_mounts=True)) as sandbox:
         sandbox.submit(None)

@@ -24,7 +24,9 @@ WRITES: Final = frozenset({"write", "truncate", "fallocate"})
 CREATIONS: Final = frozenset({"create", "mknod", "mkdir", "symlink"})
 NAMINGS: Final = CREATIONS | {"link", "unlink", "rmdir", "rename"}
 CHANGES: Final = WRITES | NAMINGS
-METHODS: Final = SYNCS | CHANGES | {BEGIN_SYNC, "create_unnamed", "set_attributes", "close", "write_out"}
+METHODS: Final = (
+    SYNCS | CHANGES | {BEGIN_SYNC, "create_unnamed", "set_attributes", "close", "write_out"}
+)
 """The methods of `Disk` that are recorded."""
 
 

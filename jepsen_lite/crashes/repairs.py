@@ -11,13 +11,29 @@ from itertools import pairwise, product
 from typing import Final, NamedTuple, TypeAlias
 
 from jepsen_lite.crashes.causes import Cause, pattern_of
-from jepsen_lite.crashes.recording import CHANGES, CREATIONS, PRINT, SYNCS, WRITES, Recording
+from jepsen_lite.crashes.recording import (
+    BEGIN_SYNC,
+    CHANGES,
+    CREATIONS,
+    PRINT,
+    SYNCS,
+    WRITES,
+    Recording,
+)
 from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
 from jepsen_lite.report.wording import count, file_name
 
 _PLACES_MAX: Final = 3
 """How many syncs of files are tried for one cause, and how many of directories."""
+
+
+class Sync(NamedTuple):
+    """A sync that the program made itself."""
+
+    call: Call
+    points: range
+    """The crash points at which it was unfinished, although the program had gone on."""
 
 
 class Place(NamedTuple):
@@ -32,6 +48,8 @@ class Place(NamedTuple):
     """For a directory, the name of the change. For a file, that of the next event."""
     pattern: str = ""
     """The final path of the file that was written or named, without the parts that vary."""
+    sync: Sync | None = None
+    """The next sync of *inode*. A repair keeps it only if the program should have waited for it."""
 
     @property
     def kind(self) -> Hashable:
@@ -49,7 +67,10 @@ def places_in(recording: Recording) -> dict[int, Place]:
     steps = [index for index, one in enumerate(events) if one.name in CHANGES | SYNCS | {PRINT}]
     following = {index: events[later] for index, later in pairwise(steps)}
     found: list[tuple[Place, int]] = []
+    calls: dict[int, Call] = {}
     for index, disk in recording.replay():
+        if index and events[index - 1].name in SYNCS and disk.last_call:
+            calls[index - 1] = disk.last_call
         if not index or (event := events[index - 1]).name not in CHANGES or event.error:
             continue
         assert disk.last_call is not None
@@ -65,11 +86,37 @@ def places_in(recording: Recording) -> dict[int, Place]:
             subject = disk.lookup(parent, name).inode
             paths[subject] = f"{paths[parent]}/{os.fsdecode(name)}".lstrip("/")
         found.append((Place(index, parent, disk.last_call, paths[parent], event.name), subject))
+    syncs = _next_syncs(recording, calls, {place.event: place.inode for place, _ in found})
     # A temporary file is known by its final name, because its first one may be random.
     return {
-        place.call.number: place._replace(pattern=pattern_of(paths.get(subject, "")))
+        place.call.number: place._replace(
+            pattern=pattern_of(paths.get(subject, "")), sync=syncs[place.event]
+        )
         for place, subject in found
     }
+
+
+def _next_syncs(
+    recording: Recording, calls: dict[int, Call], inodes: dict[int, int]
+) -> dict[int, Sync | None]:
+    """Return the next sync of each of *inodes*. They and the syncs' *calls* are keyed by event."""
+    events = recording.events
+    ends: dict[int, int] = {}
+    upcoming: dict[int | None, Sync] = {}
+    found: dict[int, Sync | None] = {len(events): None}
+    for index, event in reversed(list(enumerate(events))):
+        if event.name in SYNCS and "ticket" in event.options:
+            ends[event.options["ticket"]] = index
+        elif event.name in SYNCS or event.name == BEGIN_SYNC:
+            start, end = index, ends[event.options["ticket"]] if event.name == BEGIN_SYNC else index
+            while start and events[start - 1].name == PRINT:  # A reply can even beat its sync.
+                start -= 1
+            if not event.args:  # It syncs the whole disk.
+                upcoming.clear()
+            upcoming[next(iter(event.args), None)] = Sync(calls[end], range(start + 1, end + 1))
+        if index in inodes:
+            found[index] = upcoming.get(inodes[index]) or upcoming.get(None)
+    return found
 
 
 def candidates(cause: Cause, places: dict[int, Place]) -> Iterator[Repair]:
@@ -79,6 +126,8 @@ def candidates(cause: Cause, places: dict[int, Place]) -> Iterator[Repair]:
         if failed.recording is cause.example.recording:
             for call in reversed(failed.rejection.losses.calls):
                 if call.is_harmed and (place := _place_after(call, places)):
+                    if place.sync and failed.state.point.event not in place.sync.points:
+                        place = place._replace(sync=None)
                     lost.setdefault(place.kind, place)
     files = [one for one in lost.values() if one.directory is None][:_PLACES_MAX]
     directories = [one for one in lost.values() if one.directory is not None][:_PLACES_MAX]
@@ -89,7 +138,11 @@ def candidates(cause: Cause, places: dict[int, Place]) -> Iterator[Repair]:
         alike = (
             one for one in places.values() if one.directory is None and one.pattern == file.pattern
         )
-        yield file, *{one.step: one for one in alike if one.step != file.step}.values()
+        others = {place.step: place for place in alike if place.step != file.step}
+        yield (
+            file,
+            *(place if file.sync else place._replace(sync=None) for place in others.values()),
+        )
 
 
 def _place_after(call: Call, places: dict[int, Place]) -> Place | None:
@@ -105,13 +158,22 @@ def syncs_of(repair: Repair, places: dict[int, Place]) -> dict[int, int]:
 
 
 def describe(repair: Repair, syncs: int) -> str:
-    """Return a sentence on *repair*, which adds a number of *syncs*."""
-    steps = []
-    for place in sorted(repair, key=lambda one: one.event):
+    """Return the advice for *repair*, which adds a number of *syncs*."""
+    steps, waits = [], []
+    for place in sorted(repair, key=lambda place: place.event):
+        if place.sync:
+            waits.append(f"call {place.sync.call.number} ({call_text(place.sync.call)})")
+            continue
         what = file_name(place.call.path)
         if place.directory is not None:
             what = f"the directory {file_name(place.directory) or 'under test'}"
         steps.append(f"{what} after call {place.call.number} ({call_text(place.call)})")
     others = syncs - len(repair)
     similar = f", and at {count(others, 'similar place')}" if others else ""
-    return f"Sync {', and '.join(steps)}{similar}."
+    sentences = [f"Sync {', and '.join(steps)}"] if steps else []
+    if waits:
+        sentences.append(
+            "The program goes on before its sync has finished. Before you acknowledge that work "
+            f"or build on it, wait for the sync at {' and '.join(dict.fromkeys(waits))}"
+        )
+    return f"{'. '.join(sentences)}{similar}."

@@ -14,7 +14,7 @@ from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take, record
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
 from jepsen_lite.crashes.states import Exploration, Point, rebuild
-from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import count
 
 TIMEOUTS_MAX: Final = 5
@@ -139,8 +139,7 @@ class Search:
             yield Gap(GapCode.SAMPLED, "some crash states", f"the budget left out {states:,}")
 
     def _note_unseen(self, take: Take) -> None:
-        if not take.sees_global_syncs:
-            self.gaps.append(UNSEEN_SYNCS)
+        self.gaps += take.gaps
         for what in take.unmodelled:
             reason, remedy = f"after an error, the run {what}", "make the program avoid that"
             self.gaps.append(Gap(GapCode.PARTLY_CHECKED, "some failing calls", reason, remedy))

@@ -202,6 +202,9 @@ def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
     """Yield the reasons why the check could have rejected the files of a correct program."""
     if any(gap.code is GapCode.SYNCS_UNSEEN for gap in search.gaps):
         yield LOSS_UNPROVEN
+    for gap in search.gaps:
+        if gap.code is GapCode.EDGE_CROSSED:  # The program may have copied the file instead.
+            yield Gap(GapCode.UNMODELLED, gap.subject, gap.reason, gap.remedy)
     if replay.MOVED in search.gaps:
         yield replay.MOVED_AND_FAILED
     if callable(options.check) and (library := loaded_reader()):

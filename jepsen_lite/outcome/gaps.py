@@ -197,6 +197,12 @@ class GapCode(StrEnum):
         "this machine hides these calls from the disks, so they made nothing durable",
         "run jepsen-lite doctor to see what is missing",
     )
+    EDGE_CROSSED = (
+        "edge-crossed",
+        _NARROWS,
+        "a rename or a link across the edge of the directory under test could not be recorded",
+        "keep temporary files in that directory, or use --dir to name one that holds both paths",
+    )
     NOT_REACHED = (
         "not-reached",
         _NARROWS,

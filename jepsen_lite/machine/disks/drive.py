@@ -7,9 +7,11 @@ import os
 import random
 import select
 import time
+from collections.abc import Callable
+from functools import partial
 from math import inf
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeAlias
 
 from msgspec.structs import replace
 
@@ -31,6 +33,10 @@ IMAGES_MAX: Final = 4
 """How many images a disk keeps: the first, and the most recent ones."""
 
 _SYNCS: Final = frozenset({fuse.Opcode.FSYNC.value, fuse.Opcode.FSYNCDIR.value})
+_NAMINGS: Final = frozenset({fuse.Opcode.RENAME, fuse.Opcode.RENAME2, fuse.Opcode.LINK})
+_STEPS_OF_A_COPY: Final = frozenset(
+    {fuse.Opcode.CREATE, fuse.Opcode.MKDIR, fuse.Opcode.SETATTR, fuse.Opcode.UNLINK}
+)
 _WRITE: Final = fuse.Opcode.WRITE.value
 _WRITE_DATA: Final = fuse.WRITE_IN.size
 _WRITE_RESPONSE: Final = fuse.WRITE_OUT.size
@@ -53,12 +59,19 @@ class _Sync(NamedTuple):
     span: tuple[int, int] | None = None
     is_held: bool = False
     due: float = 0.0
+    response: bytes = b""
 
     @property
     def name(self) -> str:
         if self.inode is None:
             return "sync"
         return "fdatasync" if self.data_only else "fsync"
+
+
+SyncRequest: TypeAlias = Callable[
+    [int, Callable[[int], object], int | None, bool, tuple[int, int] | None], object
+]
+"""Takes the thread, a function to call with the error number, the inode, `data_only` and `span`."""
 
 
 class Drive:
@@ -69,6 +82,13 @@ class Drive:
         self.directory = directory
         self.device: int | None = None
         self.images: list[tuple[str, Snapshot]] = []
+        self.request_sync: SyncRequest | None = None
+        """If set, it applies each sync to the disk, whenever it likes."""
+        self.has_lost_naming = False
+        """Whether an expected rename or link did not arrive, and a copy may have replaced it."""
+        self._naming: set[int] = set()
+        self._stand_ins: dict[int, int] = {}
+        self._deferred: dict[int, _Sync] = {}
         self._mounts = mounts
         self._poller = poller
         self._operations = Operations(disk)
@@ -195,12 +215,20 @@ class Drive:
     def _serve_other(self) -> bool:
         length, opcode, unique, inode, uid, gid, thread = fuse.IN_HEADER.unpack_from(_BUFFER)
         body = _BUFFER[fuse.IN_HEADER.size : length]
+        if thread in self._naming and opcode in _NAMINGS | _STEPS_OF_A_COPY:
+            self._naming.remove(thread)
+            self.has_lost_naming |= opcode not in _NAMINGS
         if opcode in _SYNCS:
             handle, flags = fuse.FSYNC_IN.unpack_from(body)
             data_only, span = bool(flags & fuse.DATA_ONLY), self._spans.pop((thread, handle), None)
-            self._begin_sync(_Sync(unique, inode, handle, data_only, thread, span))
-        elif opcode == fuse.Opcode.IOCTL and fuse.IOCTL_IN.unpack_from(body) == (fuse.SYNC_DISK,):
-            self._begin_sync(_Sync(unique, inode=None, handle=0, data_only=False, thread=thread))
+            sync = _Sync(unique, inode, handle, data_only, thread, span)
+            if thread in self._stand_ins:
+                self._deferred[thread] = sync
+                self._respond(unique, 0)
+            else:
+                self._begin_sync(sync)
+        elif opcode == fuse.Opcode.IOCTL:
+            self._serve_ioctl(unique, thread, body)
         elif (handler := self._operations.handlers.get(opcode)) is None:
             self._respond(unique, errno.ENOSYS)
         else:
@@ -209,7 +237,32 @@ class Drive:
                 self._respond(unique, 0, response)
         return bool(self._waiting)
 
+    def _serve_ioctl(self, unique: int, thread: int, body: memoryview) -> None:
+        argument, sync = body[fuse.IOCTL_IN.size :], None
+        match fuse.IOCTL_IN.unpack_from(body)[0]:
+            case fuse.SYNC_DISK:
+                sync = _Sync(unique, inode=None, handle=0, data_only=False, thread=thread)
+            case fuse.AWAIT_SYNC if thread in self._deferred:
+                sync = self._deferred.pop(thread)
+            case fuse.STAND_IN:
+                (self._stand_ins[thread],) = fuse.NUMBER.unpack_from(argument)
+            case fuse.EXPECT_NAMING:
+                self._naming.add(*fuse.NUMBER.unpack_from(argument))
+            case fuse.WRITE_RANGE:
+                self.disk.write_out(*fuse.RANGE.unpack_from(argument))
+            case _:
+                raise OSError(errno.ENOTTY, "unknown ioctl")
+        if sync is None:
+            self._respond(unique, 0, fuse.IOCTL_OUT)
+        else:
+            caller = self._stand_ins.pop(thread, thread)
+            self._begin_sync(sync._replace(unique=unique, thread=caller, response=fuse.IOCTL_OUT))
+
     def _begin_sync(self, sync: _Sync) -> None:
+        if self.request_sync:
+            done = partial(self._end_sync, sync)
+            self.request_sync(sync.thread, done, sync.inode, sync.data_only, sync.span)
+            return
         is_held = self._syncs_until_hold == 0
         if self._syncs_until_hold:
             self._syncs_until_hold -= 1
@@ -227,7 +280,7 @@ class Drive:
     def _finish_sync(self, sync: _Sync) -> None:
         if sync.inode is None:
             self.disk.write_back(asked=True)
-            self._respond(sync.unique, 0, fuse.IOCTL_OUT)
+            self._end_sync(sync, 0)
             return
         # Linux reports a failure once to each handle that was open at the time.
         failed, newest = self._failures.get(sync.inode, (None, inf))
@@ -236,9 +289,13 @@ class Drive:
             self.disk.sync(sync.inode, data_only=sync.data_only, is_retry=is_retry, span=sync.span)
         except OSError as error:
             self._failures[sync.inode] = sync.handle, self._operations.last_handle
-            self._respond(sync.unique, error.errno or errno.EIO)
+            self._end_sync(sync, error.errno or errno.EIO)
         else:
-            self._respond(sync.unique, 0)
+            self._end_sync(sync, 0)
+
+    def _end_sync(self, sync: _Sync, code: int) -> None:
+        if self.device is not None:
+            self._respond(sync.unique, code, b"" if code else sync.response)
 
     def _hurry(self) -> None:
         """Complete the slow syncs now. The held ones keep waiting."""

@@ -14,36 +14,53 @@ import os
 import socket
 import stat
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Final, NamedTuple
 
 from jepsen_lite.machine.disks import protocol as fuse
+from jepsen_lite.machine.disks.edges import shares_file_system
 from jepsen_lite.machine.disks.seccomp import StoppedCall, install_filter, resume, stopped_calls
 from jepsen_lite.machine.disks.unseen import flush_mappings, flush_pages
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.support.descriptors import close_all_but
 from jepsen_lite.support.visibility import is_hidden
 
+_THREADS_MAX: Final = 1024
 
-def watch_syncs(directory: Path, on_missed: Callable[[], object] = lambda: None) -> int | None:
+
+class Extension(NamedTuple):
+    """Further calls to stop, and a function that takes the place of `pass_on` for all calls."""
+
+    calls: Collection[str]
+    handle: Callable[[StoppedCall], bool]
+
+
+def watch_syncs(
+    directory: Path,
+    on_missed: Callable[[], object] = lambda: None,
+    extension: Extension | None = None,
+) -> int | None:
     """Make the syncs of this process and its descendants reach the disk at *directory*.
 
     Return the pid of the helper, or None if the machine does not allow it. The helper is an orphan
     that holds none of our descriptors. It exits once all the watched processes have been reaped.
     """
+    calls, handle = extension or Extension((), lambda call: pass_on(call, directory, on_missed))
     ours, theirs = socket.socketpair()
     with ours:
         with theirs:
             if (child := os.fork()) == 0:
                 try:
                     if os.fork() == 0:  # the program may wait for all of its children
-                        _run_helper(theirs, directory, on_missed)
+                        _run_helper(theirs, handle, on_missed)
                 finally:
                     os._exit(0)
         os.waitpid(child, 0)
         helper = ours.recv(32)
-        if helper and _send_listener(ours):
+        if helper and _send_listener(ours, calls):
             return int(helper)
     on_missed()
     return None
@@ -64,12 +81,12 @@ def watching_children(
         finally:
             theirs.shutdown(socket.SHUT_WR)
             for listener in _listeners(ours, on_missed):
-                arguments = listener, directory, on_missed
+                arguments = listener, lambda call: pass_on(call, directory, on_missed)
                 threading.Thread(target=_serve, args=arguments, daemon=True).start()
 
 
-def _send_listener(channel: socket.socket) -> bool:
-    if (listener := install_filter()) is None:
+def _send_listener(channel: socket.socket, calls: Collection[str] = ()) -> bool:
+    if (listener := install_filter(calls)) is None:
         channel.send(b".")
         return False
     # `socket.send_fds` imports a module, which is unsafe after a process with threads has forked.
@@ -88,36 +105,51 @@ def _listeners(channel: socket.socket, on_missed: Callable[[], object]) -> Itera
             yield listener
 
 
-def _run_helper(channel: socket.socket, directory: Path, on_missed: Callable[[], object]) -> None:
+def _run_helper(
+    channel: socket.socket, handle: Callable[[StoppedCall], bool], on_missed: Callable[[], object]
+) -> None:
     gc.disable()  # an inherited object could close a descriptor whose number we have reused
     os.setsid()
     close_all_but(channel.fileno())
     channel.send(b"%d" % os.getpid())
     if (listener := next(_listeners(channel, on_missed), None)) is not None:
-        _serve(listener, directory, on_missed)
+        # One call may be held, and must not keep the others waiting.
+        with ThreadPoolExecutor(_THREADS_MAX) as pool:
+            for call in stopped_calls(listener):
+                pool.submit(_answer, listener, call, handle)
 
 
-def _serve(listener: int, directory: Path, on_missed: Callable[[], object]) -> None:
+def _serve(listener: int, handle: Callable[[StoppedCall], bool]) -> None:
     try:
         for call in stopped_calls(listener):
-            if is_hidden(call.thread):
-                on_missed()
-            is_done = call.name == "sync"  # the host's own disks are of no interest
-            with suppress(OSError):  # the kernel reports bad arguments and a dead disk itself
-                is_done = _pass_on(call, directory)
-            resume(listener, call, is_done=is_done)
+            _answer(listener, call, handle)
     finally:
         os.close(listener)
 
 
-def _pass_on(call: StoppedCall, directory: Path) -> bool:
+def _answer(listener: int, call: StoppedCall, handle: Callable[[StoppedCall], bool]) -> None:
+    is_done = call.name == "sync"  # the host's own disks are of no interest
+    try:
+        with suppress(OSError):  # the kernel reports bad arguments and a dead disk itself
+            is_done = handle(call)
+    finally:
+        resume(listener, call, is_done=is_done)
+
+
+def pass_on(call: StoppedCall, directory: Path, on_missed: Callable[[], object]) -> bool:
     """Repeat *call* for the disk, or return False if it concerns another file system."""
+    if is_hidden(call.thread):
+        on_missed()
+    return _pass_on(call, directory)
+
+
+def _pass_on(call: StoppedCall, directory: Path) -> bool:
     descriptor, offset, length = call.arguments[:3]
     file = directory if call.name == "sync" else Path(f"/proc/{call.thread}/fd/{descriptor}")
     root = os.open(directory, os.O_RDONLY)  # first, so that no call outlives a power loss
     try:
-        status = file.stat()
-        if status.st_dev != os.fstat(root).st_dev:
+        status, disk = file.stat(), os.fstat(root).st_dev
+        if status.st_dev != disk and not (call.name == "syncfs" and shares_file_system(file, disk)):
             return False
         if call.name != "sync_file_range":
             flush_mappings([directory])

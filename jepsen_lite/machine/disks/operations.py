@@ -30,7 +30,7 @@ _FILE_FLAGS: Final = fuse.KEEP_CACHE | fuse.NO_FLUSH
 
 
 class Operations:
-    """The requests of one mount of *disk*, but writes and syncs. Handlers raise OSError."""
+    """The requests of one mount of *disk*, but writes, syncs and ioctls. Handlers raise OSError."""
 
     def __init__(self, disk: Disk) -> None:
         self.caller = (0, 0)
@@ -61,7 +61,6 @@ class Operations:
             Opcode.OPEN: lambda _inode, _body: self._open(_FILE_FLAGS),
             Opcode.READ: self._read,
             Opcode.FALLOCATE: self._fallocate,
-            Opcode.IOCTL: self._ioctl,
             Opcode.SETXATTR: self._setxattr,
             Opcode.RELEASE: self._release,
             Opcode.OPENDIR: lambda _inode, _body: self._open(0),
@@ -177,12 +176,6 @@ class Operations:
         offset, length, mode = fuse.FALLOCATE_IN.unpack_from(body)
         self._disk.fallocate(inode, mode, offset, length)
         return b""
-
-    def _ioctl(self, _inode: int, body: memoryview) -> bytes:
-        if fuse.IOCTL_IN.unpack_from(body) != (fuse.WRITE_RANGE,):
-            raise OSError(errno.ENOTTY, "unknown ioctl")
-        self._disk.write_out(*fuse.RANGE.unpack_from(body, fuse.IOCTL_IN.size))
-        return fuse.IOCTL_OUT
 
     def _setxattr(self, _inode: int, body: memoryview) -> bytes:
         """Refuse. Tools such as `cp` try to set ACLs, but only `user.` attributes hold data."""

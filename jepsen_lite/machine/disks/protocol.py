@@ -76,6 +76,9 @@ DATA_ONLY: Final = 1
 SYNC_DISK: Final = 0x4AE0
 WRITE_RANGE: Final = 0x4018_4AE1  # the upper half tells the kernel to send a RANGE along
 RANGE: Final = Struct("=QQQ")  # inode, start, end
+STAND_IN: Final = 0x4008_4AE2  # the sender will sync for the thread with this NUMBER
+AWAIT_SYNC: Final = 0x4AE3  # a stand-in's fsync returns at once, and takes effect only here
+EXPECT_NAMING: Final = 0x4008_4AE4  # the thread with this NUMBER is about to rename or link
 
 OWN_OPEN: Final = os.O_RDONLY | os.O_APPEND
 """The flags with which we open a program's file, so that the disk can ignore our `close`."""

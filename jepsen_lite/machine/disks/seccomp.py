@@ -8,7 +8,7 @@ import platform
 import re
 import select
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from struct import Struct, pack
 from typing import Final, NamedTuple
@@ -18,19 +18,27 @@ if sys.platform != "win32":
 
     _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
+FILE_SYNCS: Final = ("fsync", "fdatasync")
+NAMINGS: Final = ("rename", "renameat", "renameat2", "link", "linkat")
 
-class _Numbers(NamedTuple):
-    architecture: int
-    seccomp: int
-    sync: int
-    syncfs: int
-    sync_file_range: int
-
-
+_TABLE: Final = {  # on x86-64 and on arm64, with 0 for a call that does not exist
+    "architecture": (0xC000_003E, 0xC000_00B7),
+    "seccomp": (317, 277),
+    "sync": (162, 81),
+    "syncfs": (306, 267),
+    "sync_file_range": (277, 84),
+    "fsync": (74, 82),
+    "fdatasync": (75, 83),
+    "rename": (82, 0),
+    "renameat": (264, 38),
+    "renameat2": (316, 276),
+    "link": (86, 0),
+    "linkat": (265, 37),
+}
+_COLUMN: Final = {"x86_64": 0, "aarch64": 1}.get(platform.machine())
 _NUMBERS: Final = {
-    "x86_64": _Numbers(0xC000_003E, 317, 162, 306, 277),
-    "aarch64": _Numbers(0xC000_00B7, 277, 81, 267, 84),
-}.get(platform.machine())
+    name: row[_COLUMN] for name, row in _TABLE.items() if _COLUMN is not None and row[_COLUMN]
+}
 
 _INSTRUCTION: Final = Struct("=HBBI")  # operation, how many to skip if true and if false, operand
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
@@ -61,37 +69,38 @@ class StoppedCall(NamedTuple):
     arguments: list[int]
 
 
-def install_filter() -> int | None:
-    """Stop `sync`, `syncfs` and a waiting `sync_file_range`, here and in all descendants.
+def install_filter(more: Collection[str] = ()) -> int | None:
+    """Stop `sync`, `syncfs`, a waiting `sync_file_range` and *more*, here and in all descendants.
 
     Return the descriptor that reports them, or None if the machine does not allow that.
     """
-    if _NUMBERS is None or sys.maxsize < 1 << 32:
+    if not _NUMBERS or sys.maxsize < 1 << 32:
         return None
+    names = {"sync", "syncfs", *more}
+    listener = _install(_NEW_LISTENER | _WAIT_KILLABLE, names)
+    if listener is None and _KERNEL >= _OLDEST_KERNEL:
+        # Any signal now interrupts a stopped call, so a slow fsync might never finish.
+        listener = _install(_NEW_LISTENER, names.difference(FILE_SYNCS))
+    return listener
+
+
+def _install(flags: int, names: Collection[str]) -> int | None:
+    numbers = [number for name, number in _NUMBERS.items() if name in names]
     program = [
         (_LOAD, 0, 0, _ARCHITECTURE),
-        (_IF_EQUAL, 0, 7, _NUMBERS.architecture),
+        (_IF_EQUAL, 0, len(numbers) + 5, _NUMBERS["architecture"]),
         (_LOAD, 0, 0, _CALL),
-        (_IF_EQUAL, 6, 0, _NUMBERS.sync),
-        (_IF_EQUAL, 5, 0, _NUMBERS.syncfs),
-        (_IF_EQUAL, 0, 3, _NUMBERS.sync_file_range),
+        *((_IF_EQUAL, len(numbers) - at + 4, 0, number) for at, number in enumerate(numbers)),
+        (_IF_EQUAL, 0, 3, _NUMBERS["sync_file_range"]),
         (_LOAD, 0, 0, _FOURTH_ARGUMENT),
         (_IF_EQUAL, 2, 0, _WRITE_AND_WAIT),
         (_IF_EQUAL, 1, 0, _WRITE_AND_WAIT | _WAIT_BEFORE),
         (_RETURN, 0, 0, _ALLOW),
         (_RETURN, 0, 0, _NOTIFY),
     ]
-    code = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*one) for one in program))
+    code = ctypes.create_string_buffer(b"".join(_INSTRUCTION.pack(*step) for step in program))
     header = pack("HP", len(program), ctypes.addressof(code))
-    listener = _install(_NEW_LISTENER | _WAIT_KILLABLE, header)
-    if listener is None and _KERNEL >= _OLDEST_KERNEL:
-        listener = _install(_NEW_LISTENER, header)
-    return listener
-
-
-def _install(flags: int, header: bytes) -> int | None:
-    assert _NUMBERS is not None
-    arguments = _NUMBERS.seccomp, _SET_MODE_FILTER, flags, header
+    arguments = _NUMBERS["seccomp"], _SET_MODE_FILTER, flags, header
     listener: int = _LIBC.syscall(*arguments)
     if listener < 0 and ctypes.get_errno() == errno.EACCES:
         # An ordinary user must give up setuid programs, which fail in our user namespace anyway.
@@ -102,8 +111,7 @@ def _install(flags: int, header: bytes) -> int | None:
 
 def stopped_calls(listener: int) -> Iterator[StoppedCall]:
     """Yield each watched call, until every process with the filter has exited."""
-    assert _NUMBERS is not None
-    names = {number: name for name, number in _NUMBERS._asdict().items()}
+    names = {number: name for name, number in _NUMBERS.items()}
     poller = select.poll()
     poller.register(listener, select.POLLIN)
     while not poller.poll()[0][1] & select.POLLHUP:

@@ -29,7 +29,7 @@ def careless():
         (("sync file", "rename", "print"), r"Sync the directory under test after call 4 \(rename"),
         (
             ("sync file", "rename", "print", "sync directory"),
-            r"Sync the directory under test after call 4 ",
+            ".* wait for the sync at call 6 ",
         ),
     ],
 )

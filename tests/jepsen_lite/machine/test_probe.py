@@ -90,7 +90,7 @@ def test_hidden_nodes_are_not_said_to_be_silent(tmp_path, monkeypatch):
 def test_a_run_without_the_sync_filter_accuses_nobody(tmp_path, monkeypatch):
     require_disks()
     assert probe.why_syncs_are_unseen() is None
-    monkeypatch.setattr(global_syncs, "install_filter", lambda: None)
+    monkeypatch.setattr(global_syncs, "install_filter", lambda _: None)
     assert probe.why_syncs_are_unseen()
     monkeypatch.setattr("jepsen_lite.run.target_run.TargetRun.may_converge_late", lambda _: False)
 
