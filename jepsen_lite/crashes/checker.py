@@ -11,19 +11,22 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
+from jepsen_lite.crashes.archive import Archive, Edition
 from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.places import filled
 from jepsen_lite.crashes.recording import lines_of
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, why_no_mounts
 from jepsen_lite.crashes.states import Point, State
+from jepsen_lite.crashes.workspace import Workspace
 from jepsen_lite.machine.disks.model import SnapshotEntry
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.disks.values import Losses
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import clip
 
-_Request: TypeAlias = tuple[list[SnapshotEntry], bytes, float]
-_Worker: TypeAlias = Sandbox[_Request, Exit]
+_Request: TypeAlias = tuple[list[SnapshotEntry], Edition | None, bytes, float]
+_Worker: TypeAlias = Sandbox[_Request | None, Exit]
+"""Checks a state, or empties the directory if the request is None."""
 
 _LINES_MAX: Final = 6
 _LAST_FRAME: Final = re.compile(r'.*^  File "[^\n]*\n(?: [^\n]*\n)*', re.DOTALL | re.MULTILINE)
@@ -59,7 +62,10 @@ class Checker:
         self.jobs = 1 if why_no_mounts() else jobs
         self._was_ambiguous = mmap.mmap(-1, 1)  # shared with the processes of the checks
         self._known: dict[Hashable, Rejection | None] = {}
-        self._idle: list[_Worker] = []
+        self._archive = Archive()
+        self._workspace = Workspace(directory, self._archive)  # Each worker gets its own copy.
+        # Workers that are forked before the recording is made stay small, and so fork faster.
+        self._idle: list[_Worker] = [Sandbox(self._run) for _ in range(self.jobs)]
         self._busy: set[_Worker] = set()
 
     def action(self, acknowledged: bytes) -> Action:
@@ -87,8 +93,15 @@ class Checker:
             )
 
     def check_alone(self, entries: Iterable[SnapshotEntry], acknowledged: bytes) -> Exit:
-        """Check the files *entries*, even if they were checked before."""
-        return self._finish(self._start(entries, acknowledged))
+        """Check a fresh copy of the files *entries*, even if they were checked before."""
+
+        def check(mounts: Mounts | None, _: None) -> Exit:
+            with filled(mounts, self.directory, entries):
+                return self._run_check(acknowledged, self.seconds)
+
+        with closing(Sandbox(check)) as sandbox:
+            sandbox.submit(None)
+            return sandbox.result()
 
     def check_all(self, states: Iterable[State]) -> Generator[Checked]:
         """Yield the results in the order of *states*. Close the generator to stop the checks."""
@@ -109,9 +122,12 @@ class Checker:
         try:
             for state in states:
                 if state.key not in self._known and state.key not in running:
-                    while len(running) == self.jobs:
+                    is_stored = state.untouched is self._archive.untouched
+                    while len(running) >= (self.jobs if is_stored else 1):
                         yield finish_oldest()
-                    running[state.key] = self._start(state.after.walk(), state.acknowledged), state
+                    if not is_stored:
+                        self._archive.store(state.untouched)
+                    running[state.key] = self._start(state), state
                 waiting.append(Checked(state.point, state.rank, state.key, state.is_new))
                 while waiting and waiting[0].key in self._known:
                     yield finish_oldest()
@@ -120,16 +136,23 @@ class Checker:
         finally:
             while self._busy:
                 self._busy.pop().close()
+            if self._idle and self._archive.edition and why_no_mounts():
+                self._idle[0].submit(None)  # Another sandbox may need the real directory next.
+                self._idle[0].result()
 
     def close(self) -> None:
         """Stop all sandboxes."""
         for worker in (*self._busy, *self._idle):
             worker.close()
+        self._idle.clear()
+        self._archive.close()
 
-    def _start(self, entries: Iterable[SnapshotEntry], acknowledged: bytes) -> _Worker:
+    def _start(self, state: State) -> _Worker:
         worker = self._idle.pop() if self._idle else Sandbox(self._run)
         self._busy.add(worker)
-        worker.submit((list(entries), acknowledged, self.seconds))
+        worker.submit(
+            (list(state.after.walk()), self._archive.edition, state.acknowledged, self.seconds)
+        )
         return worker
 
     def _finish(self, worker: _Worker) -> Exit:
@@ -138,12 +161,18 @@ class Checker:
         self._idle.append(worker)
         return ended
 
-    def _run(self, mounts: Mounts | None, request: _Request) -> Exit:
-        entries, acknowledged, seconds = request
-        with (
-            filled(mounts, self.directory, entries),
-            closing(Program(self.action(acknowledged), self.directory, acknowledged)) as program,
-        ):
+    def _run(self, mounts: Mounts | None, request: _Request | None) -> Exit:
+        ended, edition = Exit(0, ""), None
+        if request is not None:
+            entries, edition, acknowledged, seconds = request
+            self._workspace.show(mounts, entries, edition)
+            ended = self._run_check(acknowledged, seconds)
+        if edition is None:
+            self._workspace.clear()
+        return ended
+
+    def _run_check(self, acknowledged: bytes, seconds: float) -> Exit:
+        with closing(Program(self.action(acknowledged), self.directory, acknowledged)) as program:
             return program.wait(seconds)
 
 

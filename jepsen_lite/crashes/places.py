@@ -77,8 +77,8 @@ def emptied(mounts: Mounts | None, directory: Path) -> Iterator[None]:
     """From within a sandbox, provide an empty *directory*, and discard its files afterwards."""
     if mounts is None:
         _require_empty(directory)
-        status = directory.stat()
-        with cleaning_up(lambda: _restore(directory, status)):
+        status, extended = directory.stat(), _extended_attributes(directory)
+        with cleaning_up(lambda: _restore(directory, status, extended)):
             yield
     else:
         mounts.mount_empty(directory)
@@ -186,8 +186,14 @@ def _require_empty(directory: Path) -> None:
         )
 
 
-def _restore(directory: Path, status: os.stat_result) -> None:
-    """Make *directory* empty again, with the attributes in *status*."""
+def _extended_attributes(path: Path) -> set[str]:
+    with suppress(OSError):
+        return set(os.listxattr(path))
+    return set()
+
+
+def _restore(directory: Path, status: os.stat_result, extended: set[str]) -> None:
+    """Make *directory* empty again, with the attributes in *status* and no new *extended* ones."""
     if directory.is_symlink() or not directory.is_dir():  # Unlike a mount point, it can be removed.
         directory.unlink(missing_ok=True)
         directory.mkdir()
@@ -196,6 +202,8 @@ def _restore(directory: Path, status: os.stat_result) -> None:
     for path in list(directory.iterdir()):
         delete(path)
     with suppress(PermissionError):
+        for name in _extended_attributes(directory) - extended:
+            os.removexattr(directory, name)
         directory.chmod(stat.S_IMODE(status.st_mode))
         os.utime(directory, ns=(status.st_atime_ns, status.st_mtime_ns))
         os.chown(directory, status.st_uid, status.st_gid)

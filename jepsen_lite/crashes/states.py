@@ -9,6 +9,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, StillDisk
+from jepsen_lite.crashes.untouched import NOTHING, Untouched, digest_of, set_aside
 from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
 from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
@@ -37,6 +38,8 @@ class State(NamedTuple):
     acknowledged: bytes
     key: Hashable
     is_new: bool
+    untouched: Untouched = NOTHING
+    """The files of the state that *before* and *after* leave out."""
 
 
 class Exploration:
@@ -51,6 +54,7 @@ class Exploration:
         only: Collection[Point] | None = None,
     ) -> None:
         self.recording = recording
+        self._touched, self._untouched = set_aside(recording)
         self._budget = budget
         points = sorted(_points(recording, every_call) if only is None else only)
         # The end comes first, and the other points are spread over the run.
@@ -60,7 +64,7 @@ class Exploration:
         """How many outcomes each point has. Those far beyond the budget are not counted."""
         self.last_calls: dict[Point, Call | None] = {}
         counted = set(self._order)
-        for point, disk, _ in visit(recording, self.sizes):
+        for point, disk, _ in visit(self._touched, self.sizes):
             self.last_calls[point] = disk.last_call
             if point in counted:
                 self.sizes[point] = len(disk.outcomes(point.event))
@@ -72,15 +76,25 @@ class Exploration:
             ranks: dict[Point, list[int]] = {}
             for point, rank in islice(candidates, limit - len(seen)):
                 ranks.setdefault(point, []).append(rank)
-            for point, disk, acknowledged in visit(self.recording, ranks):
+            for point, disk, acknowledged in visit(self._touched, ranks):
                 outcomes, output = disk.outcomes(point.event), bytes(acknowledged)
                 before = disk.copy()
                 for rank in ranks[point]:
                     after = disk.after(outcomes[rank])
-                    key = key_of(after.walk(), output)
+                    key = key_of(after.walk(), output, self._untouched)
                     is_new = key not in seen
                     seen.add(key)
-                    yield State(point, rank, outcomes[rank], before, after, output, key, is_new)
+                    yield State(
+                        point,
+                        rank,
+                        outcomes[rank],
+                        before,
+                        after,
+                        output,
+                        key,
+                        is_new,
+                        self._untouched,
+                    )
 
     def _best_first(self) -> Iterator[tuple[Point, int]]:
         """Yield the first outcome of each point, then the second, and so on.
@@ -130,21 +144,11 @@ def rebuild(recording: Recording, point: Point, rank: int) -> tuple[StillDisk, b
     return after, bytes(output), f"{word} call {disk.last_call.number}, {call_text(disk.last_call)}"
 
 
-def key_of(entries: Iterable[SnapshotEntry], acknowledged: bytes) -> Hashable:
+def key_of(
+    entries: Iterable[SnapshotEntry], acknowledged: bytes, untouched: Untouched = NOTHING
+) -> Hashable:
     """Return a small value that tells states apart. Times and inode numbers do not count."""
-    first_names: dict[int, bytes] = {}
-    files = tuple(
-        (
-            entry.path,
-            first_names.setdefault(entry.attributes.inode, entry.path),
-            entry.attributes.mode,
-            entry.target,
-            entry.content.size,
-            tuple(sorted(entry.content.pages.items())),  # Python hashes each page only once.
-        )
-        for entry in entries
-    )
-    return hash(files), hash(acknowledged)
+    return digest_of(entries) + untouched.digest, hash(acknowledged)
 
 
 def _points(recording: Recording, every_call: bool) -> Iterator[Point]:

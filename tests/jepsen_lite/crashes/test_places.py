@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import crash_test
-from jepsen_lite.crashes import checker, places, replay, sandbox
+from jepsen_lite.crashes import places, replay
 from jepsen_lite.crashes.recording import Event, SavedRecording
 from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.outcome.verdict import Verdict
@@ -49,23 +49,6 @@ def again(tmp_path, monkeypatch):
 
     yield run
     assert not list(temporary.iterdir())
-
-
-@pytest.fixture
-def no_mounts(monkeypatch):
-    for module in (checker, places, sandbox):
-        monkeypatch.setattr(module, "why_no_mounts", lambda: "refused")
-
-
-@pytest.fixture
-def mounts():
-    if why := sandbox.why_no_mounts():
-        pytest.skip(why)
-
-
-@pytest.fixture(params=["mounts", "no_mounts"])
-def any_machine(request):
-    request.getfixturevalue(request.param)
 
 
 def test_a_replay_uses_the_recorded_path_and_removes_it(again, any_machine, tmp_path):
