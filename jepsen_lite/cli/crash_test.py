@@ -70,6 +70,12 @@ def crash_test(  # one argument for each option
         Path | None,
         typer.Option(metavar="RUN_FOLDER", help="Use the recording of an earlier test, not --run."),
     ] = None,
+    recorder: Annotated[
+        str,
+        typer.Option(
+            metavar="NAME", help="How to record: fuse, ptrace, or auto for the first that works."
+        ),
+    ] = "auto",
     runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
     fail_on_gaps: Annotated[
         bool, typer.Option("--fail-on-gaps", help="Exit with 2 if the test passes only in part.")
@@ -103,6 +109,7 @@ def crash_test(  # one argument for each option
             runs=runs,
             progress=_show,
             fail_on_gaps=fail_on_gaps,
+            recorder=recorder,
         )
     except InvalidPlan as error:
         raise UsageError(str(error)) from None

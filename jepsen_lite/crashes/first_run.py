@@ -12,7 +12,8 @@ from pathlib import Path
 from jepsen_lite.crashes.checker import gist_of, message_of
 from jepsen_lite.crashes.holds import EARLY_REPLIES
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.crashes.recorder import LINGER_SECONDS, Recorder, Take, record
+from jepsen_lite.crashes.recorder import DETOURS, LINGER_SECONDS, Recorder, Take
+from jepsen_lite.crashes.recorders import choose, record_with
 from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.machine.disks import copying
@@ -22,9 +23,10 @@ from jepsen_lite.plan import CrashModel, InvalidPlan
 
 
 def record_run(
-    run: Action, setup: Action | None, directory: Path, seconds: float
+    run: Action, setup: Action | None, directory: Path, seconds: float, recorder: str = "auto"
 ) -> SavedRecording:
     """Return the recording. Raise InvalidPlan if *setup* or *run* fails."""
+    record = record_with(recorder)
     disk = StillDisk(CrashModel.EXT4, now=0)
     loader = Recorder(disk)
     loader.advance(time.time_ns())
@@ -43,7 +45,8 @@ def record_run(
             takes[name] = take
             if take.exit.status != 0:
                 reasons = "".join(f"; it {what}" for what in take.unmodelled)
-                reasons += "".join(f"; {gap.reason}" for gap in _crossings(take))
+                reasons += "".join(f"; {gap.reason}" for gap in _detours(take))
+                reasons += "".join(f"; {gap.reason}" for gap in _setup_gaps(takes) if name == "run")
                 raise refusal(f"the {name} fails without a crash{reasons}", take.exit)
             disk = Recording(disk, take.events).final_disk()
     gaps = list(_gaps_of(takes))
@@ -55,13 +58,15 @@ def record_run(
             remedy = "keep all data in the directory under test"
             gaps.append(Gap(GapCode.DATA_ELSEWHERE, "--run", reason, remedy))
     before = loader.events + (takes["setup"].events if "setup" in takes else [])
-    return SavedRecording(2, bytes(directory), before, takes["run"].events, gaps)
+    return SavedRecording(
+        2, bytes(directory), before, takes["run"].events, gaps, recorder=choose(recorder)
+    )
 
 
 def _take_run(attempt: Callable[..., Take]) -> Take:
     """Record the run with slow syncs. If it fails, find out whether those are to blame."""
     slow = attempt(slow_syncs=True)
-    if not slow.exit.status or slow.unmodelled or _crossings(slow):
+    if not slow.exit.status or slow.unmodelled or _detours(slow):
         return slow
     if (fast := attempt(watches_edge=False)).exit.status != 0:
         return slow
@@ -71,11 +76,19 @@ def _take_run(attempt: Callable[..., Take]) -> Take:
     return fast._replace(gaps=(*fast.gaps, gap))
 
 
-def _crossings(take: Take) -> list[Gap]:
-    return [gap for gap in take.gaps if gap.code is GapCode.EDGE_CROSSED]
+def _detours(take: Take) -> list[Gap]:
+    return [gap for gap in take.gaps if gap.code in DETOURS]
+
+
+def _setup_gaps(takes: Mapping[str, Take]) -> Iterator[Gap]:
+    """The setup never crashes, so a blind spot matters only if it has left other files."""
+    if (setup := takes.get("setup")) and setup.has_missed_changes:
+        reason = f"the setup {setup.unmodelled[0]}"
+        yield Gap(GapCode.UNMODELLED, "--setup", reason, "make the program avoid that")
 
 
 def _gaps_of(takes: Mapping[str, Take]) -> Iterator[Gap]:
+    yield from _setup_gaps(takes)
     run = takes["run"]
     for what in run.unmodelled:
         yield Gap(GapCode.UNMODELLED, "--run", f"the run {what}", "make the program avoid that")

@@ -28,6 +28,7 @@ def crash_test(  # one argument for each option of the command
     runs: str | os.PathLike[str] = "runs",
     progress: Callable[[str], None] | None = None,
     fail_on_gaps: bool = False,
+    recorder: str = "auto",
 ) -> CrashResult:
     """Record *run*, and give *check* the states that a power loss could leave.
 
@@ -36,7 +37,7 @@ def crash_test(  # one argument for each option of the command
     The other arguments are the options of `jepsen-lite crash-test`.
 
     Raise ValueError if an argument is wrong, or if one of the three fails without a crash. Raise
-    TargetError if this machine cannot mount the disks.
+    TargetError if this machine does not allow the recorder.
     """
     refuse_on_windows("a crash test")
     from jepsen_lite.crashes.stages import perform  # noqa: PLC0415  # Windows cannot import it
@@ -58,5 +59,6 @@ def crash_test(  # one argument for each option of the command
         runs=Path(runs),
         progress=progress or (lambda _: None),
         fail_on_gaps=fail_on_gaps,
+        recorder=recorder,
     )
     return perform(options)

@@ -37,6 +37,7 @@ class Options:
     runs: Path
     progress: Callable[[str], None]
     fail_on_gaps: bool = False
+    recorder: str = "auto"
 
     def __post_init__(self) -> None:
         if (self.replay is None) == (self.run is None):
@@ -48,6 +49,8 @@ class Options:
                 raise InvalidPlan(f"the {name} must be a command or a plain function, not {one!r}")
         if self.crash_model not in tuple(CrashModel):
             raise InvalidPlan(f"the crash model must be ext4 or strict, not {self.crash_model!r}")
+        if self.recorder not in {"auto", "fuse", "ptrace"}:
+            raise InvalidPlan(f"the recorder must be auto, fuse or ptrace, not {self.recorder!r}")
         if unknown := set(self.errors) - {"ENOSPC", "EIO"}:
             raise InvalidPlan(f"the errors can be ENOSPC and EIO, but not {min(unknown)!r}")
         for name, most in {"states": 10**9, "jobs": 256, "timeout": 10**6}.items():

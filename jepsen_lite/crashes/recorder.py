@@ -21,7 +21,7 @@ from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, read_available
 from jepsen_lite.machine.disks.drive import Drive
 from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.disks.mounts import Mounts
-from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
 
 BYTES_MAX: Final = 1 << 30
@@ -30,6 +30,9 @@ LINGER_SECONDS: Final = 5.0
 """How long processes in the background may go on after the program's first process has exited."""
 
 FALLIBLE: Final = frozenset({"write", "fallocate", "sync"})
+
+DETOURS: Final = frozenset({GapCode.EDGE_CROSSED, GapCode.CALL_REFUSED})
+"""The gaps for a call that failed only in the test. The program may have done something else."""
 
 
 class Injection(NamedTuple):
@@ -48,6 +51,8 @@ class Take(NamedTuple):
     left_processes: bool
     gaps: tuple[Gap, ...]
     """The recorder's blind spots that the program may have touched."""
+    has_missed_changes: bool = False
+    """Whether the events lead to other files than those which the program has left."""
 
 
 class Recorder:
@@ -62,6 +67,7 @@ class Recorder:
     ) -> None:
         self.events: list[Event] = []
         self.read_output: Callable[[], bytes] = bytes
+        self.collect_stores: Callable[[], object] = lambda: None
         self._disk = disk
         self._injection = injection
         self._holds = holds
@@ -81,6 +87,10 @@ class Recorder:
     def advance(self, now: int) -> None:
         """Set the time of the next calls."""
         self._now = now
+
+    def will_fail(self) -> bool:
+        """Return whether the next `FALLIBLE` call gets the injected error."""
+        return self._injection is not None and self._injection.number == self._fallible
 
     def buffer_output(self) -> None:
         """Take what the program has printed, so that it does not block."""
@@ -130,6 +140,8 @@ class Recorder:
         self._holds.hold(thread, kind, partial(self._finish_sync, begin, sync, done))
 
     def _finish_sync(self, begin: Event, sync: Event, done: Callable[[int], object]) -> None:
+        if self._holds and self._holds.has_delayed:
+            self.collect_stores()
         self.record_output()
         events = self.events
         last = next(at for at in reversed(range(len(events))) if events[at].name != "close")
@@ -147,7 +159,7 @@ class Recorder:
         self._charge(len(args[2]) if name == "write" else 0)
         error = ""
         if name in FALLIBLE:
-            if self._injection and self._injection.number == self._fallible:
+            if self._injection and self.will_fail():
                 error = self._injection.error
             self._fallible += 1
         event = Event(name, args, options, self._now, error)

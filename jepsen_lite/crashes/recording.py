@@ -128,6 +128,7 @@ class SavedRecording(msgspec.Struct, frozen=True):
     doubts: list[str] = []
     notes: list[str] = []
     """Version 1 had sentences instead of gaps: *doubts* voided a pass, and *notes* did not."""
+    recorder: str = "fuse"
 
     def under(self, model: CrashModel) -> Recording:
         """Return the run, on a disk with the crash model *model*."""
@@ -153,7 +154,9 @@ class SavedRecording(msgspec.Struct, frozen=True):
             for code, sentences in old.items()
             for text in sentences
         ]
-        return cls(2, saved.directory, saved.setup, saved.run, saved.gaps + gaps)
+        return cls(
+            2, saved.directory, saved.setup, saved.run, saved.gaps + gaps, recorder=saved.recorder
+        )
 
 
 def lines_of(output: bytes) -> list[str]:

@@ -96,6 +96,8 @@ class CrashResult:
     """What the test did not reach or could not see, the most serious first."""
     statistics: tuple[str, ...] = ()
     """Sentences that add to the `coverage`, such as how many errors were injected."""
+    recorder: str = "fuse"
+    """What made the recording: "fuse" or "ptrace"."""
 
     @property
     def passed(self) -> bool:
@@ -114,6 +116,7 @@ class CrashResult:
             f"dropping {count(sum(tried) - self.states, 'duplicate')}. "
             f"Left out {count(tried.count(0), 'point')} and {at_least}{count(left_out, 'state')}"
             + ("; --states sets the budget." if left_out else ".")
+            + f" The recorder was {self.recorder}."
         )
 
     def __bool__(self) -> bool:
@@ -139,6 +142,7 @@ def write_results(result: CrashResult) -> None:
         "valid": result.verdict.to_json(),
         "headline": result.headline,
         "states": result.states,
+        "recorder": result.recorder,
         "failures": [
             {"message": failure.message, "advice": failure.advice, "folder": failure.folder.name}
             for failure in result.failures

@@ -10,7 +10,8 @@ from typing import Final, TypeVar
 from jepsen_lite.crashes.causes import Failed, Symptoms
 from jepsen_lite.crashes.checker import Checked, Checker
 from jepsen_lite.crashes.options import Action, Options
-from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take, record
+from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take
+from jepsen_lite.crashes.recorders import record_with
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
 from jepsen_lite.crashes.states import Exploration, Point, rebuild
@@ -38,6 +39,7 @@ class Search:
         self._checker = checker
         self._budget = options.states
         self._errors = options.errors
+        self._recorder = options.recorder
         self._every_call = options.every_call
         self._progress = options.progress
         self._seen: set[Hashable] = set()
@@ -73,13 +75,15 @@ class Search:
         calls = sum(event.name in FALLIBLE for event in main.events)
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
         tried = injected = hung = 0
+        record = record_with(self._recorder)
         for injection, share, stage in self._share(injections, "error"):
             take = record(run, main.start, self._checker.directory, seconds, injection=injection)
             self._note_unseen(take)
             if failed := next((event for event in take.events if event.error), None):
                 injected += 1
                 context = f"A {failed.name} fails with {failed.error}."
-                self.crash(Recording(main.start, take.events, context), share, stage)
+                if not take.unmodelled:
+                    self.crash(Recording(main.start, take.events, context), share, stage)
             tried += 1
             hung += take.exit.status is None
             self._timeouts += take.exit.status is None
@@ -99,16 +103,21 @@ class Search:
     def crash_recoveries(self, main: Recording, states: Sequence[Checked]) -> None:
         """Record the check on each of *states*, and crash it in the same way."""
         checker, recorded, changing = self._checker, 0, 0
+        record = record_with(self._recorder, after_crash=True)
         for state, share, stage in self._share(states, "recovery"):
             disk, output, when = rebuild(main, state.point, state.rank)
             action, place = checker.action(output), checker.directory
             take = record(action, disk, place, checker.seconds, stdin=output, acknowledges=False)
-            if take.exit.status != 0 or take.unmodelled:
+            if take.unmodelled:
+                reason, remedy = f"the check {take.unmodelled[0]}", "leave out --during-recovery"
+                self.gaps.append(Gap(GapCode.UNMODELLED, "--check", reason, remedy))
+                break
+            self._note_unseen(take)
+            if take.exit.status != 0:
                 reason = "the check passed a state, but not while it was being recorded"
                 remedy = "raise --timeout, or leave out --during-recovery"
                 self.gaps.append(Gap(GapCode.NOT_REPEATABLE, "--check", reason, remedy))
                 break
-            self._note_unseen(take)
             recorded += 1
             if any(event.name in CHANGES for event in take.events):
                 changing += 1

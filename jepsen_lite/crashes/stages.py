@@ -16,6 +16,7 @@ from jepsen_lite.crashes.first_run import record_run, refusal
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.page import write_page
 from jepsen_lite.crashes.places import directory_under_test
+from jepsen_lite.crashes.recorder import DETOURS
 from jepsen_lite.crashes.recording import Recording, SavedRecording
 from jepsen_lite.crashes.result import CrashFailure, CrashResult, write_results
 from jepsen_lite.crashes.sandbox import Exit
@@ -49,7 +50,7 @@ def perform(options: Options) -> CrashResult:
         options.progress("recording")
         began = time.monotonic()
         if run is not None:
-            saved = record_run(run, options.setup, place, seconds)
+            saved = record_run(run, options.setup, place, seconds, options.recorder)
         assert saved is not None
         run_seconds = options.timeout or _generous_timeout(began)
         saved.write(folder)
@@ -66,7 +67,7 @@ def perform(options: Options) -> CrashResult:
                 search.fail_calls(main, run, run_seconds)
         failures = _explain(main, search, checker, folder, options)
         search.gaps += checker.gaps()
-        result = _judge(search, failures, options, folder)
+        result = _judge(search, failures, options, folder, saved.recorder)
         write_results(result)
         write_page(result)
         return result
@@ -170,7 +171,11 @@ def _confirm(cause: Cause, checker: Checker, folder: Path) -> CrashFailure | Non
 
 
 def _judge(
-    search: Search, failures: tuple[CrashFailure, ...], options: Options, folder: Path
+    search: Search,
+    failures: tuple[CrashFailure, ...],
+    options: Options,
+    folder: Path,
+    recorder: str,
 ) -> CrashResult:
     doubts = list(_doubts_about_failures(search, options)) if failures else []
     noticed = in_order([*doubts, *search.gaps])
@@ -195,6 +200,7 @@ def _judge(
         folder=folder,
         gaps=gaps,
         statistics=tuple(search.statistics),
+        recorder=recorder,
     )
 
 
@@ -203,7 +209,7 @@ def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
     if any(gap.code is GapCode.SYNCS_UNSEEN for gap in search.gaps):
         yield LOSS_UNPROVEN
     for gap in search.gaps:
-        if gap.code is GapCode.EDGE_CROSSED:  # The program may have copied the file instead.
+        if gap.code in DETOURS:
             yield Gap(GapCode.UNMODELLED, gap.subject, gap.reason, gap.remedy)
     if replay.MOVED in search.gaps:
         yield replay.MOVED_AND_FAILED

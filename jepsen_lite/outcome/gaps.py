@@ -203,6 +203,12 @@ class GapCode(StrEnum):
         "a rename or a link across the edge of the directory under test could not be recorded",
         "keep temporary files in that directory, or use --dir to name one that holds both paths",
     )
+    CALL_REFUSED = (
+        "call-refused",
+        _NARROWS,
+        "the tracer refused a call that it cannot follow, so the program took another path",
+        "turn that feature off in the program, or test with FUSE",
+    )
     NOT_REACHED = (
         "not-reached",
         _NARROWS,

@@ -43,6 +43,7 @@ class Call:
         if entry.audit_code != NATIVE.audit_code:
             self.name = "a 32-bit system call"
         self.has_run = False
+        self.has_path = False
 
     def set_result(self, result: int) -> None:
         """Make the call return *result*. If it has not run yet, it never will."""
@@ -86,6 +87,7 @@ class Call:
         Its last part need not exist. If it is a symlink, *follow* decides. We cannot leave symlinks
         to the kernel, because /dev/fd, for one, would lead to our own descriptors.
         """
+        self.has_path = True
         root = b"/proc/%d/root" % self.thread
         path = b"/proc/%d/cwd" % self.thread if _as_int(base) == AT_FDCWD else self.file(base)
         for _ in range(_SYMLINKS_MAX + 1):

@@ -27,6 +27,7 @@ class Files:
         self.disk = disk
         self.directory = bytes(directory.resolve())
         self.descriptors: dict[int, int] = {}
+        self.being_written: list[int] = []
         self.wasted_bytes = 0
         """The data that we have kept or compared since `release_all_but`, perhaps for nothing."""
         self._descriptors_in_use = 0
@@ -70,7 +71,7 @@ class Files:
 
     def check_size(self, inode: int) -> None:
         """Look for a change that we have missed, before the next call can wipe out its traces."""
-        if self.size(inode) != self.disk.attributes(inode).size:
+        if inode not in self.being_written and self.size(inode) != self.disk.attributes(inode).size:
             self.note_difference(os.readlink(own_path(self.descriptors[inode])))
 
     def note_difference(self, path: bytes) -> None:

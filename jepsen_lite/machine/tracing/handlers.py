@@ -17,7 +17,7 @@ from jepsen_lite.machine.tracing.files import Files
 from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.names import AT_SYMLINK_NOFOLLOW, Names
-from jepsen_lite.machine.tracing.steps import Steps
+from jepsen_lite.machine.tracing.steps import Run, Steps
 from jepsen_lite.machine.tracing.syncs import Syncs
 from jepsen_lite.machine.tracing.writes import Writes
 from jepsen_lite.support.visibility import is_hidden
@@ -27,7 +27,12 @@ class Handlers:
     """Keeps *disk* the same as *directory*. `Tracer` describes the arguments."""
 
     def __init__(
-        self, disk: Disk, directory: Path, boot_id: str | None, will_fail: Callable[[], bool]
+        self,
+        disk: Disk,
+        directory: Path,
+        boot_id: str | None,
+        will_fail: Callable[[], bool],
+        on_crossing: Callable[[bytes], object] | None,
     ) -> None:
         self._disk = disk
         self._files = files = Files(disk, directory)
@@ -36,8 +41,9 @@ class Handlers:
         self._boot_id = BootId(boot_id)
         self._syncs = Syncs(files, self._mappings)
         self._writes = Writes(files, self._mappings, self._closes, self._syncs, will_fail)
-        self._names = Names(files, self._mappings, self._writes, self._boot_id)
-        self._limits = Limits(files)
+        self._limits = Limits(files, on_crossing)
+        self._names = Names(files, self._mappings, self._writes, self._boot_id, self._limits)
+        self.collect_stores = self._mappings.collect
         self.refused = self._limits.refused
 
     def follow(self, call: Call) -> Steps:
@@ -56,6 +62,8 @@ class Handlers:
                 why = "that needs CAP_SYS_PTRACE"
             if call.has_run:
                 self._limits.note_unfollowed(call, why)
+            elif isinstance(error, FileNotFoundError) and call.has_path:
+                yield from self._limits.doubt(call, why, Run.ALONE)  # before anyone creates it
             else:
                 yield from self._limits.doubt(call, why)
 
@@ -65,16 +73,18 @@ class Handlers:
             in_use = self._files.opened_by(threads) | self._mappings.keep_those_of(threads)
             self._files.release_all_but(in_use.union(self._closes.watched.values()))
 
-    def finish(self) -> None:
-        """Bring the model up to date, and compare it with the directory. Nothing may be running."""
+    def finish(self) -> bool:
+        """Bring the model up to date, and return whether it is the same as the directory."""
         try:
             self._disk.advance(time.time_ns())
             self._mappings.collect()
             self._closes.collect()
             if path := first_difference(self._files):
                 self._files.note_difference(path)
+            return not path
         except OSError as error:
             self._disk.note_unmodelled(f"left files that cannot be compared ({error.strerror})")
+            return False
         finally:
             self._closes.close()
             self._files.release_all_but(())

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import errno
+import os
+from collections.abc import Callable
 from typing import Final
 
 from jepsen_lite.machine.tracing.call import AT_FDCWD, Call
@@ -16,13 +18,14 @@ _EXTENT_REQUESTS: Final = frozenset({0x4004_9409, 0x4020_940D, 0xC018_9436, 0xC0
 class Limits:
     """Keeps programs to what the model has, and reports what they may have done beyond that."""
 
-    def __init__(self, files: Files) -> None:
+    def __init__(self, files: Files, on_crossing: Callable[[bytes], object] | None) -> None:
         self.refused: set[str] = set()
         self._files = files
+        self._on_crossing = on_crossing
 
-    def doubt(self, call: Call, why: str = "") -> Steps:
+    def doubt(self, call: Call, why: str = "", run: Run = Run.BESIDE_OTHERS) -> Steps:
         """Run a call that we cannot follow. It is harmless only if it fails."""
-        if not has_failed((yield Run.BESIDE_OTHERS)):
+        if not has_failed((yield run)):
             self.note_unfollowed(call, why)
 
     def note_unfollowed(self, call: Call, why: str = "") -> None:
@@ -34,6 +37,15 @@ class Limits:
         """Fail as on a kernel without *feature*. Most programs then use ordinary calls."""
         self.refused.add(feature)
         call.set_result(-errno.ENOSYS)
+
+    def refuse_to_cross(self, call: Call, outside: bytes) -> None:
+        """Fail as at a mount point, because we do not know what is durable *outside*."""
+        if self._on_crossing:
+            self._on_crossing(os.path.realpath(outside))
+        else:
+            what = "tried to rename or link a file between its directory and the outside"
+            self._files.disk.note_unmodelled(f"{what}, which failed with EXDEV")
+        call.set_result(-errno.EXDEV)
 
     def control(self, call: Call, descriptor: int, request: int) -> None:
         """Handle `ioctl`. The model's files support none, so they have no reflinks either."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import errno
 import mmap
+import os
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -20,6 +21,7 @@ from jepsen_lite.machine.tracing.files import Files
 from jepsen_lite.machine.tracing.steps import Run, Steps, has_failed
 
 _SHARED: Final = re.compile(rb"^(\w+)-(\w+) ...s (\w+) (\S+ \d+)", re.MULTILINE)
+_DETAILS: Final = re.compile(rb"^(\w+-[^\n]*).*?^VmFlags:([^\n]*)", re.MULTILINE | re.DOTALL)
 
 
 class Range(NamedTuple):
@@ -38,17 +40,23 @@ class Mappings:
         self.errors: dict[int, int] = {}
         """The errors with which the model has refused stores. The file's next sync reports one."""
         self._files = files
+        self._read_only: set[int] = set()
+        """The files that have been mapped through a read-only descriptor."""
         self._inodes: dict[bytes, int] = {}
         """By the device and number in /proc/PID/maps. On btrfs and overlayfs, `stat` has others."""
 
     def map(self, call: Call, protection: int, descriptor: int) -> Steps:
         """Handle `mmap`."""
-        if inode := self._files.use(call.file(descriptor)):
+        if not (inode := self._files.use(call.file(descriptor))):
+            return
+        if call.open_file(descriptor).flags & os.O_ACCMODE == os.O_RDONLY:
+            self._read_only.add(inode)
+        else:
             address = yield Run.ALONE
             if protection & mmap.PROT_WRITE and not has_failed(address):
                 self.writable.add(inode)
             if address is not None:
-                for key, _, _ in _shared_mappings(call.thread, address, 1):
+                for key, _, _ in _shared_mappings(_table(call.thread), address, 1):
                     self._inodes[key] = inode
 
     def make_writable(self, call: Call, address: int, length: int) -> None:
@@ -63,8 +71,17 @@ class Mappings:
 
     def ranges(self, thread: int, address: int, length: int) -> list[Range]:
         """Return the parts of our files that *thread* has in a range of its memory."""
-        found = _shared_mappings(thread, address, length) if self._inodes else ()
-        return [Range(self._inodes[key], *span) for key, *span in found if key in self._inodes]
+        found = _shared_mappings(_table(thread), address, length) if self._inodes else ()
+        return self._ours(found)
+
+    def syncable_ranges(self, thread: int, address: int, length: int) -> list[Range]:
+        """Do the same, without those from a read-only descriptor, which `msync` ignores."""
+        parts = self.ranges(thread, address, length)
+        if self._read_only.isdisjoint(part.inode for part in parts):
+            return parts
+        details = _DETAILS.findall(Path(f"/proc/{thread}/smaps").read_bytes())
+        table = b"\n".join(line for line, flags in details if b"sh" in flags.split())
+        return self._ours(_shared_mappings(table, address, length))
 
     def collect(self, only: int | None = None) -> None:
         """Pass the new stores on to the model as writes, for all files or for *only* one."""
@@ -91,10 +108,17 @@ class Mappings:
         self._inodes = {key: inode for key, inode in self._inodes.items() if inode in mapped}
         return mapped
 
+    def _ours(self, found: Iterable[tuple[bytes, int, int]]) -> list[Range]:
+        return [Range(self._inodes[key], *span) for key, *span in found if key in self._inodes]
 
-def _shared_mappings(thread: int, address: int, length: int) -> Iterator[tuple[bytes, int, int]]:
+
+def _table(thread: int) -> bytes:
+    return Path(f"/proc/{thread}/maps").read_bytes()
+
+
+def _shared_mappings(table: bytes, address: int, length: int) -> Iterator[tuple[bytes, int, int]]:
     """Yield the file of each shared mapping in a range of memory, with the offsets in that file."""
-    for *numbers, key in _SHARED.findall(Path(f"/proc/{thread}/maps").read_bytes()):
+    for *numbers, key in _SHARED.findall(table):
         low, high, offset = (int(number, 16) for number in numbers)
         start, end = max(low, address), min(high, address + length)
         if start < end:

@@ -17,6 +17,7 @@ from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.machine.tracing.boot_id import BootId
 from jepsen_lite.machine.tracing.call import AT_FDCWD, Call, opened, own_path, status_of
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.steps import Run, Steps, has_failed
 from jepsen_lite.machine.tracing.writes import Writes
@@ -43,12 +44,15 @@ class _Place(NamedTuple):
 class Names:
     """Repeats changes of names on the model. A *name* is an address, and a *base* a descriptor."""
 
-    def __init__(self, files: Files, mappings: Mappings, writes: Writes, boot_id: BootId) -> None:
+    def __init__(
+        self, files: Files, mappings: Mappings, writes: Writes, boot_id: BootId, limits: Limits
+    ) -> None:
         self._files = files
         self._disk = files.disk
         self._mappings = mappings
         self._writes = writes
         self._boot_id = boot_id
+        self._limits = limits
 
     def open(self, call: Call, name: int, flags: int, base: int = AT_FDCWD) -> Steps:
         """Handle `open`, `creat` and `openat`."""
@@ -98,15 +102,15 @@ class Names:
         """Handle `link`."""
         text = call.text_at(name)
         follow = bool(flags & _AT_SYMLINK_FOLLOW) or not text
-        status = os.stat(call.resolve(base, text, follow=follow), follow_symlinks=follow)
-        inode = self._files.inode_of(status)
+        path = call.resolve(base, text, follow=follow)
+        inode = self._files.inode_of(os.stat(path, follow_symlinks=follow))
         with self._place(call.resolve(new_base, call.text_at(new_name), follow=False)) as new:
             if inode and new.parent:
                 was_free = new.status() is None
                 if not has_failed((yield Run.ALONE)) and was_free and new.status():
                     self._disk.link(inode, new.parent, new.name)
             elif inode or new.parent:
-                self._refuse_to_cross(call, "link")
+                self._limits.refuse_to_cross(call, new.path if inode else path)
 
     def remove(self, call: Call, name: int, base: int = AT_FDCWD) -> Steps:
         """Handle `unlink` and `rmdir`."""
@@ -144,7 +148,7 @@ class Names:
                 call.set_result(-errno.EBUSY)
             elif old.parent or new.parent:
                 os.lstat(old.path)  # Without a file to move, the call fails by itself.
-                self._refuse_to_cross(call, "rename")
+                self._limits.refuse_to_cross(call, new.path if old.parent else old.path)
 
     def set_attributes(
         self, call: Call, fields: str, name: int = 0, base: int = AT_FDCWD, flags: int = 0
@@ -176,11 +180,10 @@ class Names:
 
     def _create(self, path: bytes) -> Steps:
         with self._place(path) as place:
-            if not place.parent:
-                return
+            # Outside too, this runs alone, so that a name which another call lacks stays missing.
             was_free = place.status() is None
             yield Run.ALONE  # Even an `open` that fails can leave a new file.
-            if not (was_free and (status := place.status())):
+            if not (place.parent and was_free and (status := place.status())):
                 return
             where, owner = (place.parent, place.name), (status.st_uid, status.st_gid)
             if stat.S_ISREG(status.st_mode):
@@ -216,10 +219,3 @@ class Names:
             self._files.wasted_bytes += status.st_size
             self._mappings.collect(inode)
         return status
-
-    def _refuse_to_cross(self, call: Call, verb: str) -> None:
-        """Fail as at a mount point. We know nothing of what is durable outside the directory."""
-        self._disk.note_unmodelled(
-            f"tried to {verb} a file between its directory and the outside, which failed with EXDEV"
-        )
-        call.set_result(-errno.EXDEV)

@@ -49,7 +49,8 @@ class Syncs:
         """Handle `msync`, which syncs only whole pages in its range."""
         if flags & 0xFFFF_FFFF & ~_MS_INVALIDATE != _MS_SYNC or address % mmap.PAGESIZE:
             return
-        parts = self._mappings.ranges(call.thread, address, length + -length % mmap.PAGESIZE)
+        length += -length % mmap.PAGESIZE
+        parts = self._mappings.syncable_ranges(call.thread, address, length)
         if syncs := [Sync(call.thread, inode, True, (start, end)) for inode, start, end in parts]:
             yield from self.perform(call, *syncs)
 

@@ -39,7 +39,9 @@ class Tracer:
 
     The processes see *boot_id* as the machine's boot ID. If there is an *on_sync*, it gets each
     sync, and must apply it and call `finish_sync`, at once or later. *will_fail* returns whether
-    *disk* is going to refuse the next write, which must then not reach the real file either.
+    *disk* is going to refuse the next write, which must then not reach the real file either. A
+    rename or a link across the edge of *directory* fails, and counts as unmodelled, unless there is
+    an *on_crossing* to get the path outside.
 
     Use a tracer from one thread only. It reaps all children of this process.
     """
@@ -52,8 +54,11 @@ class Tracer:
         boot_id: str | None = None,
         on_sync: Callable[[Sync], object] | None = None,
         will_fail: Callable[[], bool] | None = None,
+        on_crossing: Callable[[bytes], object] | None = None,
     ) -> None:
-        self._handlers = Handlers(disk, directory, boot_id, will_fail or (lambda: False))
+        self._handlers = Handlers(
+            disk, directory, boot_id, will_fail or (lambda: False), on_crossing
+        )
         self.threads: set[int] = set()
         self.refused = self._handlers.refused
         """The features that a process asked for and did not get, such as "io_uring"."""
@@ -137,8 +142,14 @@ class Tracer:
             with suppress(ProcessLookupError):
                 self._advance(progress.call, progress.steps, -error)
 
-    def finish(self) -> None:
-        """Kill the remaining processes, and check that the disk and the directory are the same."""
+    def collect_stores(self) -> None:
+        """Pass on the new stores through mappings, as happens anyway when a sync begins."""
+        if self._running_alone is None:  # The data of a write in flight would look like a store.
+            with suppress(OSError):  # A full disk reports itself.
+                self._handlers.collect_stores()
+
+    def finish(self) -> bool:
+        """Kill the remaining processes, and return whether the disk matches the directory."""
         killed: set[int] = set()
         with suppress(ChildProcessError):
             while self.threads:
@@ -149,8 +160,9 @@ class Tracer:
                 self.handle(*os.waitpid(-1, ptrace.WAIT_FOR_ALL))
                 # The former ID of a thread is never reported if it is killed during an exec.
                 self.threads = set(filter(_is_traced, self.threads))
-        self._handlers.finish()
+        is_same = self._handlers.finish()
         resource.setrlimit(resource.RLIMIT_NOFILE, self._file_limits)
+        return is_same
 
     def _handle_stop(self, thread: int, status: int) -> None:
         event, signal_number = status >> 16, os.WSTOPSIG(status)

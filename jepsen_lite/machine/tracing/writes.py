@@ -125,6 +125,7 @@ class Writes:
     ) -> Steps:
         if not (inode := self._files.use(call.file(descriptor))):
             return
+        self._files.check_size(inode)
         position, flags = call.open_file(descriptor)
         flags = _with_options(flags, options)
         uses_position = offset == _AT_POSITION and not flags & os.O_APPEND
@@ -135,7 +136,11 @@ class Writes:
         if self._will_fail() and flags & os.O_ACCMODE != os.O_RDONLY and has_data():
             _fail(call, lambda: self._disk.write(inode, offset, b""))
             return
-        size = yield run
+        self._files.being_written.append(inode)
+        try:
+            size = yield run
+        finally:
+            self._files.being_written.remove(inode)
         if size is None:
             self._copy_changes(inode, offset, offset)
         if size is None or size <= 0:

@@ -48,10 +48,13 @@ def test_the_exit_code_is_the_verdict(capsys, command, code):
     assert bool(capsys.readouterr().err) == (code == 254)
 
 
-def test_a_machine_without_fuse_is_refused(capsys, monkeypatch):
+def test_a_machine_without_fuse_uses_ptrace_unless_fuse_is_named(capsys, monkeypatch):
     monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "missing")
-    with pytest.raises(SystemExit, match="254"):
+    with pytest.raises(SystemExit, match="1"):
         main(shlex.split(command_in(GUIDE)))
+    assert "The recorder was ptrace" in capsys.readouterr().out
+    with pytest.raises(SystemExit, match="254"):
+        main([*shlex.split(command_in(GUIDE)), "--recorder", "fuse"])
     assert "does not work on this machine" in capsys.readouterr().err
 
 
@@ -73,15 +76,20 @@ def test_the_guide_leads_to_a_safe_save():
 
 
 @pytest.mark.parametrize(
-    "stage, number, code", [("--run", signal.SIGKILL, -9), ("--check", signal.SIGINT, 130)]
+    "recorder, stage, number, code",
+    [
+        ("fuse", "--run", signal.SIGKILL, -9),
+        ("fuse", "--check", signal.SIGINT, 130),
+        ("ptrace", "--run", signal.SIGINT, 130),
+    ],
 )
-def test_no_process_outlives_an_interruption(tmp_path, stage, number, code):
+def test_no_process_outlives_an_interruption(tmp_path, recorder, stage, number, code):
     os.mkfifo(fifo := tmp_path / "fifo")
     endless = f"setsid sh -c 'echo; while :; do true > g; done' > {fifo} & wait"
     arguments = ["crash-test", "--run", "touch f", "--check", "true", stage, endless]
     with (
         subprocess.Popen(
-            [sys.executable, "-m", "jepsen_lite", *arguments],
+            [sys.executable, "-m", "jepsen_lite", *arguments, "--recorder", recorder],
             preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),  # noqa: PLW1509
         ) as process,
         fifo.open("rb", buffering=0) as pipe,

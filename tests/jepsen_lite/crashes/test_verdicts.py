@@ -7,6 +7,7 @@ import secrets
 import signal
 import sys
 from contextlib import chdir
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,13 @@ from jepsen_lite.crashes import search, stages
 from tests.jepsen_lite.crashes.programs import is_saved, old, save, sync
 
 pytestmark = pytest.mark.long
+
+
+@pytest.fixture(
+    params=["fuse", pytest.param("ptrace", marks=[pytest.mark.deep, pytest.mark.repeat])]
+)
+def crash(crash, request):
+    return partial(crash, recorder=request.param)
 
 
 def careless():
@@ -134,6 +142,7 @@ async def never_awaited(acknowledged):
         ({"errors": "EIO,EPERM"}, "EPERM"),
         ({"states": 0}, "--states"),
         ({"crash_model": "zfs"}, "zfs"),
+        ({"recorder": "tape"}, "tape"),
         ({"directory": "/"}, "only the data"),
     ],
 )
