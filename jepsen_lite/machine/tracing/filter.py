@@ -7,7 +7,6 @@ import os
 from struct import pack
 from typing import Final, NamedTuple
 
-from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.tracing.numbers import NATIVE
 
 _LOAD, _AND, _IF_EQUAL, _IF_ABOVE, _IF_AT_LEAST, _RETURN = 0x20, 0x54, 0x15, 0x25, 0x35, 0x06
@@ -56,11 +55,11 @@ def enter() -> None:
     ]
     code = ctypes.create_string_buffer(b"".join(program))
     header = pack("HP", len(program), ctypes.addressof(code))
-    try:
-        call_libc("prctl", _SET_SECCOMP, _MODE_FILTER, header, 0, 0)
-    except PermissionError:  # An ordinary user must first give up setuid programs.
-        call_libc("prctl", _SET_NO_NEW_PRIVILEGES, 1, 0, 0, 0)
-        call_libc("prctl", _SET_SECCOMP, _MODE_FILTER, header, 0, 0)
+    prctl = ctypes.CDLL(None, use_errno=True).prctl
+    if prctl(_SET_SECCOMP, _MODE_FILTER, header, 0, 0) < 0:
+        prctl(_SET_NO_NEW_PRIVILEGES, 1, 0, 0, 0)  # An ordinary user must give up setuid programs.
+        if prctl(_SET_SECCOMP, _MODE_FILTER, header, 0, 0) < 0:
+            raise OSError(ctypes.get_errno(), "cannot install a seccomp filter")
 
 
 def _program() -> list[_Instruction]:

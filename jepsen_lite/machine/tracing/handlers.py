@@ -73,13 +73,13 @@ class Handlers:
             in_use = self._files.opened_by(threads) | self._mappings.keep_those_of(threads)
             self._files.release_all_but(in_use.union(self._closes.watched.values()))
 
-    def finish(self) -> bool:
+    def finish(self, *, compare: bool) -> bool:
         """Bring the model up to date, and return whether it is the same as the directory."""
         try:
             self._disk.advance(time.time_ns())
             self._mappings.collect()
             self._closes.collect()
-            if path := first_difference(self._files):
+            if path := first_difference(self._files) if compare else None:
                 self._files.note_difference(path)
             return not path
         except OSError as error:

@@ -9,6 +9,7 @@ import traceback
 import warnings
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -67,13 +68,12 @@ class Tracer:
         self._running_alone: int | None = None
         self._queue: list[int] = []
         """The threads that have stopped before or after a call, and wait for their handlers."""
-        self._file_limits = resource.getrlimit(resource.RLIMIT_NOFILE)
 
     def attach(self, pid: int) -> None:
         """Trace the child *pid*, which must call `filter.enter` afterwards. May raise OSError."""
         ptrace.seize(pid)
         self.threads.add(pid)
-        soft, hard = self._file_limits  # We need as many descriptors as all processes together.
+        soft, hard = _first_file_limits()  # We keep the files of all processes open.
         resource.setrlimit(
             resource.RLIMIT_NOFILE, (max(soft, min(hard, _DESCRIPTORS_WANTED)), hard)
         )
@@ -87,6 +87,7 @@ class Tracer:
             try:
                 os.close(opener)
                 if os.read(gate, 1):
+                    resource.setrlimit(resource.RLIMIT_NOFILE, _first_file_limits())
                     enter()
                     main()
                     os._exit(0)
@@ -148,8 +149,11 @@ class Tracer:
             with suppress(OSError):  # A full disk reports itself.
                 self._handlers.collect_stores()
 
-    def finish(self) -> bool:
-        """Kill the remaining processes, and return whether the disk matches the directory."""
+    def finish(self, *, compare: bool = True) -> bool:
+        """Kill the remaining processes, and return whether the disk matches the directory.
+
+        Turn *compare* off if other processes may rightly have changed the directory.
+        """
         killed: set[int] = set()
         with suppress(ChildProcessError):
             while self.threads:
@@ -160,9 +164,7 @@ class Tracer:
                 self.handle(*os.waitpid(-1, ptrace.WAIT_FOR_ALL))
                 # The former ID of a thread is never reported if it is killed during an exec.
                 self.threads = set(filter(_is_traced, self.threads))
-        is_same = self._handlers.finish()
-        resource.setrlimit(resource.RLIMIT_NOFILE, self._file_limits)
-        return is_same
+        return self._handlers.finish(compare=compare)
 
     def _handle_stop(self, thread: int, status: int) -> None:
         event, signal_number = status >> 16, os.WSTOPSIG(status)
@@ -223,6 +225,12 @@ class Tracer:
             if isinstance(progress.step, Run):
                 next(progress.steps, None)
             progress.steps.close()
+
+
+@cache
+def _first_file_limits() -> tuple[int, int]:
+    """Return the limits on open files from before a tracer raised them."""
+    return resource.getrlimit(resource.RLIMIT_NOFILE)
 
 
 def _ready() -> list[tuple[int, int]]:
