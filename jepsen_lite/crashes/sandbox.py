@@ -21,6 +21,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, Generic, NamedTuple, NoReturn, TypeVar
 
+from jepsen_lite.crashes.flushing import flushing
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.disks.boot import new_boot_id
@@ -144,7 +145,7 @@ class Program:
         def main() -> None:
             _redirect(stdin, stdout or log, log)
             prepare()
-            _perform(action, directory)
+            _perform(flushing(action) if stdout else action, directory)
 
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         self._process = _fork(main)

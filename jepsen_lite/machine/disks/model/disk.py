@@ -177,6 +177,20 @@ class Disk(Names):
             if not span:
                 self._store(found)
 
+    @property
+    def position(self) -> int:
+        """The position in the journal that the next change will have."""
+        return self._journal.position
+
+    def is_pending(self, position: int) -> bool:
+        """Return whether a change to a name or a size is at *position*, and not durable yet."""
+        return position in self._journal.pending
+
+    def unsynced_pages(self, inode: int) -> int:
+        """Return how many pages of a file are not durable. Appended zeros count as one."""
+        file = self._inodes.get(inode)
+        return (len(file.dirty) or min(len(file.growths), 1)) if isinstance(file, File) else 0
+
     def outcomes(self, seed: int) -> Sequence[Outcome]:
         """List the ways to lose power now that are worth trying, the most revealing first.
 
