@@ -11,7 +11,7 @@ from functools import cached_property
 from struct import pack
 from typing import Final
 
-from jepsen_lite.crashes.idleness import Observer, Watch
+from jepsen_lite.crashes.idleness import Care, Observer, Watch
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.threads import Reason
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -20,6 +20,8 @@ from jepsen_lite.report.wording import count
 HOLD_SECONDS_MAX: Final = 4.0
 """How long to wait for idleness. Each hold that reaches this cap halves it."""
 TOTAL_SECONDS_MAX: Final = 60.0
+TICKER_SECONDS_MAX: Final = 10.0
+"""After holds of this length in all, only some syncs of each kind still wait for tickers."""
 
 EARLY_REPLIES: Final = "replies that do not wait for a sync"
 
@@ -32,7 +34,7 @@ _PAUSE_SECONDS: Final = (0.0002, 0.005)
 class _Hold:
     thread: int
     finish: Callable[[], object]
-    is_thorough: bool
+    care: Care
     overtakes: int = 0
 
 
@@ -45,14 +47,12 @@ class Holds:
     def __init__(self, enabled: bool) -> None:
         self.enabled = enabled
         self.observer = Observer()
-        self.has_delayed = False
-        """Whether a sync has waited for another thread."""
         self._held: list[_Hold] = []
         self._kinds: Counter[Hashable] = Counter()
         self._tickers: set[Hashable] = set()
         self._watch: Watch | None = None
         self._since = self._spent = 0.0
-        self._cut_short = self._hurried = 0
+        self._syncs = self._cut_short = self._blocking = self._hurried = 0
         self._has_hidden_threads = False
 
     @cached_property
@@ -67,10 +67,17 @@ class Holds:
 
     def hold(self, thread: int, kind: Hashable, finish: Callable[[], object]) -> None:
         """Call *finish* once all but *thread* are idle. Similar syncs have an equal *kind*."""
+        self._syncs += 1
         if not self._held:
+            if self.observer.is_alone(thread):
+                finish()
+                return
             self._since = time.monotonic()
         self._kinds[kind] += 1
-        self._held.append(_Hold(thread, finish, is_thorough=self._kinds[kind].bit_count() == 1))
+        care = Care.BRIEF if self.seconds < TICKER_SECONDS_MAX else Care.NONE
+        if self._kinds[kind].bit_count() == 1:  # the first, second, fourth and so on
+            care = Care.THOROUGH
+        self._held.append(_Hold(thread, finish, care))
         self._watch = None
         self.tick()
 
@@ -86,7 +93,6 @@ class Holds:
             self._cut_short += len(self._held)
             self.release_all()
         else:
-            self.has_delayed = True
             self._set_timer(waited / 8)
 
     def release_all(self) -> None:
@@ -103,44 +109,42 @@ class Holds:
 
     def gaps(self) -> tuple[Gap, ...]:
         """Return the reasons why an early reply could have been recorded after its sync."""
-        gaps, syncs = [], count(self._kinds.total(), "sync")
+        gaps, syncs = [], count(self._syncs, "sync")
         if self._cut_short:
             reason = f"{self._cut_short:,} of {syncs} could not be held until the run was idle"
             remedy = "test a smaller piece of work, without busy loops, on an idle machine"
+            gaps.append(Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy))
+        if self._blocking:
+            reason = f"during {self._blocking:,} of {syncs}, the kernel kept another thread waiting"
+            remedy = "use --recorder ptrace, because FUSE locks a file during some syncs"
             gaps.append(Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy))
         if self._has_hidden_threads:
             reason = "this machine hides what the run's threads are waiting for"
             remedy = "run the program as your own user, or give jepsen-lite CAP_SYS_PTRACE"
             gaps.append(Gap(GapCode.MAY_NOT_LOOK, EARLY_REPLIES, reason, remedy))
         if self._hurried:
-            reason = f"{self._hurried:,} of {syncs} were repetitions, and did not wait for them"
+            reason = f"{self._hurried:,} of {syncs} were repetitions, and were held only briefly"
             remedy = "test an unusual operation on its own"
             gaps.append(Gap(GapCode.SAMPLED, "some replies from periodic threads", reason, remedy))
         return tuple(gaps)
 
     def _is_idle(self, hold: _Hold) -> bool:
-        looks = 1 if self._watch else 2  # A lone thread need not wait for the timer.
-        self._watch = watch = self._watch or Watch(
-            time.monotonic(), self._tickers, is_thorough=hold.is_thorough
-        )
-        for _ in range(looks):
-            sleepers = self.observer.sleepers({held.thread for held in self._held})
-            reasons = {wait.reason for wait in (sleepers or {}).values()}
-            if watch.is_idle(time.monotonic(), sleepers):
-                self._hurried += watch.has_skipped_tickers
-                self._has_hidden_threads |= Reason.HIDDEN in reasons
-                return True
-            if sleepers is None or reasons - {Reason.PROCESS}:
-                break
-        return False
+        self._watch = self._watch or Watch(time.monotonic(), self._tickers, hold.care)
+        sleepers = self.observer.sleepers({held.thread for held in self._held})
+        if not self._watch.is_idle(time.monotonic(), sleepers):
+            return False
+        assert sleepers is not None
+        self._hurried += self._watch.has_skipped_tickers
+        self._blocking += any(thread.is_stuck for thread in sleepers)
+        self._has_hidden_threads |= any(wait.reason is Reason.HIDDEN for wait in sleepers.values())
+        return True
 
     def _release(self, hold: _Hold) -> None:
         self._spent, self._since, self._watch = self.seconds, time.monotonic(), None
         for older in self._held[: self._held.index(hold)]:
             older.overtakes += 1
         self._held.remove(hold)
-        if self._held or self.has_delayed:
-            self._set_timer(0)
+        self._set_timer(0)
         hold.finish()
 
     def _set_timer(self, seconds: float) -> None:

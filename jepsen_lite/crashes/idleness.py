@@ -7,11 +7,20 @@ short timed wait, unless it is a *ticker*: one that keeps returning to such a wa
 from __future__ import annotations
 
 import os
-import threading
 from collections.abc import Collection, Hashable, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
+from enum import Enum, auto
 from typing import Final, TypeAlias
 
-from jepsen_lite.machine.threads import Reason, Thread, Wait, threads_below, wait_of
+from jepsen_lite.machine.threads import (
+    Reason,
+    Thread,
+    Wait,
+    is_alone,
+    state_of,
+    threads_below,
+    wait_of,
+)
 
 SHORT_SLEEP: Final = 1.0
 SHORT_TIMEOUT: Final = 0.4
@@ -24,49 +33,65 @@ _PATIENCE_SECONDS: Final = 1.2 * SHORT_SLEEP
 """Once no thread was runnable for this long in all, each short wait has had time to end."""
 _GRACE_SECONDS: Final = 0.05
 """The time for what /proc does not show, such as an alarm or a delayed packet."""
-_LOOKUP_SECONDS: Final = 0.02
+_LOOK_SECONDS_MAX: Final = 0.25
 
 Sleepers: TypeAlias = Mapping[Thread, Wait]
 
 
 class Observer:
-    """Looks at the descendants of this process, without ever waiting for them."""
+    """Looks at the descendants of this process."""
 
     def __init__(self) -> None:
         self.ignored: Collection[int] = ()
         """The processes that are not part of the program."""
         self._waits: dict[Thread, Wait] = {}
-        self._lookup: threading.Thread | None = None
+        self._worker = ThreadPoolExecutor(1)
+        self._last_look: Future[Sleepers | None] | None = None
 
-    def sleepers(self, held: Collection[int]) -> Sleepers | None:
+    def is_alone(self, thread: int) -> bool:
+        """Return True if a quick look shows that only *thread* can make progress."""
+        return is_alone(thread, os.getpid(), self.ignored)
+
+    def sleepers(self, held: set[int]) -> Sleepers | None:
         """Return the waits of all but the *held* threads, or None if one of them may be running."""
-        if self._lookup and self._lookup.is_alive():
+        if self._last_look and not self._last_look.done():
             return None
-        threads = threads_below(os.getpid(), self.ignored, held)
-        if any(thread.is_runnable for thread in threads):
+        self._last_look = self._worker.submit(self._look, held)
+        try:
+            return self._last_look.result(_LOOK_SECONDS_MAX)
+        except TimeoutError:  # It may be waiting for a call that our caller has yet to serve.
             return None
-        if threads != self._waits.keys():
-            # A lookup can wait for a call that this thread has yet to serve.
-            self._lookup = threading.Thread(target=self._look_up, args=[threads], daemon=True)
-            self._lookup.start()
-            self._lookup.join(_LOOKUP_SECONDS)
-        return self._waits if threads == self._waits.keys() else None
 
-    def _look_up(self, threads: set[Thread]) -> None:
+    def _look(self, held: set[int]) -> Sleepers | None:
+        threads = []
+        for thread in filter(None, map(state_of, threads_below(os.getpid(), self.ignored) - held)):
+            if thread.is_runnable:
+                return None
+            threads.append(thread)
         self._waits = {thread: self._waits.get(thread) or wait_of(thread.id) for thread in threads}
+        return self._waits
+
+
+class Care(Enum):
+    """How a watch treats the tickers that it already knows. One of them may be about to reply."""
+
+    THOROUGH = auto()
+    """Like any other thread."""
+    BRIEF = auto()
+    """It waits for two ticks."""
+    NONE = auto()
 
 
 class Watch:
     """Judges a series of looks at a program, from the time *now*.
 
-    *tickers* are those that earlier watches found, and this one adds to them. A watch that
-    *is_thorough* waits for them all the same, because a ticker may be the one that replies.
+    *tickers* are those that earlier watches found, and this one adds to them.
     """
 
-    def __init__(self, now: float, tickers: set[Hashable], *, is_thorough: bool) -> None:
+    def __init__(self, now: float, tickers: set[Hashable], care: Care) -> None:
         self.has_skipped_tickers = False
         self._tickers = tickers
-        self._is_thorough = is_thorough
+        self._care = care
         self._last_look = now
         self._previous: Sleepers | None = None
         self._quiet_seconds = 0.0
@@ -90,16 +115,21 @@ class Watch:
         if self._quiet_seconds >= _PATIENCE_SECONDS:
             # A loop in a shell ticks by starting one `sleep` after another.
             self._tickers |= {thread.parent for thread in awaited if self._is_successor(thread)}
-        elif self._is_thorough:
+        elif self._care is Care.THOROUGH:
             has_events = any(wait.reason is Reason.EVENT for wait in sleepers.values())
             if awaited or (has_events and self._quiet_seconds < _GRACE_SECONDS):
                 return False
-        elif all({(each.id, waking[each].call), each.parent} & self._tickers for each in awaited):
+        elif all(self._may_skip(thread, waking[thread]) for thread in awaited):
             self.has_skipped_tickers = bool(awaited)
         else:
             return False
         self._tickers |= {(thread.id, wait.call) for thread, wait in waking.items()}
         return True
+
+    def _may_skip(self, thread: Thread, wait: Wait) -> bool:
+        is_known = not self._tickers.isdisjoint({(thread.id, wait.call), thread.parent})
+        has_ticked = len(self._ticks[thread.id]) > 2
+        return is_known and (self._care is Care.NONE or has_ticked)
 
     def _is_ticking(self, thread: Thread, wait: Wait) -> bool:
         """Return whether *thread* has been in short or unknown waits for long enough."""

@@ -22,7 +22,7 @@ from jepsen_lite.machine.disks import protocol as fuse
 from jepsen_lite.machine.disks.edges import descriptor_field, path_outside
 from jepsen_lite.machine.disks.seccomp import FILE_SYNCS, NAMINGS, StoppedCall
 from jepsen_lite.machine.namespaces.privileges import call_libc
-from jepsen_lite.machine.threads import Reason, threads_below, wait_of
+from jepsen_lite.machine.threads import is_alone
 from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
 
 _PATH_BYTES: Final = 300
@@ -64,19 +64,14 @@ class Interceptor:
         self._has_missed_syncs[0] = 1
 
     def _handle(self, call: StoppedCall) -> bool:
-        if call.name in FILE_SYNCS:
-            return not self._is_alone(call.thread) and self._sync_file(call)
+        if call.name in FILE_SYNCS:  # The lock is harmless if nobody else can meet it.
+            return not is_alone(call.thread, self._sandbox, self.helpers) and self._sync_file(call)
         if call.name in NAMINGS:
             self._note_naming(call)
             return False
         with suppress(OSError), _opened(self._directory) as root:
             _stand_in(root, call.thread)
         return global_syncs.pass_on(call, self._directory, self._miss)
-
-    def _is_alone(self, caller: int) -> bool:
-        """Return whether no other thread could meet the lock, so that the short way will do."""
-        others = threads_below(self._sandbox, self.helpers, [caller])
-        return all(wait_of(thread.id).reason is Reason.PROCESS for thread in others)
 
     def _sync_file(self, call: StoppedCall) -> bool:
         descriptor = call.arguments[0]

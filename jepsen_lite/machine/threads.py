@@ -1,4 +1,8 @@
-"""Find out from /proc what the threads of a tree of processes are waiting for. See proc(5)."""
+"""Find out from /proc what the threads of a tree of processes are waiting for. See proc(5).
+
+Reading about a process can need its locks, or leave the reader to write back its mapped files. So
+the thread that serves its disk may only call `is_alone`.
+"""
 
 from __future__ import annotations
 
@@ -84,6 +88,8 @@ class Thread(NamedTuple):
     """Whether it waits for nothing but a core, or its tracer."""
     switches: bytes
     """The kernel's counts of how often it has left a core."""
+    is_stuck: bool = False
+    """Whether it waits for a lock of the kernel, or for a real disk."""
 
 
 class Reason(Enum):
@@ -108,29 +114,44 @@ class Wait(NamedTuple):
     seconds: float = inf
 
 
-def threads_below(root: int, ignored: Collection[int], skipped: Collection[int]) -> set[Thread]:
-    """Return the living threads of the descendants of the process *root*.
-
-    Leave out the *ignored* processes with their descendants, and the *skipped* threads.
-    """
+def threads_below(root: int, ignored: Collection[int]) -> set[int]:
+    """Return the threads of the descendants of *root*, except those of the *ignored* processes."""
     children = defaultdict(list) if _LISTS_CHILDREN else _all_children()
     found, processes = set(), [root]
     for process in processes:
-        for number in _numbers_in(f"/proc/{process}/task"):
-            if process != root and number not in skipped and (thread := _thread(number)):
+        for thread in _numbers_in(f"/proc/{process}/task"):
+            if process != root:
                 found.add(thread)
             with suppress(OSError):
-                listed = _read(f"/proc/{process}/task/{number}/children")
+                listed = _read(f"/proc/{process}/task/{thread}/children")
                 children[process] += map(int, listed.split())
         processes += set(children.pop(process, ())).difference(ignored)
     return found
 
 
-def wait_of(thread: int) -> Wait:
-    """Return what *thread* is waiting for.
+def is_alone(thread: int, root: int, ignored: Collection[int]) -> bool:
+    """Return True if all other `threads_below` *root* surely wait for a child. It never blocks."""
+    if not _LISTS_CHILDREN:
+        return False
+    others = threads_below(root, ignored) - {thread}
+    try:
+        return all(_read(f"/proc/{other}/wchan") == b"do_wait" for other in others)
+    except OSError:
+        return False
 
-    This needs locks of its process, so it can block while that process waits for a disk.
-    """
+
+def state_of(thread: int) -> Thread | None:
+    """Return the state of *thread*, unless it has exited."""
+    with suppress(OSError):
+        status = _read(f"/proc/{thread}/status")
+        if (match := _STATUS.search(status)) and match[1] not in b"ZX":
+            switches = status.partition(b"\nvoluntary_ctxt_switches:")[2]
+            return Thread(thread, int(match[2]), match[1] in b"Rt", switches, match[1] == b"D")
+    return None
+
+
+def wait_of(thread: int) -> Wait:
+    """Return what *thread* is waiting for."""
     try:
         number, *registers = _read(f"/proc/{thread}/syscall").split()
         if not registers or (call := _NAMES.get(int(number))) is None:
@@ -181,16 +202,6 @@ def _timeout(thread: int, call: str, arguments: Sequence[int]) -> float:
     if call == "futex" and arguments[1] & _FUTEX_COMMAND:  # Only FUTEX_WAIT takes a duration.
         return seconds - (time.time() if arguments[1] & _FUTEX_CLOCK_REALTIME else time.monotonic())
     return seconds
-
-
-def _thread(number: int) -> Thread | None:
-    """Return a thread, unless it has exited. Unlike `stat`, `status` never waits for an `exec`."""
-    with suppress(OSError):
-        status = _read(f"/proc/{number}/status")
-        if (match := _STATUS.search(status)) and match[1] not in b"ZX":
-            switches = status.partition(b"\nvoluntary_ctxt_switches:")[2]
-            return Thread(number, int(match[2]), match[1] in b"Rt", switches)
-    return None
 
 
 def _all_children() -> defaultdict[int, list[int]]:
