@@ -140,7 +140,7 @@ class Recorder:
         self._holds.hold(thread, kind, partial(self._finish_sync, begin, sync, done))
 
     def _finish_sync(self, begin: Event, sync: Event, done: Callable[[int], object]) -> None:
-        if self._holds and self._holds.has_delayed:
+        if self._holds and self._holds.seconds:
             self.collect_stores()
         self.record_output()
         events = self.events
@@ -181,6 +181,7 @@ class Recorder:
 def wait_for(program: Program, holds: Holds, seconds: float) -> tuple[Exit, bool]:
     """Serve *program* and its *holds*. Return how it ended, and whether all its processes did."""
     program.watch(holds.timer, holds.tick)
+    ended = Exit(None, "")
     for left in holds.allowance(seconds):
         if (ended := program.wait(left)).status is not None:
             break
