@@ -189,9 +189,10 @@ class Administrator(Faults):
     """
 
     def __init__(self, cluster: SimulatedCluster, timeline: Timeline, dice: Random) -> None:
+        is_present = dice.random() < ADMINISTERED
         super().__init__(cluster, timeline, dice)
         self.kinds = [self.change_members, self.transfer]
-        self.at_work = dice.random() < ADMINISTERED
+        self.at_work = is_present
 
     def _next(self) -> None:
         self.timeline.after(self.dice.randint(1, 100), self._strike)
