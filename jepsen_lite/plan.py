@@ -35,7 +35,7 @@ class CrashModel(StrEnum):
     EXT4 = "ext4"
     """Only what ext4 can do with its default options."""
     STRICT = "strict"
-    """Anything that POSIX allows."""
+    """Also states that POSIX allows and ext4 avoids."""
 
 
 class InvalidPlan(ValueError):  # noqa: N818  # our style omits the Error suffix

@@ -78,7 +78,7 @@ CrashModelName = Annotated[
     str | None,
     typer.Option(
         metavar="MODEL",
-        help="What a power loss may do to unsynced changes: ext4, or strict for anything that "
+        help="What a power loss may do to unsynced changes: ext4, or strict for more of what "
         "POSIX allows.",
     ),
 ]

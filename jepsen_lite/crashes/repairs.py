@@ -34,6 +34,7 @@ class Sync(NamedTuple):
     call: Call
     points: range
     """The crash points at which it was unfinished, although the program had gone on."""
+    was_held: bool
 
 
 class Place(NamedTuple):
@@ -113,15 +114,17 @@ def _next_syncs(
                 start -= 1
             if not event.args:  # It syncs the whole disk.
                 upcoming.clear()
-            upcoming[next(iter(event.args), None)] = Sync(calls[end], range(start + 1, end + 1))
+            sync = Sync(calls[end], range(start + 1, end + 1), was_held=index < end)
+            upcoming[next(iter(event.args), None)] = sync
         if index in inodes:
             found[index] = upcoming.get(inodes[index]) or upcoming.get(None)
     return found
 
 
 def candidates(cause: Cause, places: dict[int, Place]) -> Iterator[Repair]:
-    """Yield single syncs after lost calls, the latest first, and then combinations of them."""
+    """Yield waits for syncs, then single syncs after lost calls, and then combinations of them."""
     lost: dict[Hashable, Place] = {}
+    unawaited: dict[str, Place] = {}
     for failed in cause.members:
         if failed.recording is cause.example.recording:
             for call in reversed(failed.rejection.losses.calls):
@@ -129,20 +132,27 @@ def candidates(cause: Cause, places: dict[int, Place]) -> Iterator[Repair]:
                     if place.sync and failed.state.point.event not in place.sync.points:
                         place = place._replace(sync=None)
                     lost.setdefault(place.kind, place)
+                    if place.sync and place.sync.was_held and place.directory is None:
+                        unawaited.setdefault(place.pattern, place)
+    # With several threads, it is chance which call follows a write.
+    yield from (_after_all_writes(file, places) for file in list(unawaited.values())[:_PLACES_MAX])
     files = [one for one in lost.values() if one.directory is None][:_PLACES_MAX]
     directories = [one for one in lost.values() if one.directory is not None][:_PLACES_MAX]
     yield from ((one,) for one in lost.values() if one in files or one in directories)
     yield from product(files, directories)
     yield from filter(None, (tuple(directories), tuple(files), (*files, *directories)))
     for file in {one.pattern: one for one in reversed(files)}.values():
-        alike = (
-            one for one in places.values() if one.directory is None and one.pattern == file.pattern
-        )
-        others = {place.step: place for place in alike if place.step != file.step}
-        yield (
-            file,
-            *(place if file.sync else place._replace(sync=None) for place in others.values()),
-        )
+        yield _after_all_writes(file, places)
+
+
+def _after_all_writes(file: Place, places: dict[int, Place]) -> Repair:
+    """Return *file*, and a place of each other kind that follows a write to a similar file."""
+    others = {
+        place.step: place._replace(sync=file.sync)
+        for place in places.values()
+        if place.directory is None and place.pattern == file.pattern and place.step != file.step
+    }
+    return file, *others.values()
 
 
 def _place_after(call: Call, places: dict[int, Place]) -> Place | None:
@@ -168,7 +178,7 @@ def describe(repair: Repair, syncs: int) -> str:
         if place.directory is not None:
             what = f"the directory {file_name(place.directory) or 'under test'}"
         steps.append(f"{what} after call {place.call.number} ({call_text(place.call)})")
-    others = syncs - len(repair)
+    others = syncs - len(steps) - len(set(waits))
     similar = f", and at {count(others, 'similar place')}" if others else ""
     sentences = [f"Sync {', and '.join(steps)}"] if steps else []
     if waits:

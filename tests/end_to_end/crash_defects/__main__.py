@@ -11,43 +11,55 @@ import sys
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
+from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.disks.client import why_unavailable
+from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from tests.end_to_end.crash_defects.cases import CASES, DEFECTS, perform
 
+RECORDERS = ("fuse", "ptrace")
 CPU_SECONDS_MAX = 10
-ROW = "{:<20}{:<9}{:>7}{:>8}{:>8}{:>8}  {}"
+ROW = "{:<20}{:<10}{:<9}{:>7}{:>8}{:>8}{:>8}  {}"
 
 
 def main():
     parser = argparse.ArgumentParser(prog="make crash-defects ARGS=", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="CASE", help=", ".join(CASES))
-    names = parser.parse_args().names or CASES
+    parser.add_argument("--recorder", choices=RECORDERS, help="use only this one")
+    arguments = parser.parse_args()
+    names = arguments.names or CASES
+    recorders = [arguments.recorder] if arguments.recorder else RECORDERS
     if unknown := [name for name in names if name not in CASES]:
         parser.error(f"there is no case {unknown[0]}; choose from {', '.join(CASES)}")
-    if why := why_unavailable():
-        parser.error(why)
+    if "fuse" in recorders and (why := why_unavailable()):
+        parser.error(f"{why}; use --recorder ptrace")
     git = subprocess.getoutput("git --version")
     print(f"SQLite {sqlite3.sqlite_version}, {git}")
     if "git_ref" in names and not git.startswith("git version 2.39."):
         print("git's defect is known for 2.39. To test that release, put it first on the PATH.")
-    print(ROW.format("case", "verdict", "points", "states", "failed", "CPU s", "").rstrip())
-    wrong = [name for name in names if not report(name)]
-    print(f"{len(names) - len(wrong)} of {len(names)} cases went as expected.")
-    return 1 if wrong else 0
+    print(
+        ROW.format(
+            "case", "recorder", "verdict", "points", "states", "failed", "CPU s", ""
+        ).rstrip()
+    )
+    results = [report(name, recorder) for name in names for recorder in recorders]
+    print(f"{sum(results)} of {len(results)} cases went as expected.")
+    return 0 if all(results) else 1
 
 
-def report(name):
+def report(name, recorder):
     """Run the case *name*, print its row, and return whether it went as expected."""
     before = sum(os.times()[2:4])
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         try:
-            result, problems = pool.submit(perform, name).result()
-        except (ImportError, ValueError) as error:
+            result, problems = pool.submit(perform, name, recorder).result()
+        except (ImportError, ValueError, FaultUnavailable) as error:
             print(f"{name} could not run: {error}")
             return False
     seconds, remark = sum(os.times()[2:4]) - before, "ok"
     if problems:
         print(result)
+    if result.passed and (gaps := with_effect(result.gaps, GapEffect.NARROWS)):
+        remark = f"ok, but only in part: {'; '.join(gap.reason for gap in gaps)}"
     if name in DEFECTS:
         remark = f"ok, within {CPU_SECONDS_MAX} s: {'; '.join(one.name for one in DEFECTS[name])}"
         if seconds > CPU_SECONDS_MAX:
@@ -55,7 +67,10 @@ def report(name):
     if problems:
         remark = f"WRONG: {'; '.join(problems)}"
     counts = len(result.points), result.states, sum(one.states for one in result.failures)
-    print(ROW.format(name, result.verdict.value, *counts, f"{seconds:.1f}", remark), flush=True)
+    print(
+        ROW.format(name, recorder, result.verdict.value, *counts, f"{seconds:.1f}", remark),
+        flush=True,
+    )
     return not problems
 
 

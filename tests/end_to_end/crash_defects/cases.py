@@ -6,6 +6,7 @@ from importlib import import_module
 
 from jepsen_lite import crash_test
 from jepsen_lite.report.calls import call_text
+from tests.end_to_end.crash_defects.etcd import ETCDS, Etcd
 from tests.end_to_end.crash_defects.sound_stores import SOUND
 
 
@@ -86,20 +87,37 @@ DEFECTS = {
 
 LOST_KEY = Cause("an acknowledged key is lost", r"lost a key", r"^(lost|torn|kept) write db")
 
-CASES = [*DEFECTS, *(name + suffix for name in SOUND for suffix in ("", "_unsafe"))]
+EARLY_REPLY = Cause(
+    "the reply precedes the sync of the log",
+    r"lost a key",
+    r"^(lost|torn) write \S+\.wal ",
+    r"wait for the sync at call \d+ \(fdatasync \S+\.wal\)",
+)
+
+CASES = [*DEFECTS, *ETCDS, *(name + suffix for name in SOUND for suffix in ("", "_unsafe"))]
 
 
-def perform(name):
+def perform(name, recorder):
     """Test the case *name* with the default options. Return the result and what is wrong in it."""
     if name in DEFECTS:
         program = import_module(f"examples.crash_defects.{name}")
+    elif name in ETCDS:
+        program = Etcd(ETCDS[name]())
     else:
         module = name.removesuffix("_unsafe")
         program = SOUND[module](module, safe=name == module)
-    result = crash_test(program.run, program.check, setup=program.setup, runs="runs/crash-defects")
+    result = crash_test(
+        program.run,
+        program.check,
+        setup=program.setup,
+        runs="runs/crash-defects",
+        recorder=recorder,
+    )
     if name in DEFECTS:
         return result, problems(result.failures, DEFECTS[name])
-    if name in SOUND:
+    if name == "etcd_early_reply":
+        return result, problems(result.failures, [EARLY_REPLY])
+    if name in SOUND or name in ETCDS:
         return result, [] if result.passed else ["did not pass"]
     # Without any sync, the files may also be corrupted in many ways.
     return result, problems(result.failures, [LOST_KEY], allow_others=True)

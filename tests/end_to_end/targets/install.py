@@ -40,7 +40,12 @@ def obstacle(case):
         return f"power loss is unavailable: {reason}"
     if case.release is None or _why_unusable(case) is None:
         return None
-    folder, requirement = case.release.folder, "=".join(case.release)
+    return install_release(case.release) or _why_unusable(case)
+
+
+def install_release(release):
+    """Install a package of conda-forge into its folder. Return why that failed, or None."""
+    folder, requirement = release.folder, "=".join(release)
     if shutil.which("micromamba") is None:
         return f"micromamba is not on the PATH; it is needed to install {requirement} into {folder}"
     print(f"installing {requirement} from conda-forge into {folder}", flush=True)
@@ -50,7 +55,7 @@ def obstacle(case):
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         return f"micromamba cannot install {requirement}:\n{(done.stderr or done.stdout).strip()}"
-    return _why_unusable(case)
+    return None
 
 
 def why_no_power_loss():

@@ -1,0 +1,97 @@
+"""A single etcd server. Release 3.4.16 replies before it syncs its log, and 3.4.23 does not."""
+
+import json
+import shutil
+import socket
+import subprocess
+import sys
+import time
+from base64 import b64encode
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection
+from pathlib import Path
+
+from tests.end_to_end.targets.cases import Release
+from tests.end_to_end.targets.install import install_release
+
+DEFECTIVE = Release("etcd", "3.4.16")
+VALUE = b64encode(b"value" * 20).decode()
+
+
+def defective_etcd():
+    program = DEFECTIVE.folder.absolute() / "bin/etcd"
+    if not program.exists() and (problem := install_release(DEFECTIVE)):
+        raise ValueError(problem)
+    return program
+
+
+def fixed_etcd():
+    if program := shutil.which("build/programs/etcd") or shutil.which("etcd"):
+        return Path(program).absolute()
+    raise ValueError("it needs Debian's etcd-server, which .ci/programs unpacks")
+
+
+ETCDS = {"etcd_early_reply": defective_etcd, "etcd": fixed_etcd}
+
+
+class Etcd:
+    def __init__(self, program):
+        self.program = program
+
+    def setup(self):
+        with self.serving() as port:
+            request(port, "put", "0", value=VALUE)
+
+    def run(self):
+        with self.serving() as port:
+            for key in "12":
+                request(port, "put", key, value=VALUE)
+                print(key)
+
+    def check(self, acknowledged):
+        with self.serving() as port:
+            for key in ("0", *acknowledged):
+                found = request(port, "range", key).get("kvs", [])
+                assert [entry["value"] for entry in found] == [VALUE], "lost a key"
+
+    @contextmanager
+    def serving(self):
+        """Yield the port of a server that is ready, and kill it afterwards."""
+        with socket.socket() as reservation:  # It keeps parallel checks from taking the port.
+            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            reservation.bind(("127.0.0.1", 0))
+            port = reservation.getsockname()[1]
+            command = [
+                self.program,
+                "--data-dir=db",
+                f"--listen-client-urls=http://127.0.0.1:{port}",
+                f"--advertise-client-urls=http://127.0.0.1:{port}",
+                "--listen-peer-urls=http://127.0.0.1:0",
+                "--heartbeat-interval=20",
+                "--election-timeout=100",
+            ]
+            with subprocess.Popen(command, stdout=sys.stderr) as server:
+                try:
+                    wait_until_ready(server, port)
+                    yield port
+                finally:
+                    server.kill()
+
+
+def wait_until_ready(server, port):
+    while server.poll() is None:
+        with suppress(ConnectionError):
+            request(port, "range", "0")
+            return
+        time.sleep(0.02)
+    raise AssertionError("etcd does not start")
+
+
+def request(port, operation, key, **fields):
+    body = json.dumps({"key": b64encode(key.encode()).decode(), **fields})
+    with closing(HTTPConnection("127.0.0.1", port)) as connection:
+        connection.request("POST", f"/v3/kv/{operation}", body)
+        response = connection.getresponse()
+        if response.status != 200:
+            raise ConnectionError(response.read().decode())
+        return json.load(response)
