@@ -46,6 +46,11 @@ class Exit(Enum):
         self.advice = advice
         self.mark = mark
 
+    @property
+    def sentence(self) -> str:
+        """The advice, starting with a capital letter."""
+        return self.advice[0].upper() + self.advice[1:]
+
     OTHER = (
         1,
         Restart.MAY_HELP,
@@ -69,9 +74,8 @@ class Exit(Enum):
         Restart.NEVER,
         "the stored state is corrupt",
         (
-            "keep the directory, which may hold the only copy of some writes. If it is a copy, "
-            "copy the stopped original again, into a new directory. Otherwise, if the other "
-            "members have a leader, remove the node from the cluster, and add a node with a new id"
+            "keep the directory as evidence, remove the node from the cluster, and add a node with "
+            "a new id"
         ),
         MarkFile.ENTRIES,
     )
@@ -85,7 +89,7 @@ class Exit(Enum):
         13,
         Restart.NEVER,
         "the data directory belongs to another node or cluster",
-        "start the node with the stored value, or give the new node another directory",
+        "start the node with the stored value, or give the new node an empty directory",
     )
     OTHER_CLUSTER = (
         13,
@@ -101,7 +105,7 @@ class Exit(Enum):
         14,
         Restart.MAY_HELP,
         "the data directory cannot be created, read or written",
-        "check the disk, and that this user can write to the directory",
+        "use a directory that this user can write to",
     )
     PORT_IN_USE = (
         15,
@@ -119,7 +123,7 @@ class Exit(Enum):
         17,
         Restart.NEVER,
         "the data directory is empty, but the cluster already knows this node id",
-        f"start the node from its original directory (not an older copy), or {_REPLACE}",
+        f"restore its original directory (not an older copy), or {_REPLACE}",
     )
     FULL = (
         18,
@@ -168,10 +172,7 @@ class Exit(Enum):
         24,
         Restart.NEVER,
         "the data directory is an old copy, which lacks what the node has acknowledged",
-        (
-            "move the directory aside. Start the node from its latest directory if that still "
-            f"exists, or {_REPLACE}"
-        ),
+        f"start the node from its latest directory if that still exists, or {_REPLACE}",
         MarkFile.ENTRIES,
     )
     EMPTY = (

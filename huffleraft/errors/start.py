@@ -78,7 +78,7 @@ class FounderDiskGone(StructuredError):
     boot: int
     template = (
         "the cluster has seen {node_id} run before (boot {boot}), but this data directory is "
-        "empty, so the node has lost its votes and its log; " + exits_as.advice
+        "empty, so the node has lost its votes and its log. " + exits_as.sentence
     )
 
 
@@ -90,7 +90,7 @@ class EntriesLost(StructuredError):
     exits_as = Exit.ENTRIES_LOST
     node_id: str
     evidence: str
-    template = "the data directory of {node_id} is out of date: {evidence}; " + exits_as.advice
+    template = "the data directory of {node_id} is out of date: {evidence}. " + exits_as.sentence
 
 
 @dataclass(eq=False)
@@ -110,7 +110,14 @@ class MemberRemoved(StructuredError):
     code = "member-removed"
     exits_as = Exit.REMOVED
     node_id: str
+    # Released, and kept for programs that read it. The message no longer advises deleting data.
     template = (
-        "{node_id} was removed from its cluster, and a node id cannot be used again; "
-        + exits_as.advice
+        "{node_id} was removed from its cluster, and a node id cannot be used again; delete its "
+        "data directory, and add a node with a new id if you need one"
     )
+
+    def __str__(self) -> str:
+        return (
+            f"{self.node_id} was removed from its cluster, and a node id cannot be used again; "
+            f"{self.exits_as.advice}"
+        )

@@ -94,7 +94,10 @@ class StorageCorrupt(StructuredError):
     file: str
     where: str
     what: str
-    template = "{file} is damaged at {where}: {what}; " + exits_as.advice
+    template = (
+        "{file} is damaged at {where}: {what}; the node cannot run safely from it. "
+        + exits_as.sentence
+    )
 
 
 @dataclass(eq=False)
@@ -142,7 +145,8 @@ class StorageFailed(StructuredError):
     exits_as = Exit.STORAGE_FAILED
     reason: str
     template = (
-        "the storage failed: {reason}; the last write may or may not be durable; " + exits_as.advice
+        "the storage failed: {reason}; the last write may or may not be durable. "
+        + exits_as.sentence
     )
 
 

@@ -200,5 +200,6 @@ def _mismatch(log: Path, relation: str) -> StorageCorrupt:
         log.name,
         "its pages",
         f"they are {relation} {DATABASE} or belong to another database, as happens when files are "
-        "copied at different times; nothing was changed",
+        "copied at different times (if so, just copy the stopped original again, into a new "
+        "directory); nothing was changed",
     )

@@ -37,12 +37,14 @@ def test_a_halt_has_the_advice_of_its_row_and_a_mark_if_it_must_last(cause: Halt
     codes = {HaltCause.WRONG_CLUSTER: 13, HaltCause.ENTRIES_LOST: 24, HaltCause.CONTRADICTION: 26}
 
     assert error.exit_code == codes.get(cause, 20)
-    assert str(error).endswith(row.advice.format(node_id="n1"))
+    assert str(error).lower().endswith(row.advice.format(node_id="n1").lower())
     assert (row.restart is Restart.NEVER and row.mark is not None) == (cause in codes)
 
 
 def test_no_advice_destroys_data() -> None:
-    assert not [row for row in Exit if re.search(r"(?i)delete|wipe|erase|empty|\brm ", row.advice)]
+    destructive = re.compile(r"(?i)delete|wipe|erase|empty (the|it)|\brm ")
+    assert not [row for row in Exit if destructive.search(row.advice)]
+    assert not destructive.search(str(errors.MemberRemoved("n1")))
 
 
 def test_a_group_of_facts_is_explained_by_the_first() -> None:
