@@ -51,12 +51,13 @@ COMPUTING := tests/lab/test_stages.py tests/project/site tests/verification \
 # The deep tests in these paths have a target of their own. `make realtime` runs all the others.
 HOSTILE := $(addprefix tests/huffleraft/,http/test_hostile.py runtime/test_hostile_frames.py tls/test_hostile_callers.py)
 NAMESPACES := tests/jepsen_lite/targets/huffleraft/test_links_set_down.py tests/end_to_end/test_production.py
+CONTAINER := tests/end_to_end/container
 PATRONI := tests/end_to_end/test_patroni.py
 BROWSER_TESTS := tests/huffleraft/playground/test_browser.py
 DASK := tests/jepsen_lite/campaign/test_dask.py
 EMBEDDINGS := tests/end_to_end/embeddings tests/huffleraft/conformance
 LABS := tests/lab/languages
-OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
+OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(CONTAINER) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
 
 # `make examples` runs the `repeat` tests of this file, one at a time.
 EXAMPLES := tests/project/test_example_commands.py
@@ -65,7 +66,7 @@ EXAMPLES := tests/project/test_example_commands.py
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats examples release-check windows planted bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats examples release-check windows planted bench clean
 
 # The targets that `make help` lists first.
 EVERYDAY := quick test format chaos site
@@ -219,6 +220,12 @@ hostile: with-fuzzing ## fuzz the HTTP API against /v1/openapi.json; check that 
 
 namespaces: with-test ## in network namespaces, check linearizability while links are down, and the procedures in docs/operate/deploy.md
 	$(BIN)/python -m pytest -m deep $(NAMESPACES) $(ARGS)
+
+container: with-test ## as an ordinary user in an imitated Docker container, run the README's crash test and find a lost write
+	$(BIN)/python -m pytest -m deep $(CONTAINER) $(ARGS)
+
+arm64: with-test ## run crash tests with ptrace on an emulated arm64 kernel; needs Debian 12 and QEMU; not part of CI
+	$(BIN)/python -m tests.end_to_end.arm64
 
 patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit when the primary or the huffleraft leader dies
 	$(BIN)/python -m pytest -m deep $(PATRONI) $(ARGS)

@@ -1,5 +1,7 @@
 """`jepsen-lite doctor`: report what this machine allows, and which targets are installed."""
 
+import sys
+
 
 def doctor() -> int:
     """Show which faults and targets work on this machine.
@@ -12,30 +14,53 @@ def doctor() -> int:
     from jepsen_lite.machine import probe  # noqa: PLC0415
     from jepsen_lite.machine.clocks import self_test as clocks  # noqa: PLC0415
     from jepsen_lite.machine.disks import client as disks  # noqa: PLC0415
+    from jepsen_lite.machine.namespaces import obstacles  # noqa: PLC0415
     from jepsen_lite.machine.networks import NETWORKS  # noqa: PLC0415
+    from jepsen_lite.machine.tracing import self_test as tracing  # noqa: PLC0415
     from jepsen_lite.run import doctor as trials  # noqa: PLC0415
     from jepsen_lite.shipped import SHIPPED  # noqa: PLC0415
 
+    remedy, remedied = obstacles.remedy(), []
+
+    def show(name: str, problem: str | None, success: str) -> None:
+        if problem and remedy in problem:
+            remedied.append(name)
+            problem = problem.replace(remedy, "See the remedy below.")
+        _print_row(name, problem is None, problem or success)
+
     print("Faults")
-    problem = trials.try_signals()
-    _print_row("signals", problem is None, problem or "kills and pauses work")
+    show("signals", trials.try_signals(), "kills and pauses work")
     for kind in NETWORKS:
-        problem = asyncio.run(trials.try_network(kind))
-        _print_row(kind, problem is None, problem or "partitions and delays work")
-    problem = disks.why_unavailable()
-    _print_row("disks", problem is None, problem or "power loss and disk faults work")
-    problem = clocks.why_unavailable()
-    _print_row("clocks", problem is None, problem or "clock jumps work")
+        show(kind, asyncio.run(trials.try_network(kind)), "partitions and delays work")
+    show("disks", disks.why_unavailable(), "power loss and disk faults work")
+    show("ptrace", tracing.obstacle(), "power loss works even without the disks")
+    show("clocks", clocks.why_unavailable(), "clock jumps work")
+    show("crash tests", *_try_crash_tests())
     print("Machine")
-    problem = probe.why_syncs_are_unseen()
-    _print_row("syncs", problem is None, problem or "the disks can see sync and syncfs")
-    problem = probe.why_other_users_are_hidden()
-    _print_row("other users", problem is None, problem or "nodes of any user can be inspected")
+    show("syncs", probe.why_syncs_are_unseen(), "the disks can see sync and syncfs")
+    show("other users", probe.why_other_users_are_hidden(), "nodes of any user can be inspected")
     print(f"  {'cores':<12}{probe.usable_cores()}")
+    if remedied:
+        print(f"Remedy for {', '.join(remedied)}\n  {remedy}")
     print("Targets")
     for name in SHIPPED:
         _print_row(name, *trials.try_target(name))
     return 0
+
+
+def _try_crash_tests() -> tuple[str | None, str]:
+    """Return why crash tests do not work, or else None and how they will."""
+    from jepsen_lite.crashes.recorders import choose  # noqa: PLC0415
+    from jepsen_lite.crashes.sandbox import why_no_mounts  # noqa: PLC0415
+    from jepsen_lite.errors import FaultUnavailable  # noqa: PLC0415
+
+    if sys.platform != "linux":
+        return "they need Linux.", ""
+    try:
+        how = f"the recorder will be {choose()}"
+    except FaultUnavailable:
+        return "they need either the disks or ptrace; only --replay works.", ""
+    return None, f"{how}; checks take turns, and --dir must be empty" if why_no_mounts() else how
 
 
 def _print_row(name: str, works: bool, text: str) -> None:

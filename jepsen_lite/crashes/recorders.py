@@ -14,7 +14,8 @@ from jepsen_lite.crashes import recorder, traced
 from jepsen_lite.crashes.recorder import Take
 from jepsen_lite.crashes.sandbox import Sandbox
 from jepsen_lite.errors import FaultUnavailable
-from jepsen_lite.machine.disks.mounts import DEVICE_VARIABLE, Mounts
+from jepsen_lite.machine.disks.mounts import Mounts
+from jepsen_lite.machine.namespaces.obstacles import fuse_device
 from jepsen_lite.machine.tracing import self_test
 
 _FIRST_BOOT: Final = str(uuid.uuid4())
@@ -25,7 +26,7 @@ def choose(wanted: str = "auto") -> str:
     """Return "fuse" or "ptrace". Raise FaultUnavailable if no *wanted* recorder works here."""
     problems = []
     if wanted != "ptrace":
-        if not (why := _why_no_fuse(os.environ.get(DEVICE_VARIABLE))):
+        if not (why := _why_no_fuse(fuse_device())):
             return "fuse"
         problems.append(why)
     if wanted != "fuse":
@@ -47,7 +48,7 @@ def record_with(wanted: str, *, after_crash: bool = False) -> Callable[..., Take
 
 
 @cache
-def _why_no_fuse(_device: str | None) -> str | None:
+def _why_no_fuse(_device: str) -> str | None:
     def mount(mounts: Mounts | None, _: None) -> None:
         assert mounts is not None
         os.close(mounts.mount(Path("/dev")))  # Any directory would do, because this is private.

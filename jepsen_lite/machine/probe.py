@@ -19,6 +19,7 @@ from typing import Final
 from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.machine.disks.global_syncs import watching_children
+from jepsen_lite.machine.namespaces.obstacles import is_container, remedy
 from jepsen_lite.machine.namespaces.privileges import CAP_SYS_PTRACE, is_root_with
 from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
 from jepsen_lite.support.visibility import HIDDEN, HIDDEN_REMEDY, is_hidden
@@ -73,6 +74,8 @@ def why_other_users_are_hidden() -> str | None:
     with suppress(OSError):
         if is_root_with(CAP_SYS_PTRACE):
             return None
+    if is_container():
+        return f"nodes of another user cannot be inspected. {remedy()}"
     return f"nodes of another user cannot be inspected. If a target has any, {HIDDEN_REMEDY}."
 
 

@@ -1,6 +1,6 @@
 """Run a command with only the privileges that a default Docker container has.
 
-    python tests/support/container.py [--root] COMMAND...
+    python tests/support/container.py [--root] [OPTIONS OF DOCKER] COMMAND...
 
 The command gets its own processes, network and /dev, a read-only /proc/sys, Docker's capabilities,
 and the refusals of Docker's seccomp profile that a program is likely to meet. Its PID 1 never reaps
@@ -11,6 +11,7 @@ If root starts it without `--root`, the command runs as the user nobody, who mus
 the current directory. The exit code is `LEFT_PROCESSES` if any process outlives the command.
 """
 
+import argparse
 import ctypes
 import errno
 import fcntl
@@ -30,6 +31,7 @@ LEFT_PROCESSES = 99
 
 CAPABILITIES = 0xA804_25FB
 """Docker's default set, as /proc/self/status shows it."""
+FURTHER_CAPABILITIES = {"NET_ADMIN": 12, "SYS_PTRACE": 19, "SYS_ADMIN": 21}
 
 MACHINES = ("x86_64", "aarch64")
 CLONE, CLONE3 = (56, 220), 435
@@ -52,6 +54,7 @@ REFUSED = {
     "userfaultfd": (323, 282),
 }
 """The numbers of these calls on each of the `MACHINES`."""
+FOR_SYS_ADMIN = {"mount", "setdomainname", "sethostname", "setns", "umount2", "unshare"}
 REFUSED_EVERYWHERE = (*range(425, 434), 438, 440, 442)
 """io_uring, the new mount calls, pidfd_getfd, process_madvise and mount_setattr."""
 
@@ -100,18 +103,21 @@ def keep_only(directory, paths):
         if original.is_dir():
             path.mkdir(parents=True, exist_ok=True)
         else:
+            path.parent.mkdir(exist_ok=True)
             path.touch()
         mount(original, path, BIND | RECURSIVE)
 
 
-def mount_system_directories():
+def mount_system_directories(options):
     libc("unshare", NEW_MOUNTS)
     mount("none", "/", RECURSIVE | PRIVATE)
     mount("proc", "/proc", NO_PROGRAMS)
-    mount("/proc/sys", "/proc/sys", BIND)
-    mount("none", "/proc/sys", BIND | REMOUNT | READ_ONLY | NO_PROGRAMS)
+    if "systempaths=unconfined" not in options.security_opt:
+        mount("/proc/sys", "/proc/sys", BIND)
+        mount("none", "/proc/sys", BIND | REMOUNT | READ_ONLY | NO_PROGRAMS)
     dev = Path("/dev")
-    keep_only(dev, [dev / name for name in ("full", "null", "random", "tty", "urandom", "zero")])
+    devices = "full", "null", "random", "tty", "urandom", "zero", *options.device
+    keep_only(dev, [dev / name for name in devices])
     (dev / "shm").mkdir()
     mount("tmpfs", dev / "shm", NO_PROGRAMS, "size=64m")
     (dev / "pts").mkdir()
@@ -139,11 +145,14 @@ def start_loopback():
         fcntl.ioctl(any_socket, set_flags, struct.pack("16sh22x", b"lo", up))
 
 
-def refuse_calls():
+def refuse_calls(allowed):
     load, if_equal, if_any_bit, finish = 0x20, 0x15, 0x45, 0x06
     fail, allow, first_argument, filter_mode = 0x5_0000, 0x7FFF_0000, 16, 2
     column = MACHINES.index(platform.machine())
-    numbers = [*(row[column] for row in REFUSED.values()), *REFUSED_EVERYWHERE]
+    numbers = [
+        *(row[column] for name, row in REFUSED.items() if name not in allowed),
+        *REFUSED_EVERYWHERE,
+    ]
     program = [(load, 0, 0, 0)]
     for number, error in (dict.fromkeys(numbers, errno.EPERM) | {CLONE3: errno.ENOSYS}).items():
         program += [(if_equal, 0, 1, number), (finish, 0, 0, fail | error)]
@@ -158,24 +167,25 @@ def refuse_calls():
     libc("prctl", SET_SECCOMP, filter_mode, struct.pack("HP", len(program), ctypes.addressof(code)))
 
 
-def be_init(command, as_nobody):
-    """Set up the container as its PID 1, run *command*, and return the exit code."""
+def be_init(options, as_nobody):
+    """Set up the container as its PID 1, run the command, and return the exit code."""
     libc("prctl", SET_DEATH_SIGNAL, signal.SIGKILL.value)
     os.setsid()
     os.umask(0o022)
     here = Path.cwd()
-    mount_system_directories()
+    mount_system_directories(options)
     start_loopback()
     user = {}
     if as_nobody:
         show_to_nobody()
         user = {"user": NOBODY, "group": NOBODY, "extra_groups": []}
         os.environ.update(HOME=str(here), USER="nobody", LOGNAME="nobody")
-    refuse_calls()
+    refuse_calls(FOR_SYS_ADMIN if "SYS_ADMIN" in options.cap_add else ())
+    capabilities = CAPABILITIES | sum({1 << FURTHER_CAPABILITIES[name] for name in options.cap_add})
     for number in range(int(Path("/proc/sys/kernel/cap_last_cap").read_text()) + 1):
-        if not CAPABILITIES >> number & 1:
+        if not capabilities >> number & 1:
             libc("prctl", DROP_CAPABILITY, number)
-    code = subprocess.call(command, cwd=here, **user)
+    code = subprocess.call(options.command, cwd=here, **user)
     if left := Path("/proc/1/task/1/children").read_text().split():
         for pid in left:
             sys.stderr.write(f"left behind: {Path('/proc', pid, 'comm').read_text()}")
@@ -183,8 +193,15 @@ def be_init(command, as_nobody):
     return code if code >= 0 else 128 - code
 
 
-def main(words):
-    as_root = words[0] == "--root"
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--user", choices=["root"])
+    parser.add_argument("--root", dest="user", action="store_const", const="root")
+    for name in ("--cap-add", "--device", "--security-opt"):
+        parser.add_argument(name, action="append", default=[])
+    parser.add_argument("command", nargs=argparse.REMAINDER)
+    options = parser.parse_args()
+    as_root = options.user == "root"
     user, group = os.geteuid(), os.getegid()
     if user:
         libc("unshare", NEW_USERS)
@@ -194,8 +211,8 @@ def main(words):
     libc("unshare", NEW_PIDS)
     if init := os.fork():
         return os.waitstatus_to_exitcode(os.waitpid(init, 0)[1])
-    return be_init(words[as_root:], as_nobody=not (user or as_root))
+    return be_init(options, as_nobody=not (user or as_root))
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

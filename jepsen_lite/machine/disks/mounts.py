@@ -18,7 +18,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.namespaces.obstacles import NO_FUSE
+from jepsen_lite.machine.namespaces.obstacles import DEVICE_VARIABLE as DEVICE_VARIABLE  # noqa: PLC0414
+from jepsen_lite.machine.namespaces.obstacles import fuse_device
 from jepsen_lite.machine.namespaces.privileges import (
     CAP_SYS_ADMIN,
     CLONE_NEWNS,
@@ -30,9 +31,6 @@ from jepsen_lite.machine.namespaces.privileges import (
     user_namespace_options,
 )
 from jepsen_lite.machine.proxy.server import CommandRefused
-
-DEVICE_VARIABLE: Final = "JEPSEN_LITE_FUSE_DEVICE"
-"""The environment variable that names another device than /dev/fuse."""
 
 OUTSIDE: Final = ".outside"
 
@@ -195,8 +193,8 @@ def _show(source: Path, target: Path) -> None:
 
 
 def _open_device() -> int:
-    name = os.environ.get(DEVICE_VARIABLE, "/dev/fuse")
-    with step(f"open {name}", NO_FUSE):
+    name = fuse_device()
+    with step(f"open {name}"):
         return os.open(name, os.O_RDWR | os.O_NONBLOCK)
 
 

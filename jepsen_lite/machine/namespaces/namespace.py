@@ -11,7 +11,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.namespaces.obstacles import NO_SYSCTL, NO_TUN
 from jepsen_lite.machine.namespaces.privileges import (
     CAP_NET_ADMIN,
     CAP_SYS_ADMIN,
@@ -80,7 +79,7 @@ class Namespace:
     def _create(self) -> tuple[int, str]:
         with step("create a network namespace"):
             call_libc("unshare", CLONE_NEWNET)
-        with step("open /dev/net/tun", NO_TUN):
+        with step("open /dev/net/tun"):
             device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
         with step("set up a network device"), socket.socket() as control:
             _set(device, _TUNSETIFF, _DEVICE, struct.pack("H", _IFF_TUN | _IFF_NO_PI))
@@ -90,7 +89,7 @@ class Namespace:
                 _set(control.fileno(), _SIOCSIFFLAGS, name, struct.pack("H", _IFF_UP))
                 _set(control.fileno(), _SIOCSIFADDR, name, _socket_address(host))
                 _set(control.fileno(), _SIOCSIFNETMASK, name, _socket_address(_NETMASK))
-        with step("route loopback addresses in a namespace", NO_SYSCTL):
+        with step("route loopback addresses in a namespace"):
             Path(f"/proc/sys/net/ipv4/conf/{_DEVICE.decode()}/route_localnet").write_text("1")
         return device, f"/proc/{os.getpid()}/task/{threading.get_native_id()}/ns/net"
 

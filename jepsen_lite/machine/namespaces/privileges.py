@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import ctypes
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.namespaces.obstacles import NO_NSENTER, why_forbidden
+from jepsen_lite.machine.namespaces.obstacles import nsenter_path, remedy
 from jepsen_lite.machine.proxy.server import CommandRefused
 
 CAP_NET_ADMIN: Final = 1 << 12
@@ -25,9 +24,9 @@ CLONE_NEWNET: Final = 0x4000_0000
 
 def find_nsenter() -> str:
     """Return the path of nsenter. Raise CommandRefused if it is not installed."""
-    nsenter = shutil.which("nsenter") or shutil.which("nsenter", path=os.defpath)
+    nsenter = nsenter_path()
     if nsenter is None:
-        raise CommandRefused(NO_NSENTER)
+        raise CommandRefused(f"nsenter is not installed. {remedy()}")
     return nsenter
 
 
@@ -53,14 +52,12 @@ def user_namespace_options() -> tuple[str, ...]:
 
 
 @contextmanager
-def step(action: str, advice: str | None = None) -> Iterator[None]:
+def step(action: str) -> Iterator[None]:
     """Turn an OSError into a message that names the *action* and explains how to allow it."""
     try:
         yield
     except OSError as error:
-        raise CommandRefused(
-            f"cannot {action} ({error.strerror}). {advice or why_forbidden()}"
-        ) from error
+        raise CommandRefused(f"cannot {action} ({error.strerror}). {remedy()}") from error
 
 
 def call_libc(function: str, *arguments: object) -> int:

@@ -1,24 +1,10 @@
 """The imitated container refuses what Docker refuses, so that a test in it proves something."""
 
-import subprocess
-
 import pytest
 
-from tests.support.container import CAPABILITIES, LEFT_PROCESSES, in_container, require_container
+from tests.support.container import CAPABILITIES, LEFT_PROCESSES
 
 pytestmark = pytest.mark.deep
-
-
-@pytest.fixture
-def shell(tmp_path):
-    require_container()
-    tmp_path.chmod(0o777)
-
-    def run(command, as_root=False):
-        words = in_container("env", "LC_ALL=C", "sh", "-c", command, as_root=as_root)
-        return subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
-
-    return run
 
 
 @pytest.mark.parametrize("as_root", [False, True])

@@ -39,9 +39,9 @@ def test_doctor_tries_faults_and_targets(monkeypatch, capsys):
     assert ending.value.code == 0
     assert "signals yes kills and pauses work\n proxy yes partitions and delays work\n" in rows
     assert re.search("namespaces (yes partitions|no cannot|no nsenter)", rows)
-    assert re.search(
-        "disks no (cannot open /nonexistent .*modprobe fuse|cannot create|nsenter)", rows
-    )
+    assert re.search("disks no (cannot open /nonexistent|cannot create|nsenter)", rows)
+    assert "crash tests yes the recorder will be ptrace" in rows
+    assert rows.count("modprobe fuse") == 1
     assert "missing no toy is not installed. Run `apt install toy`.\n installed yes 1.2.3" in rows
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from jepsen_lite.machine.namespaces.obstacles import why_forbidden
+from jepsen_lite.machine.namespaces.obstacles import remedy
 from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
 from tests.jepsen_lite.machine.networks.toys import TIMEOUT, toys_in, until
 
@@ -125,4 +125,9 @@ def test_an_ordinary_user_has_namespaces_and_keeps_its_id():
 def test_an_obstacle_comes_with_its_remedy(tmp_path, path, text, advice):
     (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
     (tmp_path / path).write_text(text)
-    assert advice in why_forbidden(tmp_path)
+    if advice != "A sandbox":
+        assert all(step in remedy(tmp_path) for step in (advice, "modprobe fuse", "modprobe tun"))
+    (tmp_path / "dev/net").mkdir(parents=True)
+    for device in ("dev/fuse", "dev/net/tun"):
+        (tmp_path / device).touch()
+    assert advice in remedy(tmp_path)
