@@ -129,6 +129,8 @@ class Holds:
         return tuple(gaps)
 
     def _is_idle(self, hold: _Hold) -> bool:
+        if self._watch and len(self._held) == 1 and self.observer.is_alone(hold.thread):
+            return True
         self._watch = self._watch or Watch(time.monotonic(), self._tickers, hold.care)
         sleepers = self.observer.sleepers({held.thread for held in self._held})
         if not self._watch.is_idle(time.monotonic(), sleepers):

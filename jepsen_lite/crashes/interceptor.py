@@ -43,7 +43,7 @@ class Interceptor:
 
     def install(self) -> None:
         """Start the helper, which watches this process and its descendants."""
-        extension = global_syncs.Extension(self._calls, self._handle)
+        extension = global_syncs.Extension(self._calls, self._handle, self._is_harmless)
         self.helpers[0] = global_syncs.watch_syncs(self._directory, self._miss, extension) or 0
 
     def gaps(self, *, has_lost_naming: bool) -> Iterator[Gap]:
@@ -63,9 +63,13 @@ class Interceptor:
     def _miss(self) -> None:
         self._has_missed_syncs[0] = 1
 
+    def _is_harmless(self, call: StoppedCall) -> bool:
+        """Return whether *call* is a sync whose lock no other thread can meet."""
+        return call.name in FILE_SYNCS and is_alone(call.thread, self._sandbox, self.helpers)
+
     def _handle(self, call: StoppedCall) -> bool:
-        if call.name in FILE_SYNCS:  # The lock is harmless if nobody else can meet it.
-            return not is_alone(call.thread, self._sandbox, self.helpers) and self._sync_file(call)
+        if call.name in FILE_SYNCS:
+            return self._sync_file(call)
         if call.name in NAMINGS:
             self._note_naming(call)
             return False

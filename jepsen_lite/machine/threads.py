@@ -75,6 +75,7 @@ _TIMER_ABSTIME: Final = 1
 _FUTEX_COMMAND, _FUTEX_CLOCK_REALTIME = 0x7F, 0x100
 
 _STATUS: Final = re.compile(rb"\nState:\s+(\S).*?\nPPid:\s+(\d+)", re.DOTALL)
+_PROCESS_WAITS: Final = frozenset({b"do_wait", b"pipe_read", b"anon_pipe_read"})
 _LISTS_CHILDREN: Final = Path("/proc/thread-self/children").exists()
 
 
@@ -115,11 +116,14 @@ class Wait(NamedTuple):
 
 
 def threads_below(root: int, ignored: Collection[int]) -> set[int]:
-    """Return the threads of the descendants of *root*, except those of the *ignored* processes."""
+    """Return the threads of the descendants of *root*, except those of the *ignored* processes.
+
+    Only the first thread of *root* may have children.
+    """
     children = defaultdict(list) if _LISTS_CHILDREN else _all_children()
     found, processes = set(), [root]
     for process in processes:
-        for thread in _numbers_in(f"/proc/{process}/task"):
+        for thread in [root] if process == root else _numbers_in(f"/proc/{process}/task"):
             if process != root:
                 found.add(thread)
             with suppress(OSError):
@@ -130,12 +134,13 @@ def threads_below(root: int, ignored: Collection[int]) -> set[int]:
 
 
 def is_alone(thread: int, root: int, ignored: Collection[int]) -> bool:
-    """Return True if all other `threads_below` *root* surely wait for a child. It never blocks."""
+    """Return True if all other `threads_below` *root* surely wait for a child or a pipe."""
     if not _LISTS_CHILDREN:
         return False
-    others = threads_below(root, ignored) - {thread}
+    others = sorted(threads_below(root, ignored) - {thread})
+    others += others[:-1]  # One of them can wake another while we look.
     try:
-        return all(_read(f"/proc/{other}/wchan") == b"do_wait" for other in others)
+        return all(_read(f"/proc/{other}/wchan") in _PROCESS_WAITS for other in others)
     except OSError:
         return False
 

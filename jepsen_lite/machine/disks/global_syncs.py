@@ -36,6 +36,8 @@ class Extension(NamedTuple):
 
     calls: Collection[str]
     handle: Callable[[StoppedCall], bool]
+    is_harmless: Callable[[StoppedCall], bool] = lambda _: False
+    """Tells without blocking whether the kernel can take a call, which saves a thread."""
 
 
 def watch_syncs(
@@ -48,19 +50,19 @@ def watch_syncs(
     Return the pid of the helper, or None if the machine does not allow it. The helper is an orphan
     that holds none of our descriptors. It exits once all the watched processes have been reaped.
     """
-    calls, handle = extension or Extension((), lambda call: pass_on(call, directory, on_missed))
+    extension = extension or Extension((), lambda call: pass_on(call, directory, on_missed))
     ours, theirs = socket.socketpair()
     with ours:
         with theirs:
             if (child := os.fork()) == 0:
                 try:
                     if os.fork() == 0:  # the program may wait for all of its children
-                        _run_helper(theirs, handle, on_missed)
+                        _run_helper(theirs, extension, on_missed)
                 finally:
                     os._exit(0)
         os.waitpid(child, 0)
         helper = ours.recv(32)
-        if helper and _send_listener(ours, calls):
+        if helper and _send_listener(ours, extension.calls):
             return int(helper)
     on_missed()
     return None
@@ -106,7 +108,7 @@ def _listeners(channel: socket.socket, on_missed: Callable[[], object]) -> Itera
 
 
 def _run_helper(
-    channel: socket.socket, handle: Callable[[StoppedCall], bool], on_missed: Callable[[], object]
+    channel: socket.socket, extension: Extension, on_missed: Callable[[], object]
 ) -> None:
     gc.disable()  # an inherited object could close a descriptor whose number we have reused
     os.setsid()
@@ -116,7 +118,10 @@ def _run_helper(
         # One call may be held, and must not keep the others waiting.
         with ThreadPoolExecutor(_THREADS_MAX) as pool:
             for call in stopped_calls(listener):
-                pool.submit(_answer, listener, call, handle)
+                if extension.is_harmless(call):
+                    resume(listener, call, is_done=False)
+                else:
+                    pool.submit(_answer, listener, call, extension.handle)
 
 
 def _serve(listener: int, handle: Callable[[StoppedCall], bool]) -> None:
