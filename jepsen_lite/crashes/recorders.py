@@ -16,6 +16,7 @@ from jepsen_lite.crashes.sandbox import Sandbox
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.namespaces.obstacles import fuse_device
+from jepsen_lite.machine.probe import why_syncs_are_unseen
 from jepsen_lite.machine.tracing import self_test
 
 _FIRST_BOOT: Final = str(uuid.uuid4())
@@ -27,7 +28,8 @@ def choose(wanted: str = "auto") -> str:
     problems = []
     if wanted != "ptrace":
         if not (why := _why_no_fuse(fuse_device())):
-            return "fuse"
+            is_blind = wanted == "auto" and _fuse_misses_syncs()
+            return "ptrace" if is_blind and not self_test.obstacle() else "fuse"
         problems.append(why)
     if wanted != "fuse":
         if not (why := self_test.obstacle()):
@@ -45,6 +47,11 @@ def record_with(wanted: str, *, after_crash: bool = False) -> Callable[..., Take
     if choose(wanted) == "fuse":
         return recorder.record
     return partial(traced.record, boot_id=_SECOND_BOOT if after_crash else _FIRST_BOOT)
+
+
+@cache
+def _fuse_misses_syncs() -> bool:
+    return why_syncs_are_unseen() is not None
 
 
 @cache

@@ -33,7 +33,10 @@ class Files:
         self._descriptors_in_use = 0
         self._inodes: dict[tuple[int, int], int] = {}
         for entry in list(disk.walk()):
-            self.add(os.lstat(os.path.join(self.directory, entry.path)), entry.attributes.inode)
+            try:
+                self.add(os.lstat(os.path.join(self.directory, entry.path)), entry.attributes.inode)
+            except PermissionError:
+                disk.note_unmodelled("started with a directory that the tracer may not search")
 
     def add(self, status: os.stat_result, inode: int) -> None:
         """Pair the real file that has *status* with *inode*."""

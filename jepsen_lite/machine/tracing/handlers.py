@@ -37,13 +37,12 @@ class Handlers:
         self._disk = disk
         self._files = files = Files(disk, directory)
         self._closes = Closes(files)
-        self._mappings = Mappings(files)
+        self.mappings = Mappings(files)
         self._boot_id = BootId(boot_id)
-        self._syncs = Syncs(files, self._mappings)
-        self._writes = Writes(files, self._mappings, self._closes, self._syncs, will_fail)
+        self._syncs = Syncs(files, self.mappings)
+        self._writes = Writes(files, self.mappings, self._closes, self._syncs, will_fail)
         self._limits = Limits(files, on_crossing)
-        self._names = Names(files, self._mappings, self._writes, self._boot_id, self._limits)
-        self.collect_stores = self._mappings.collect
+        self._names = Names(files, self.mappings, self._writes, self._boot_id, self._limits)
         self.refused = self._limits.refused
 
     def follow(self, call: Call) -> Steps:
@@ -70,14 +69,14 @@ class Handlers:
     def release_unused(self, threads: Collection[int]) -> None:
         """Now and then, let go of the files that none of *threads* uses any more."""
         if self._files.is_wasteful:
-            in_use = self._files.opened_by(threads) | self._mappings.keep_those_of(threads)
+            in_use = self._files.opened_by(threads) | self.mappings.keep_those_of(threads)
             self._files.release_all_but(in_use.union(self._closes.watched.values()))
 
     def finish(self, *, compare: bool) -> bool:
         """Bring the model up to date, and return whether it is the same as the directory."""
         try:
             self._disk.advance(time.time_ns())
-            self._mappings.collect()
+            self.mappings.collect()
             self._closes.collect()
             if path := first_difference(self._files) if compare else None:
                 self._files.note_difference(path)
@@ -177,11 +176,13 @@ class Handlers:
                 return names.set_attributes(call, "atime mtime", name, base, flags)
 
             case "mmap", [_, _, protection, _, file, _]:
-                return self._mappings.map(call, protection, file)
+                return self.mappings.map(call, protection, file)
             case "mprotect" | "pkey_mprotect", [address, length, *_]:
-                self._mappings.make_writable(call, address, length)
+                self.mappings.make_writable(call, address, length)
+            case "munmap", [address, length, *_]:
+                self.mappings.unmap(call, address, length)
             case "madvise", [address, length, *_]:
-                self._mappings.punch_hole(call, address, length)
+                self.mappings.punch_hole(call, address, length)
             case "fstatfs", [file, buffer, *_]:
                 return self._boot_id.describe_file_system(call, file, buffer)
 

@@ -37,6 +37,8 @@ class Mappings:
 
     def __init__(self, files: Files) -> None:
         self.writable: set[int] = set()
+        self.writers: set[int] = set()
+        """The threads that have made a writable mapping. An exit removes it without a call."""
         self.errors: dict[int, int] = {}
         """The errors with which the model has refused stores. The file's next sync reports one."""
         self._files = files
@@ -55,6 +57,7 @@ class Mappings:
             address = yield Run.ALONE
             if protection & mmap.PROT_WRITE and not has_failed(address):
                 self.writable.add(inode)
+                self.writers.add(call.thread)
             if address is not None:
                 for key, _, _ in _shared_mappings(_table(call.thread), address, 1):
                     self._inodes[key] = inode
@@ -63,6 +66,11 @@ class Mappings:
         """Handle `mprotect`."""
         if not self.writable.issuperset(self._inodes.values()):
             self.writable.update(part.inode for part in self.ranges(call.thread, address, length))
+
+    def unmap(self, call: Call, address: int, length: int) -> None:
+        """Handle `munmap`, after which a program may rely on its stores as on writes."""
+        for part in self.ranges(call.thread, address, length) if self.writable else ():
+            self.collect(part.inode)
 
     def punch_hole(self, call: Call, address: int, length: int) -> None:
         """Handle `madvise` with MADV_REMOVE."""

@@ -37,11 +37,11 @@ map_shadow_stack:453:453 mbind:237:235 membarrier:324:283 memfd_create:319:279 m
 migrate_pages:256:238 mincore:27:232 mlock:149:228 mlock2:325:284 mlockall:151:230 modify_ldt:154:-
 move_pages:279:239 mq_getsetattr:245:185 mq_notify:244:184 mq_open:240:180 mq_timedreceive:243:183
 mq_timedsend:242:182 mq_unlink:241:181 mremap:25:216 mseal:462:462 msgctl:71:187 msgget:68:186
-msgrcv:70:188 msgsnd:69:189 munlock:150:229 munlockall:152:231 munmap:11:215
-name_to_handle_at:303:264 nanosleep:35:101 newfstatat:262:79 pause:34:- perf_event_open:298:241
-personality:135:92 pidfd_getfd:438:438 pidfd_open:434:434 pidfd_send_signal:424:424 pipe:22:-
-pipe2:293:59 pkey_alloc:330:289 pkey_free:331:290 poll:7:- ppoll:271:73 prctl:157:167 pread64:17:67
-preadv:295:69 preadv2:327:286 prlimit64:302:261 process_mrelease:448:448 process_vm_readv:310:270
+msgrcv:70:188 msgsnd:69:189 munlock:150:229 munlockall:152:231 name_to_handle_at:303:264
+nanosleep:35:101 newfstatat:262:79 pause:34:- perf_event_open:298:241 personality:135:92
+pidfd_getfd:438:438 pidfd_open:434:434 pidfd_send_signal:424:424 pipe:22:- pipe2:293:59
+pkey_alloc:330:289 pkey_free:331:290 poll:7:- ppoll:271:73 prctl:157:167 pread64:17:67 preadv:295:69
+preadv2:327:286 prlimit64:302:261 process_mrelease:448:448 process_vm_readv:310:270
 process_vm_writev:311:271 pselect6:270:72 read:0:63 readahead:187:213 readlink:89:-
 readlinkat:267:78 readv:19:65 recvfrom:45:207 recvmmsg:299:243 recvmsg:47:212 removexattr:197:14
 request_key:249:218 restart_syscall:219:128 rseq:334:293 rt_sigaction:13:134 rt_sigpending:127:136
@@ -73,8 +73,8 @@ fsconfig:431:431 fsetxattr:190:7 fsmount:432:432 fsopen:430:430 fspick:433:433 f
 fsync:74:82 ftruncate:77:46 futimesat:261:- io_setup:206:0 io_submit:209:2 io_uring_enter:426:426
 io_uring_register:427:427 io_uring_setup:425:425 ioctl:16:29 lchown:94:- link:86:- linkat:265:37
 lsetxattr:189:6 madvise:28:233 mkdir:83:- mkdirat:258:34 mknod:133:- mknodat:259:33 mmap:9:222
-mount:165:40 mount_setattr:442:442 move_mount:429:429 mprotect:10:226 msync:26:227 open:2:-
-open_by_handle_at:304:265 open_tree:428:428 openat:257:56 openat2:437:437 pivot_root:155:41
+mount:165:40 mount_setattr:442:442 move_mount:429:429 mprotect:10:226 msync:26:227 munmap:11:215
+open:2:- open_by_handle_at:304:265 open_tree:428:428 openat:257:56 openat2:437:437 pivot_root:155:41
 pkey_mprotect:329:288 process_madvise:440:440 ptrace:101:117 pwrite64:18:68 pwritev:296:70
 pwritev2:328:287 quotactl:179:60 quotactl_fd:443:443 remap_file_pages:216:234 rename:82:-
 renameat:264:38 renameat2:316:276 rmdir:84:- seccomp:317:277 sendfile:40:71 setxattr:188:5

@@ -132,6 +132,9 @@ class Tracer:
         else:
             self.threads.discard(thread)
             self._abandon_call(thread)
+            if thread in (writers := self._handlers.mappings.writers):
+                writers.remove(thread)
+                self.collect_stores()
         while self._queue and self._running_alone is None:
             with suppress(ProcessLookupError):
                 self._take_turn(self._queue.pop(0))
@@ -147,7 +150,7 @@ class Tracer:
         """Pass on the new stores through mappings, as happens anyway when a sync begins."""
         if self._running_alone is None:  # The data of a write in flight would look like a store.
             with suppress(OSError):  # A full disk reports itself.
-                self._handlers.collect_stores()
+                self._handlers.mappings.collect()
 
     def finish(self, *, compare: bool = True) -> bool:
         """Kill the remaining processes, and return whether the disk matches the directory.

@@ -83,8 +83,10 @@ def test_unseen_syncs_allow_neither_an_accusation_nor_a_plain_pass(
     with monkeypatch.context() as patch:
         patch.setattr(global_syncs, name, lambda *_: result)
         patch.setattr(global_syncs, "_pass_on", lambda *_: True)
-        doubted = crash(NEEDS_SYNCFS, is_saved, setup=old)
-        passed = crash(NEEDS_SYNCFS.replace("; mv", "; sync t; mv"), is_saved, setup=old)
+        doubted = crash(NEEDS_SYNCFS, is_saved, setup=old, recorder="fuse")
+        passed = crash(
+            NEEDS_SYNCFS.replace("; mv", "; sync t; mv"), is_saved, setup=old, recorder="fuse"
+        )
 
     assert (
         doubted.verdict is crash(None, is_saved, replay=doubted.folder).verdict is Verdict.UNKNOWN

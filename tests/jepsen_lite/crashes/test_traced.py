@@ -20,11 +20,13 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Verdict, crash_test
+from jepsen_lite.crashes import recorders
 from jepsen_lite.crashes.recorder import Injection
 from jepsen_lite.crashes.recorders import record_with
 from jepsen_lite.crashes.recording import CHANGES, SYNCS, StillDisk
+from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.disks.boot import BOOT_ID
-from jepsen_lite.machine.namespaces.privileges import call_libc
+from jepsen_lite.machine.namespaces.privileges import CAP_SYS_PTRACE, call_libc
 from jepsen_lite.machine.tracing import files, ptrace
 from jepsen_lite.machine.tracing.numbers import NATIVE, X86_64
 from jepsen_lite.outcome.gaps import GapCode, GapEffect
@@ -250,6 +252,63 @@ def test_msync_needs_a_writable_descriptor_and_mprotect_allows_stores(trace):
         call_libc("msync", second, 1, 4)
 
     assert calls(trace(run)) == "create truncate write sync"
+
+
+@pytest.mark.parametrize("is_unmapped", [False, True])
+def test_stores_are_recorded_when_their_mapping_goes_away(trace, is_unmapped):
+    def store():
+        os.ftruncate(file := new(), 1)
+        ctypes.memset(page := map_page(file, mmap.PROT_WRITE), 1, 1)
+        return page
+
+    def run():
+        if is_unmapped:
+            call_libc("munmap", store(), 1)
+        else:
+            os.waitpid(in_child(store), 0)
+        os.rename("f", "g")
+
+    assert calls(trace(run)) == "create truncate write rename"
+
+
+def test_a_process_that_may_not_be_inspected_is_a_blind_spot(trace, monkeypatch):
+    seize = ptrace.seize
+
+    def seize_without_capabilities(pid):
+        seize(pid)
+        header, sets = struct.pack("2I", 0x2008_0522, 0), (ctypes.c_uint32 * 6)()
+        call_libc("capget", header, sets)
+        sets[0] &= ~CAP_SYS_PTRACE
+        call_libc("capset", header, sets)
+
+    def run():
+        file = new()
+        call_libc("prctl", 4, 0, 0, 0, 0)  # PR_SET_DUMPABLE
+        os.fsync(file)
+
+    monkeypatch.setattr(ptrace, "seize", seize_without_capabilities)
+    assert "CAP_SYS_PTRACE" in trace(run).unmodelled[0]
+
+
+@pytest.mark.parametrize(
+    "no_fuse, misses_syncs, no_ptrace, chosen",
+    [
+        (None, False, None, "fuse"),
+        (None, True, None, "ptrace"),
+        (None, True, "no ptrace", "fuse"),
+        ("no FUSE", False, None, "ptrace"),
+        ("no FUSE", False, "no ptrace", None),
+    ],
+)
+def test_fuse_is_chosen_where_it_sees_all(monkeypatch, no_fuse, misses_syncs, no_ptrace, chosen):
+    monkeypatch.setattr(recorders, "_why_no_fuse", lambda _: no_fuse)
+    monkeypatch.setattr(recorders, "_fuse_misses_syncs", lambda: misses_syncs)
+    monkeypatch.setattr(recorders.self_test, "obstacle", lambda: no_ptrace)
+    if chosen:
+        assert recorders.choose() == chosen
+    else:
+        with pytest.raises(FaultUnavailable, match=r"no FUSE\n.*no ptrace"):
+            recorders.choose()
 
 
 def test_the_false_boot_id_is_on_procfs_under_any_path(trace):
