@@ -2,13 +2,19 @@
 
 import shutil
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
 from jepsen_lite.cli.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
+from jepsen_lite.support.values import printable_lines
+
+if TYPE_CHECKING:
+    from jepsen_lite.crashes.result import CrashResult
 
 EXAMPLES: Final = """\b
 Examples:
@@ -37,7 +43,8 @@ def crash_test(  # one argument for each option
         typer.Option(
             "--dir",
             help="The directory under test, for a program with absolute paths. "
-            "The commands see a private copy there. Default: an empty one.",
+            "The commands see a private copy there. Without namespaces, it must be empty. "
+            "Default: an empty one.",
         ),
     ] = None,
     crash_model: Annotated[
@@ -90,33 +97,55 @@ def crash_test(  # one argument for each option
     All three commands are run by /bin/sh, in the directory under test. $OLDPWD is your own.
     """
     from jepsen_lite.crashes import launch  # noqa: PLC0415  # slow to import
+    from jepsen_lite.crashes.interruptions import interruptible  # noqa: PLC0415
     from jepsen_lite.plan import InvalidPlan  # noqa: PLC0415
 
     try:
-        result = launch.crash_test(
-            run,
-            check,
-            setup=setup,
-            directory=directory,
-            crash_model=crash_model,
-            states=states,
-            jobs=jobs,
-            timeout=timeout,
-            every_call=every_call,
-            during_recovery=during_recovery,
-            errors=",".join(errors) if errors else (),
-            replay=replay,
-            runs=runs,
-            progress=_show,
-            fail_on_gaps=fail_on_gaps,
-            recorder=recorder,
-        )
+        with interruptible(), _printing() as on_report:
+            result = launch.crash_test(
+                run,
+                check,
+                setup=setup,
+                directory=directory,
+                crash_model=crash_model,
+                states=states,
+                jobs=jobs,
+                timeout=timeout,
+                every_call=every_call,
+                during_recovery=during_recovery,
+                errors=",".join(errors) if errors else (),
+                replay=replay,
+                runs=runs,
+                progress=_show,
+                fail_on_gaps=fail_on_gaps,
+                recorder=recorder,
+                on_report=on_report,
+            )
     except InvalidPlan as error:
         raise UsageError(str(error)) from None
+    return result.verdict.exit_code
+
+
+@contextmanager
+def _printing() -> "Iterator[Callable[[CrashResult], None]]":
+    """Print the verdict of the first report at once, and the last report after the block."""
+    results: list[CrashResult] = []
+
+    def on_report(result: "CrashResult") -> None:
+        if not results:
+            _show("")
+            print(printable_lines(result.headline), flush=True)
+            if result.failures:
+                verdict, folder = result.verdict.value, printable_lines(str(result.folder))
+                print(f"The verdict is {verdict}, and is saved in {folder}", flush=True)
+        results.append(result)
+
+    try:
+        yield on_report
     finally:
         _show("")
-    print(result)
-    return result.verdict.exit_code
+        if results:
+            print(str(results[-1]).partition("\n")[2], flush=True)
 
 
 def _show(line: str) -> None:

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
 from functools import cache, partial
 from typing import Final, NamedTuple
 
-from jepsen_lite.crashes.causes import Cause, Symptoms, words_of
+from jepsen_lite.crashes.causes import Cause, Failed, Symptoms, words_of
 from jepsen_lite.crashes.checker import Checker
+from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.recording import CHANGES, Recording
 from jepsen_lite.crashes.repairs import Place, Repair, candidates, describe, places_in, syncs_of
-from jepsen_lite.crashes.states import Exploration, Point, visit
+from jepsen_lite.crashes.states import Point, State, visit
 
-_TRIALS_MAX: Final = 30
+BUDGET_MIN: Final = 50
+"""All advice together gets as many checks as the search, but at least this many."""
+
 _STATES_MAX: Final = 300
 _KILLS_MAX: Final = 3
 
@@ -33,13 +36,43 @@ _NO_SYNC: Final = (
     "None of the syncs that were tried removes this failure. If a write was torn or left zeros, "
     "replace the file by a rename, or make the recovery accept an incomplete write."
 )
+_OUT_OF_BUDGET: Final = "The budget for advice ran out. Fix the other failures, or raise --states."
 
 
-def advise(causes: Sequence[Cause], checker: Checker, options: Options) -> list[Cause]:
-    """Set the advice of *causes*, and return them. Merge those that have the same remedy."""
+class _OutOfBudgetError(Exception):
+    pass
+
+
+class _Budget:
+    """Counts the checks of all advice. The states in *known* have been checked, and are free."""
+
+    def __init__(self, total: int, known: Iterable[Hashable]) -> None:
+        self.total = self._left = total
+        self._known = set(known)
+
+    def spend(self) -> None:
+        if self._left <= 0:
+            raise _OutOfBudgetError
+        self._left -= 1
+
+    def pay_for(self, states: Iterable[State]) -> Iterator[State]:
+        for state in states:
+            if state.key not in self._known:
+                self.spend()
+                self._known.add(state.key)
+            yield state
+
+
+def advise(
+    causes: Sequence[Cause], checker: Checker, options: Options, known: Iterable[Hashable]
+) -> list[Cause]:
+    """Set the advice of *causes*, and return them. Merge those that have the same remedy.
+
+    *known* has the keys of the states that the search has checked.
+    """
     homes: dict[tuple[Recording, Repair], Cause] = {}
-    merged: list[Cause] = []
-    places, budget = cache(places_in), min(options.states, _STATES_MAX)
+    merged: dict[Cause, list[Failed]] = {}
+    places, budget = cache(places_in), _Budget(max(options.states, BUDGET_MIN), known)
     for number, cause in enumerate(causes, 1):
         options.progress(f"looking for a missing sync: failure {number} of {len(causes)}")
         recording = cause.example.recording
@@ -48,20 +81,27 @@ def advise(causes: Sequence[Cause], checker: Checker, options: Options) -> list[
             cause.advice = _AFTER_AN_ERROR
         elif not cause.symptoms.losses:
             cause.advice = _NOTHING_LOST
-        elif number <= _TRIALS_MAX:
+        else:
             earlier = [repair for where, repair in homes if where is recording]
             trial = _Trial(cause, causes, places(recording), checker, budget)
-            cause.advice, repair = trial.advise(earlier)
+            try:
+                cause.advice, repair = trial.advise(earlier)
+            except _OutOfBudgetError:
+                cause.advice = _OUT_OF_BUDGET
+                merged[cause] = []
+                continue
         if repair:
             home = homes.setdefault((recording, repair), cause)
         else:
             alike = (one for one in merged if one.symptoms.losses <= cause.symptoms.losses)
             home = next((one for one in alike if one.advice == cause.advice), cause)
         if home is cause:
-            merged.append(cause)
+            merged[cause] = []
         else:
-            home.members += cause.members
-    return merged
+            merged[home] += cause.members
+    for home, members in merged.items():  # Only now, because an interruption reports all causes.
+        home.members += members
+    return list(merged)
 
 
 class _Trial(NamedTuple):
@@ -71,25 +111,28 @@ class _Trial(NamedTuple):
     causes: Sequence[Cause]
     places: dict[int, Place]
     checker: Checker
-    budget: int
+    budget: _Budget
 
     def advise(self, earlier: list[Repair]) -> tuple[str, Repair]:
         """Return the advice, and the repair if one removes the whole cause."""
-        if advice := _try_kills(self.cause, self.checker):
+        self.budget.spend()  # Replays take time too, even if they find no new state.
+        if advice := _try_kills(self.cause, self.checker, self.budget):
             return advice, ()
         recording, state = self.cause.example[:2]
         failed = {one.state.point for one in self.cause.members if one.recording is recording}
-        # The example has its own budget, which includes as many states as it took to find.
+        share = min(self.budget.total // 4, _STATES_MAX)
+        # The example's own point gets at least as many states as it took to find.
         ample = _STATES_MAX + 2 * state.rank
         for repair in dict.fromkeys((*earlier, *candidates(self.cause, self.places))):
             if advice and len(repair) > 2 and repair[0].directory is None:
                 continue  # One sync that helps says more than a long list of files.
+            self.budget.spend()
             syncs = syncs_of(repair, self.places)
             recurs = partial(self._recurs, replace(recording, added_syncs=syncs))
             added = [Point(index, is_added=True) for index in syncs]
             nearest = set([point for point in added if point.event <= state.point.event][-2:])
             rest = {*failed, *added} - nearest - {state.point}
-            rounds = ({state.point}, ample), (nearest, ample), (rest, self.budget)
+            rounds = ({state.point}, ample), (nearest, ample), (rest, share)
             if not any(recurs(self._is_related, *one) for one in rounds):
                 return f"{describe(repair, len(syncs))} {_CONFIRMED}", repair
             if len(repair) == 1 and not any(recurs(self._is_same, *one) for one in rounds[:2]):
@@ -118,12 +161,12 @@ class _Trial(NamedTuple):
     ) -> bool:
         """Return whether a failure that *counts* remains at one of *points*."""
         states = Exploration(repaired, budget, only=points).states(set())
-        with closing(self.checker.check_all(states)) as results:
+        with closing(self.checker.check_all(self.budget.pay_for(states))) as results:
             failures = (Symptoms.of(one.rejection) for one in results if one.rejection)
             return any(map(counts, failures))
 
 
-def _try_kills(cause: Cause, checker: Checker) -> str | None:
+def _try_kills(cause: Cause, checker: Checker, budget: _Budget) -> str | None:
     """Return a sentence if the check also fails when the program just stops before a lost call."""
     recording, state, rejection = cause.example[:3]
     lost = [call.number - call.count + 1 for call in rejection.losses.calls if call.is_harmed]
@@ -134,6 +177,7 @@ def _try_kills(cause: Cause, checker: Checker) -> str | None:
         number = disk.last_call.number + 1 if disk.last_call else 1
         if number not in lost:
             continue
+        budget.spend()
         ended = checker.check_alone(disk.walk(), bytes(output))
         if ended.status != 0 and words_of(ended) == cause.symptoms.words:
             return (

@@ -29,12 +29,14 @@ def crash_test(  # one argument for each option of the command
     progress: Callable[[str], None] | None = None,
     fail_on_gaps: bool = False,
     recorder: str = "auto",
+    on_report: Callable[[CrashResult], None] | None = None,
 ) -> CrashResult:
     """Record *run*, and give *check* the states that a power loss could leave.
 
     *setup* and *run* are shell commands, or functions without arguments. *check* is a command, or a
     function that takes the lines which *run* had printed. *progress* is called with a line of text.
-    The other arguments are the options of `jepsen-lite crash-test`.
+    *on_report* gets the result whenever a report is written: before and after the advice, and after
+    an interruption. The other arguments are the options of `jepsen-lite crash-test`.
 
     Raise ValueError if an argument is wrong, or if one of the three fails without a crash. Raise
     TargetError if this machine does not allow the recorder.
@@ -60,5 +62,6 @@ def crash_test(  # one argument for each option of the command
         progress=progress or (lambda _: None),
         fail_on_gaps=fail_on_gaps,
         recorder=recorder,
+        on_report=on_report or (lambda _: None),
     )
     return perform(options)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
+from jepsen_lite.crashes.result import CrashResult
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan
 
@@ -38,6 +39,7 @@ class Options:
     progress: Callable[[str], None]
     fail_on_gaps: bool = False
     recorder: str = "auto"
+    on_report: Callable[[CrashResult], None]
 
     def __post_init__(self) -> None:
         if (self.replay is None) == (self.run is None):

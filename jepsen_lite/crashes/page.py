@@ -47,10 +47,10 @@ def _header(result: CrashResult) -> Iterator[Element]:
     ]
     if links:
         yield el("ul", *links)
-    tried = sum(bool(one.passed or one.failed) for one in result.points)
+    tried = sum(bool(point.tried) for point in result.points)
     figures = {
         "crash points tried": f"{tried:,} of {len(result.points):,}",
-        "points with a failure": f"{sum(bool(one.failed) for one in result.points):,}",
+        "states rejected": f"{sum(point.failed for point in result.points):,}",
         "distinct states checked": f"{result.states:,}",
         "states left out": f"{sum(one.left_out for one in result.points):,}",
     }
@@ -99,7 +99,7 @@ def _strip(points: Sequence[PointTally]) -> Iterator[Element]:
     width = f"max-width: {12 + 3 * len(columns)}rem"
     yield el("div", *cells, el("div", *ends), class_="strip", style=width)
     unit = "one point" if step == 1 else f"up to {step:,} points"
-    caption = f"A column has the states of {unit}, duplicates included. Hover over it for the call."
+    caption = f"A column has the states of {unit}, without duplicates. Hover over it for the call."
     yield el("p", caption, class_="faint caption")
 
 

@@ -23,7 +23,7 @@ _OTHER_MESSAGES_MAX: Final = 5
 
 @dataclass(slots=True)
 class PointTally:
-    """The numbers of states at one crash point, duplicates included."""
+    """The numbers of states at one crash point."""
 
     kind: str
     """Where the point is: "sync", "acknowledgement", "call" or "end"."""
@@ -34,6 +34,13 @@ class PointTally:
     left_out: int
     passed: int = 0
     failed: int = 0
+    duplicates: int = 0
+    """The states that were already counted as passed or failed, here or at another point."""
+
+    @property
+    def tried(self) -> int:
+        """How many states had their turn."""
+        return self.passed + self.failed + self.duplicates
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,7 +114,7 @@ class CrashResult:
     @property
     def coverage(self) -> str:
         """Sentences on how many points and states were tried and left out."""
-        tried = [one.passed + one.failed for one in self.points]
+        tried = [point.tried for point in self.points]
         left_out = sum(one.left_out for one in self.points)
         at_least = "at least " if 0 in tried else ""
         return (

@@ -9,12 +9,13 @@ from typing import Final, TypeVar
 
 from jepsen_lite.crashes.causes import Failed, Symptoms
 from jepsen_lite.crashes.checker import Checked, Checker
+from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Action, Options
 from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take
 from jepsen_lite.crashes.recorders import record_with
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
-from jepsen_lite.crashes.states import Exploration, Point, rebuild
+from jepsen_lite.crashes.states import Point, rebuild
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import count
 
@@ -36,38 +37,55 @@ class Search:
         self.statistics: list[str] = []
         self.gaps: list[Gap] = []
         self.states = self.failed_states = 0
+        self.seen: set[Hashable] = set()
+        self.is_interrupted = False
         self._checker = checker
         self._budget = options.states
         self._errors = options.errors
         self._recorder = options.recorder
         self._every_call = options.every_call
         self._progress = options.progress
-        self._seen: set[Hashable] = set()
+        self._shapes: set[Hashable] = set()
+        self._finished: dict[bool, set[Hashable]] = {False: set(), True: set()}
+        """The finished shapes, by whether an error or a crash came first."""
         self._timeouts = 0
 
-    def crash(self, recording: Recording, budget: int, stage: str = "") -> list[Checked]:
-        """Check up to *budget* new states of *recording*, and return those that passed."""
+    def crash(
+        self, recording: Recording, budget: int, repeats: int | None = None, stage: str = ""
+    ) -> list[Checked]:
+        """Check up to *budget* new states of *recording*, and return those that passed.
+
+        At most *repeats* of them go to shapes that are finished.
+        """
         self._progress(stage or "listing the crash states")
         exploration = Exploration(recording, budget, every_call=self._every_call)
         tallies = {
-            point: PointTally(
-                _kind(recording, point), exploration.last_calls[point], recording.context, size
-            )
-            for point, size in exploration.sizes.items()
+            point: PointTally(_kind(recording, point), call, recording.context, left_out=1)
+            for point, call in exploration.last_calls().items()
         }
         self.points += tallies.values()
-        passed, total, before = [], sum(exploration.sizes.values()), self.states
-        with closing(self._checker.check_all(exploration.states(self._seen))) as results:
-            for done, state in enumerate(results, 1):
-                self._count(recording, state, tallies[state.point])
-                passed += [state] * (state.is_new and not state.rejection)
-                share = max(done / total, (self.states - before) / budget)
-                self._progress(
-                    f"{stage or format(share, '.0%')}: "
-                    f"checked {count(self.states, 'state')}, and {self.failed_states:,} failed"
-                )
-                if self._timeouts >= TIMEOUTS_MAX:
-                    break
+        # A recovery is another program, so the shapes of the run do not stand in for its own.
+        finished = self._finished[bool(recording.context)]
+        states = exploration.states(self.seen, finished, repeats)
+        passed: list[Checked] = []
+        try:
+            with closing(self._checker.check_all(states)) as results:
+                for state in results:
+                    self._count(recording, state, tallies[state.point])
+                    passed += [state] * (state.is_new and not state.rejection)
+                    self._progress(
+                        f"{stage or 'searching'}: "
+                        f"checked {count(self.states, 'state')}, and {self.failed_states:,} failed"
+                    )
+                    if self._timeouts >= TIMEOUTS_MAX:
+                        break
+        finally:
+            for point, tally in tallies.items():
+                tally.left_out = exploration.sizes[point] - tally.tried
+            for shape, points in exploration.groups.items():
+                self._shapes.add((bool(recording.context), shape))
+                if any(not tallies[point].left_out for point in points):
+                    finished.add(shape)
         return passed
 
     def fail_calls(self, main: Recording, run: Action, seconds: float) -> None:
@@ -76,14 +94,14 @@ class Search:
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
         tried = injected = hung = 0
         record = record_with(self._recorder)
-        for injection, share, stage in self._share(injections, "error"):
+        for injection, share in self._share(injections, "error"):
             take = record(run, main.start, self._checker.directory, seconds, injection=injection)
             self._note_unseen(take)
             if failed := next((event for event in take.events if event.error), None):
                 injected += 1
                 context = f"A {failed.name} fails with {failed.error}."
                 if not take.unmodelled:
-                    self.crash(Recording(main.start, take.events, context), share, stage)
+                    self.crash(Recording(main.start, take.events, context), *share)
             tried += 1
             hung += take.exit.status is None
             self._timeouts += take.exit.status is None
@@ -104,7 +122,7 @@ class Search:
         """Record the check on each of *states*, and crash it in the same way."""
         checker, recorded, changing = self._checker, 0, 0
         record = record_with(self._recorder, after_crash=True)
-        for state, share, stage in self._share(states, "recovery"):
+        for state, share in self._share(states, "recovery"):
             disk, output, when = rebuild(main, state.point, state.rank)
             action, place = checker.action(output), checker.directory
             take = record(action, disk, place, checker.seconds, stdin=output, acknowledges=False)
@@ -122,7 +140,7 @@ class Search:
             if any(event.name in CHANGES for event in take.events):
                 changing += 1
                 context = f"After a first power loss ({when}), the check begins to recover."
-                self.crash(Recording(disk, take.events, context, output), share, stage)
+                self.crash(Recording(disk, take.events, context, output), *share)
         if recorded < len(states):
             reason = f"{len(states) - recorded:,} were left out"
             self.gaps.append(Gap(GapCode.SAMPLED, "some recoveries", reason))
@@ -134,18 +152,20 @@ class Search:
     def left_out(self) -> Iterator[Gap]:
         """Yield what the search had no time for.
 
-        Any crash test samples the states of a point, starting with the most revealing. But a point
-        without a single checked state is a part of the run that was not tested at all.
+        A point may be left out if another of its shape was finished. An unfinished shape is a step
+        of the program that was not fully tested anywhere.
         """
-        main = [point for point in self.points if not point.context]
+        if self.is_interrupted:
+            return
         if self._timeouts >= TIMEOUTS_MAX:
             reason = f"the search stopped after {TIMEOUTS_MAX} timeouts"
             yield Gap(GapCode.PARTLY_CHECKED, "the remaining states", reason, "raise --timeout")
-        elif skipped := sum(not (point.passed or point.failed) for point in main):
-            reason = f"{skipped:,} of {len(main):,} had no turn"
-            yield Gap(GapCode.OVER_BUDGET, "some crash points", reason)
+        elif unfinished := len(self._shapes) - sum(map(len, self._finished.values())):
+            reason = f"the budget left {unfinished:,} of {len(self._shapes):,} unfinished"
+            yield Gap(GapCode.OVER_BUDGET, "some shapes of crash point", reason)
         elif states := sum(point.left_out for point in self.points):
-            yield Gap(GapCode.SAMPLED, "some crash states", f"the budget left out {states:,}")
+            reason = f"each shape was finished once, and at least {states:,} states were left out"
+            yield Gap(GapCode.SAMPLED, "some repeated crash points", reason)
 
     def _note_unseen(self, take: Take) -> None:
         self.gaps += take.gaps
@@ -153,22 +173,23 @@ class Search:
             reason, remedy = f"after an error, the run {what}", "make the program avoid that"
             self.gaps.append(Gap(GapCode.PARTLY_CHECKED, "some failing calls", reason, remedy))
 
-    def _share(self, cases: Sequence[_T], noun: str) -> Iterator[tuple[_T, int, str]]:
-        """Yield as many *cases* as the budget allows, each with its share and a progress label."""
+    def _share(self, cases: Sequence[_T], noun: str) -> Iterator[tuple[_T, tuple[int, int, str]]]:
+        """Yield as many *cases* as the budget allows, each with the last arguments of `crash`."""
         limit = self.states + self._budget
         for done, case in enumerate(Random(0).sample(cases, min(len(cases), self._budget))):
             if (left := limit - self.states) <= 0 or self._timeouts >= TIMEOUTS_MAX:
                 return
             self._progress(stage := f"{noun} {done + 1:,} of {len(cases):,}")
-            yield case, min(left, max(left // (len(cases) - done), _SHARE_MIN)), stage
+            share = min(left, max(left // (len(cases) - done), _SHARE_MIN))
+            yield case, (max(share, left // 4), share, stage)  # New shapes may take more.
 
     def _count(self, recording: Recording, state: Checked, tally: PointTally) -> None:
-        tally.left_out -= 1
+        tally.duplicates += not state.is_new
         self.states += state.is_new
         if (rejection := state.rejection) is None:
-            tally.passed += 1
+            tally.passed += state.is_new
             return
-        tally.failed += 1
+        tally.failed += state.is_new
         self.failed_states += state.is_new
         self._timeouts += state.is_new and rejection.exit.status is None
         self.failures.append(Failed(recording, state, rejection, Symptoms.of(rejection)))

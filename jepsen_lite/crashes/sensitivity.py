@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from random import Random
 from typing import Final
 
 from jepsen_lite.crashes.checker import Checker
-from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, lines_of
+from jepsen_lite.crashes.control import untested_promises
+from jepsen_lite.crashes.recording import Recording
 from jepsen_lite.machine.disks.model import PAGE, SnapshotEntry
 from jepsen_lite.machine.disks.model.content import Content
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -25,34 +26,10 @@ _IGNORES_NAMES: Final = Gap(
     "the check accepts an emptied directory, with all acknowledgements",
     _COMPARE,
 )
-_IGNORES_OUTPUT: Final = Gap(
-    GapCode.WEAK_PROMISES,
-    "lost updates",
-    "the check accepts the files from before the run, with all acknowledgements",
-    _COMPARE,
-)
-_LATE_OUTPUT: Final = Gap(
-    GapCode.WEAK_PROMISES,
-    "durability before the exit",
-    "all output arrived only at the exit, so durability was barely tested",
-    "flush each line, as `python -u` and `stdbuf -oL` do",
-)
-# A program may promise only atomicity, or only that its work is safe once it is done.
-_NO_OUTPUT: Final = Gap(
-    GapCode.NOT_APPLICABLE,
-    "durability",
-    "the run printed nothing, so it promised nothing",
-    "print a line once the work is safe",
-)
-_ONE_LINE: Final = Gap(
-    GapCode.NOT_APPLICABLE,
-    "durability before the exit",
-    "the one line of output arrived only at the exit",
-)
 
 
 def probe_check(recording: Recording, checker: Checker) -> list[Gap]:
-    """Give the check damaged files, and return what it does not notice.
+    """Give the check damaged and outdated files, and return what it does not notice.
 
     Only the files that the run has changed are damaged. The others may include the check itself.
     """
@@ -66,26 +43,17 @@ def probe_check(recording: Recording, checker: Checker) -> list[Gap]:
         or (old.content.size, old.content.pages) != (entry.content.size, entry.content.pages)
     }
 
-    def accepts(entries: list[SnapshotEntry]) -> bool:
-        return checker.check_alone(entries, output).status == 0
+    def accepts(entries: Iterable[SnapshotEntry], acknowledged: bytes = output) -> bool:
+        return checker.check_alone(entries, acknowledged).status == 0
 
     def damaged(damage: Callable[[SnapshotEntry], SnapshotEntry]) -> list[SnapshotEntry]:
         return [damage(one) if one.attributes.inode in changed else one for one in final]
 
     if changed and accepts(damaged(_emptied)) and accepts(damaged(_garbled)):
         return [_IGNORES_DATA]
-    notices_no_work = not accepts(list(initial.values()))
-    if not changed and not notices_no_work and accepts(final[:1]):
+    if not changed and accepts(initial.values()) and accepts(final[:1]):
         return [_IGNORES_NAMES]
-    return [] if notices_no_work else [_IGNORES_OUTPUT if output else _NO_OUTPUT]
-
-
-def late_output(recording: Recording) -> Iterator[Gap]:
-    """Yield a gap if all output came after the last change and sync."""
-    names = [one.name for one in recording.events if one.name in CHANGES | SYNCS | {PRINT}]
-    if PRINT not in names or set(names[names.index(PRINT) :]) != {PRINT}:
-        return
-    yield _LATE_OUTPUT if len(lines_of(recording.output())) > 1 else _ONE_LINE
+    return list(untested_promises(recording, accepts))
 
 
 def _emptied(entry: SnapshotEntry) -> SnapshotEntry:

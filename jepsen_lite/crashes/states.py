@@ -1,22 +1,15 @@
-"""The crash points of a recording, and the choice of states to check within a budget."""
+"""The crash points of a recording, and the states that a crash leaves."""
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Iterator
-from itertools import count, islice
-from random import Random
-from typing import Final, NamedTuple
+from itertools import islice
+from typing import NamedTuple
 
 from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, StillDisk
-from jepsen_lite.crashes.untouched import NOTHING, Untouched, digest_of, set_aside
+from jepsen_lite.crashes.untouched import NOTHING, Untouched, digest_of
 from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
-from jepsen_lite.machine.disks.values import Call
 from jepsen_lite.report.calls import call_text
-
-_LONG_TURN: Final = 31
-_ROUNDS_MAX: Final = 10
-"""Duplicates do not count against the budget. This bounds the time spent on finding them."""
 
 
 class Point(NamedTuple):
@@ -40,77 +33,6 @@ class State(NamedTuple):
     is_new: bool
     untouched: Untouched = NOTHING
     """The files of the state that *before* and *after* leave out."""
-
-
-class Exploration:
-    """Up to *budget* distinct states of *recording*, at all its crash points or *only* at some."""
-
-    def __init__(
-        self,
-        recording: Recording,
-        budget: int,
-        *,
-        every_call: bool = False,
-        only: Collection[Point] | None = None,
-    ) -> None:
-        self.recording = recording
-        self._touched, self._untouched = set_aside(recording)
-        self._budget = budget
-        points = sorted(_points(recording, every_call) if only is None else only)
-        # The end comes first, and the other points are spread over the run.
-        others = Random(0).sample(points[:-1], len(points[:-1]))
-        self._order = points[-1:] + others[: 2 * budget]
-        self.sizes = dict.fromkeys(points, 1)
-        """How many outcomes each point has. Those far beyond the budget are not counted."""
-        self.last_calls: dict[Point, Call | None] = {}
-        counted = set(self._order)
-        for point, disk, _ in visit(self._touched, self.sizes):
-            self.last_calls[point] = disk.last_call
-            if point in counted:
-                self.sizes[point] = len(disk.outcomes(point.event))
-
-    def states(self, seen: set[Hashable]) -> Iterator[State]:
-        """Yield states until the budget is spent on new ones, and add their keys to *seen*."""
-        candidates, limit = self._best_first(), len(seen) + self._budget
-        for _ in range(_ROUNDS_MAX):
-            ranks: dict[Point, list[int]] = {}
-            for point, rank in islice(candidates, limit - len(seen)):
-                ranks.setdefault(point, []).append(rank)
-            for point, disk, acknowledged in visit(self._touched, ranks):
-                outcomes, output = disk.outcomes(point.event), bytes(acknowledged)
-                before = disk.copy()
-                for rank in ranks[point]:
-                    after = disk.after(outcomes[rank])
-                    key = key_of(after.walk(), output, self._untouched)
-                    is_new = key not in seen
-                    seen.add(key)
-                    yield State(
-                        point,
-                        rank,
-                        outcomes[rank],
-                        before,
-                        after,
-                        output,
-                        key,
-                        is_new,
-                        self._untouched,
-                    )
-
-    def _best_first(self) -> Iterator[tuple[Point, int]]:
-        """Yield the first outcome of each point, then the second, and so on.
-
-        A long recording would spend its budget on first outcomes, and never tear a write. Every so
-        often, one point therefore gets many of its turns at once.
-        """
-        queue = deque((point, 0) for point in self._order)
-        for turn in count(1):
-            if not queue:
-                return
-            point, start = queue.popleft()
-            stop = min(start + (1 if turn % _LONG_TURN else _LONG_TURN), self.sizes[point])
-            yield from ((point, rank) for rank in range(start, stop))
-            if stop < self.sizes[point]:
-                queue.append((point, stop))
 
 
 def visit(
@@ -151,7 +73,8 @@ def key_of(
     return digest_of(entries) + untouched.digest, hash(acknowledged)
 
 
-def _points(recording: Recording, every_call: bool) -> Iterator[Point]:
+def points_of(recording: Recording, every_call: bool) -> Iterator[Point]:
+    """Yield the points before each sync or *every_call*, after each output, and at the end."""
     events, stops = recording.events, SYNCS | CHANGES if every_call else SYNCS
     # Up to an injected error, a recording repeats the main one.
     first = next((index + 1 for index, event in enumerate(events) if event.error), 0)

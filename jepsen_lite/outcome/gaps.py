@@ -230,7 +230,7 @@ class GapCode(StrEnum):
     OVER_BUDGET = (
         "over-budget",
         _NARROWS,
-        "a crash test left out whole crash points or errors",
+        "a crash test did not finish a crash point of each shape, or left out errors",
         "raise --states, or test a smaller piece of work",
     )
     PARTLY_CHECKED = (

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.crashes import stages
+from jepsen_lite.crashes import findings
 from jepsen_lite.crashes.sandbox import Exit
 from jepsen_lite.machine.disks import global_syncs, seccomp
 from jepsen_lite.outcome.gaps import GapCode, GapEffect
@@ -45,8 +45,8 @@ def is_atomic(_):
         ),
     ],
 )
-def test_a_correct_program_gets_a_plain_pass_from_a_sample_of_states(crash, setup, run, check):
-    result = crash(run, check, setup=setup, states=10, fail_on_gaps=True)
+def test_a_correct_program_gets_a_plain_pass_from_a_small_budget(crash, setup, run, check):
+    result = crash(run, check, setup=setup, states=40, fail_on_gaps=True)
     assert result.passed
     assert "in part" not in str(result)
 
@@ -64,7 +64,7 @@ def test_a_pass_in_part_is_unknown_with_fail_on_gaps(crash, options, code):
     result = crash(**options)
     first, *_, last = str(result).splitlines()
 
-    assert codes(result) == [code]
+    assert set(codes(result)) == {code}
     assert "passed in part" in first
     assert last.startswith("verdict: true, passed in part")
     assert json.loads((result.folder / "results.json").read_text())["gaps"][0]["code"] == code
@@ -103,7 +103,7 @@ def test_only_open_descriptors_are_closed(crash, monkeypatch):
 @pytest.mark.parametrize("status", [None, 1])
 @pytest.mark.parametrize("jobs", [1, 64])
 def test_only_a_timeout_among_several_checks_is_blamed_on_the_machine(status, jobs):
-    gap = stages._unconfirmed(Exit(status, ""), jobs)
+    gap = findings._unconfirmed(Exit(status, ""), jobs)
     assert gap.effect is GapEffect.VOIDS
     assert (gap.code is GapCode.OVERLOADED) == ((status, jobs) == (None, 64))
 

@@ -9,9 +9,9 @@ import msgspec
 import pytest
 
 from jepsen_lite.crashes import recorder
+from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.recorder import Recorder
-from jepsen_lite.crashes.recording import METHODS, Recording, SavedRecording, StillDisk
-from jepsen_lite.crashes.states import Exploration
+from jepsen_lite.crashes.recording import BEGIN_SYNC, METHODS, Recording, SavedRecording, StillDisk
 from jepsen_lite.machine.disks import drive, operations
 from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.plan import CrashModel
@@ -113,7 +113,8 @@ def test_a_small_budget_is_spread_over_the_whole_recording(budget):
     assert sum(state.is_new for state in states) == len({state.key for state in states}) == budget
     points = {state.point for state in states}
     assert max(exploration.sizes) in points
-    assert len(points) >= min(budget, len(exploration.sizes))
+    # One point gets all its states first.
+    assert len(points) > min(budget, len(exploration.sizes)) - max(exploration.sizes.values())
 
 
 def test_writes_are_torn_even_if_there_are_more_points_than_states():
@@ -137,7 +138,7 @@ def test_every_call_of_the_kernel_that_changes_a_disk_is_recorded():
     called = re.findall(r"disk\.(\w+)\(", inspect.getsource(drive) + inspect.getsource(operations))
     reads = {"attributes", "counts", "listing", "lookup", "read", "readlink", "usage", "walk"}
     upkeep = {"advance", "forget", "forget_all", "hold", "note", "note_unmodelled"}
-    assert set(called) - reads - upkeep - {"crash", "release", "snapshot"} == METHODS
+    assert set(called) - reads - upkeep - {"crash", "release", "snapshot"} == METHODS - {BEGIN_SYNC}
 
 
 def test_a_recording_of_version_2_is_read_with_its_gaps():
@@ -148,7 +149,7 @@ def test_a_recording_of_version_2_is_read_with_its_gaps():
 
 def test_a_recording_of_version_1_is_read():
     recording = SavedRecording.read(VERSION_1).under(CrashModel.EXT4)
-    assert {event.name for event in recording.events} >= METHODS
+    assert {event.name for event in recording.events} >= METHODS - {BEGIN_SYNC}
     assert (b"saved\n", b"old\n") in contents(Exploration(recording, 100))
 
 

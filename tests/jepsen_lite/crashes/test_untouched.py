@@ -12,9 +12,10 @@ import pytest
 from jepsen_lite.crashes import untouched, watcher
 from jepsen_lite.crashes.archive import Archive
 from jepsen_lite.crashes.checker import Checker
+from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.recording import Event, Recording, StillDisk
 from jepsen_lite.crashes.sandbox import Sandbox
-from jepsen_lite.crashes.states import Exploration, key_of, rebuild
+from jepsen_lite.crashes.states import key_of, rebuild
 from jepsen_lite.crashes.workspace import Workspace
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.model import ROOT

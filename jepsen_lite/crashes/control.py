@@ -1,0 +1,146 @@
+"""Test the check: give it acknowledgements with files from before their work.
+
+A check that accepts those cannot notice a lost update. Nor can any check, if the acknowledgements
+arrive long after their work.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Final, NamedTuple, TypeAlias
+
+from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, lines_of
+from jepsen_lite.crashes.states import Point, visit
+from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.report.wording import clip
+from jepsen_lite.support.values import show
+
+Accepts: TypeAlias = Callable[[Iterable[SnapshotEntry], bytes], bool]
+"""Runs the check on some files and acknowledgements."""
+
+_KINDS_MAX: Final = 6
+"""If lines start with more words than this, those words are data, such as keys."""
+_TRIES_MAX: Final = 6
+
+LATE_OUTPUT: Final = Gap(
+    GapCode.WEAK_PROMISES,
+    "durability between the lines of output",
+    "several lines arrived together after their work, so durability was barely tested",
+    "flush each line, or print only one for work that becomes safe at once",
+)
+_NO_OUTPUT: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    "durability",
+    "the run printed nothing, so it promised nothing",
+    "print a line once the work is safe",
+)
+
+
+class _Promise(NamedTuple):
+    """Lines with no call between them. Their work began at the event with the index *start*."""
+
+    start: int
+    syncs: list[int]
+    """The indexes of the syncs in that work."""
+    offset: int
+    """How many bytes had been printed before."""
+    text: bytearray
+
+    @property
+    def lines(self) -> list[str]:
+        return lines_of(bytes(self.text))
+
+
+def untested_promises(recording: Recording, accepts: Accepts) -> Iterator[Gap]:
+    """Yield the reasons why a pass would not show that acknowledged work is durable."""
+    if not (output := recording.output()):
+        yield _NO_OUTPUT
+        return
+    control, kinds = _Control(recording, output, accepts), _by_first_word(_promises(recording))
+    if not kinds:
+        yield _unnoticed(GapCode.WEAK_PROMISES, lines_of(output)[-1])
+    missed = [kind for kind in kinds if not any(map(control.notices_loss, _sample(kind)))]
+    for kind in missed:
+        # Beside real acknowledgements, a single line such as "closed" need not promise anything.
+        is_remark = len(kind) == len(kind[0].lines) == 1 and len(missed) < len(kinds)
+        code = GapCode.NOT_APPLICABLE if is_remark else GapCode.WEAK_PROMISES
+        yield _unnoticed(code, kind[-1].lines[0])
+    if any(control.is_late(kind) for kind in kinds if kind not in missed):
+        yield LATE_OUTPUT
+
+
+class _Control(NamedTuple):
+    recording: Recording
+    output: bytes
+    accepts: Accepts
+
+    def notices_loss(self, promise: _Promise) -> bool:
+        """Return whether the lines of *promise* make the check reject the files from before."""
+        return self._tells_apart(promise.start, promise, 0, len(promise.text))
+
+    def is_late(self, kind: Sequence[_Promise]) -> bool:
+        """Return whether most lines came at once, or one came several syncs after it was true."""
+        promise = max(kind, key=lambda promise: (len(promise.lines), len(promise.syncs)))
+        if (lines := len(promise.lines)) == 1:
+            return False
+        if len(kind) == 1 and 2 * lines > len(lines_of(self.output)):
+            return True
+        if len(promise.syncs) < 2:
+            return False
+        first = promise.text.index(b"\n") + 1
+        halfway = promise.syncs[(len(promise.syncs) + 1) // 2]
+        was_true = self._tells_apart(halfway, promise, first, len(promise.text))
+        return was_true and self._tells_apart(promise.start, promise, 0, first)
+
+    def _tells_apart(self, event: int, promise: _Promise, fewer: int, more: int) -> bool:
+        """Return whether what is durable at *event* passes with only *fewer* bytes of *promise*."""
+        _, disk, _ = next(visit(self.recording, {Point(event)}))
+        files = list(disk.after(Outcome()).walk())
+        if self.accepts(files, self.output[: promise.offset + more]):
+            return False
+        return self.accepts(files, self.output[: promise.offset + fewer])
+
+
+def _promises(recording: Recording) -> list[_Promise]:
+    """Return the output that follows some work."""
+    promises: list[_Promise] = []
+    offset = 0
+    for index, event in enumerate(recording.events):
+        if event.name == PRINT:
+            offset += len(event.args[0])
+            if promises:
+                promises[-1].text.extend(event.args[0])
+        elif event.name in CHANGES or event.name in SYNCS:
+            if not promises or promises[-1].text:
+                promises.append(_Promise(index, [], offset, bytearray()))
+            if event.name in SYNCS:
+                promises[-1].syncs.append(index)
+    return [promise for promise in promises if promise.text]
+
+
+def _by_first_word(promises: list[_Promise]) -> list[list[_Promise]]:
+    """Group *promises*, because a check may notice a lost "put" but not a lost "delete"."""
+    kinds = defaultdict(list)
+    for promise in promises:
+        word = re.match(r"\W*([^\W\d]+)\b", promise.lines[0])
+        kinds[word and word[1]].append(promise)
+    return list(kinds.values()) if len(kinds) <= _KINDS_MAX else [promises]
+
+
+def _sample(kind: list[_Promise]) -> list[_Promise]:
+    """Return the promises to try. Avoid the first, whose work may include creating the store."""
+    later = kind[:0:-1] or kind
+    return later[:: -(-len(later) // _TRIES_MAX)]
+
+
+def _unnoticed(code: GapCode, line: str) -> Gap:
+    return Gap(
+        code,
+        "lost updates",
+        f"the check accepts the line {show(clip(line, 40))} with the files from before its work, "
+        "so the durability of that work was not tested",
+        "make it compare the files with each line, and print other messages to standard error",
+    )

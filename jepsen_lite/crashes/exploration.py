@@ -1,0 +1,120 @@
+"""Choose the states to check within a budget: one whole point of each shape, and then repeats."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Generator, Hashable, Iterator, Sequence
+from itertools import chain, islice, zip_longest
+from random import Random
+from typing import Final
+
+from jepsen_lite.crashes.recording import Recording
+from jepsen_lite.crashes.shapes import group_by_shape
+from jepsen_lite.crashes.states import Point, State, key_of, points_of, visit
+from jepsen_lite.crashes.untouched import set_aside
+from jepsen_lite.machine.disks.values import Call
+
+_TURN_MAX: Final = 32
+"""After this many outcomes, a point waits for the others, so that a huge one cannot starve them."""
+_TURNS_MIN: Final = 8
+"""A small budget has shorter turns, so that it reaches this many points."""
+_ROUNDS_MAX: Final = 12
+"""Duplicates do not count against the budget. This bounds the time spent on finding them."""
+_FIRST_BATCH: Final = 64
+
+
+class Exploration:
+    """Up to *budget* distinct states of *recording*, at all its crash points or *only* at some."""
+
+    def __init__(
+        self,
+        recording: Recording,
+        budget: int,
+        *,
+        every_call: bool = False,
+        only: Collection[Point] | None = None,
+    ) -> None:
+        self._recording, self._untouched = set_aside(recording)
+        self._budget = budget
+        self.groups: dict[Hashable, list[Point]] = {}
+        """The points of each shape. With *only*, each point is a group of its own."""
+        if only is None:
+            events = {point.event for point in points_of(recording, every_call)}
+            for shape, members in group_by_shape(self._recording, events).items():
+                self.groups[shape] = _spread([Point(event) for event in members])
+        else:
+            self.groups = {point: [point] for point in _spread(sorted(only))}
+        self.sizes = dict.fromkeys(sorted(chain(*self.groups.values())), 1)
+        """How many outcomes each point has. They are counted only when its turn comes near."""
+
+    def last_calls(self) -> dict[Point, Call | None]:
+        """Return the call before each point."""
+        return {point: disk.last_call for point, disk, _ in visit(self._recording, self.sizes)}
+
+    def states(
+        self, seen: set[Hashable], finished: Collection[Hashable] = (), repeats: int | None = None
+    ) -> Iterator[State]:
+        """Yield states until the budget is spent on new ones, and add their keys to *seen*.
+
+        *finished* has the shapes that another recording has covered. At most *repeats* states go to
+        points whose shape is covered.
+        """
+        limit, end = len(seen) + self._budget, max(self.sizes, default=None)
+        # The end comes first, because all the work and all the promises precede it.
+        groups = sorted(self.groups.items(), key=lambda group: group[1][0] != end)
+        firsts = [points[0] for shape, points in groups if shape not in finished]
+        rests = [points if shape in finished else points[1:] for shape, points in groups]
+        if (yield from self._states_at(firsts, seen, limit)):
+            limit = min(limit, len(seen) + (repeats or self._budget))
+            others = filter(None, chain.from_iterable(zip_longest(*rests)))
+            yield from self._states_at(list(islice(others, 4 * self._budget)), seen, limit)
+
+    def _states_at(
+        self, points: Sequence[Point], seen: set[Hashable], limit: int
+    ) -> Generator[State, None, bool]:
+        """Yield states until *seen* has *limit* keys. Return whether none was left out."""
+        candidates = self._in_turns(points, limit - len(seen))
+        for number in range(_ROUNDS_MAX):
+            ranks: dict[Point, list[int]] = {}
+            for point, rank in islice(candidates, max(limit - len(seen), 2**number)):
+                ranks.setdefault(point, []).append(rank)
+            if not ranks:
+                return True
+            for point, disk, acknowledged in visit(self._recording, ranks):
+                outcomes, output = disk.outcomes(point.event), bytes(acknowledged)
+                before = disk.copy()
+                for rank in ranks[point]:
+                    after = disk.after(outcome := outcomes[rank])
+                    key = key_of(after.walk(), output, self._untouched)
+                    if (is_new := key not in seen) and len(seen) >= limit:
+                        return False
+                    seen.add(key)
+                    yield State(
+                        point, rank, outcome, before, after, output, key, is_new, self._untouched
+                    )
+        return False
+
+    def _in_turns(self, points: Sequence[Point], budget: int) -> Iterator[tuple[Point, int]]:
+        """Yield the ranks of some outcomes of each point, then of some more, and so on."""
+        turn = min(max(budget // _TURNS_MIN, 1), _TURN_MAX)
+        # If the budget allows it, each point first gets the outcome that loses everything.
+        first_turn = 1 if 2 * len(points) <= budget else turn
+        queue = deque((point, 0) for point in points)
+        counted: set[Point] = set()
+        while queue:
+            point, start = queue.popleft()
+            if point not in counted:  # Each batch takes a replay, so the batches grow.
+                batch = set(points[len(counted) : _FIRST_BATCH + 4 * len(counted)])
+                for member, disk, _ in visit(self._recording, batch):
+                    self.sizes[member] = len(disk.outcomes(member.event))
+                counted |= batch
+            stop = min(start + turn if start else first_turn, self.sizes[point])
+            yield from ((point, rank) for rank in range(start, stop))
+            if stop < self.sizes[point]:
+                queue.append((point, stop))
+
+
+def _spread(points: list[Point]) -> list[Point]:
+    """Return the last of *points*, which has the most to lose, the first, and the rest shuffled."""
+    middle = points[1:-1]
+    return points[-1:] + points[:-1][:1] + Random(0).sample(middle, len(middle))
