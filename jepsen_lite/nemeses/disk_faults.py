@@ -91,7 +91,9 @@ async def _flip(series: Series) -> None:
         await _while_running(series, node)
 
 
-DISK_FULL: Final = disk_kind("disk-full", partial(_trouble, trouble=Trouble.FULL))
-FSYNC_ERROR: Final = disk_kind("fsync-error", partial(_trouble, trouble=Trouble.FAILING_SYNC))
-SLOW_DISK: Final = disk_kind("slow-disk", partial(_trouble, trouble=Trouble.SLOW))
-BIT_FLIP: Final = disk_kind("bit-flip", _flip)
+_fuse_kind: Final = partial(disk_kind, needs_fuse=True)
+
+DISK_FULL: Final = _fuse_kind("disk-full", partial(_trouble, trouble=Trouble.FULL))
+FSYNC_ERROR: Final = _fuse_kind("fsync-error", partial(_trouble, trouble=Trouble.FAILING_SYNC))
+SLOW_DISK: Final = _fuse_kind("slow-disk", partial(_trouble, trouble=Trouble.SLOW))
+BIT_FLIP: Final = _fuse_kind("bit-flip", _flip)

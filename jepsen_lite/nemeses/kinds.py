@@ -109,6 +109,7 @@ class Kind:
       string stands for a gap with that reason and the code `out-of-reach`.
     - *series* injects faults that are timed by what the system does, instead of *aim* or *stages*.
     - *needs_disks*: the nodes must run on the disks of `jepsen_lite.machine.disks`.
+    - *needs_fuse*: these disks must be mounted, because the tracer cannot inject the fault.
     - *alone*: no other fault may be active, whatever the policy.
     - *optional*: if it has no effect, the run can still pass in part.
     """
@@ -128,6 +129,7 @@ class Kind:
     needs_disks: bool = False
     alone: bool = field(default=False, repr=False)
     optional: bool = field(default=False, repr=False)
+    needs_fuse: bool = field(default=False, repr=False)
 
     def breaks_quorum(self, size: int) -> bool:
         """Return whether this kind alone can leave a cluster of *size* nodes without a quorum."""

@@ -3,26 +3,31 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.clocks.library import adapted_library
-from jepsen_lite.machine.disks.client import why_unavailable
+from jepsen_lite.machine.disks.client import why_unavailable, why_untraceable
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
+_NAME_IT: Final = "name power-loss in --faults to trace the nodes instead, or run jepsen-lite doctor"
 
-def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind]) -> dict[str, Gap]:
+
+def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind], named: Sequence[Kind] = ()) -> dict[str, Gap]:
     """Return a gap for each of *kinds* that this machine cannot inject, by the kind's name.
 
-    Only what the *wanted* kinds need is tried.
+    Only what the *wanted* kinds need is tried. Tracing slows the nodes down, so it replaces FUSE
+    only for the kinds that were *named*.
     """
     gaps = []
     if any(kind.needs_disks for kind in wanted) and why_unavailable():
         reason = "this machine cannot mount a FUSE disk"
-        gaps = [
-            Gap(GapCode.MACHINE_CANNOT, kind.name, reason) for kind in kinds if kind.needs_disks
-        ]
+        for kind in kinds:
+            if kind.needs_disks and (kind not in named or why_no_disks([kind])):
+                remedy = "" if kind.needs_fuse or kind in named else _NAME_IT
+                gaps.append(Gap(GapCode.MACHINE_CANNOT, kind.name, reason, remedy))
     if CLOCK_JUMP in wanted:
         try:
             adapted_library()
@@ -32,6 +37,15 @@ def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind]) -> dict[st
     return {gap.subject: gap for gap in gaps}
 
 
+def why_no_disks(kinds: Sequence[Kind]) -> str | None:
+    """Return in full why neither FUSE nor the tracer gives *kinds* their disks, or None."""
+    why = why_unavailable()
+    if why is None or any(kind.needs_fuse for kind in kinds):
+        return why
+    untraceable = why_untraceable()
+    return untraceable and f"{untraceable} FUSE does not work either: {why}"
+
+
 def why_refused(kind: Kind) -> str:
     """Return in full why this machine cannot inject *kind* and how to change that, or ""."""
     if kind is CLOCK_JUMP:
@@ -39,4 +53,4 @@ def why_refused(kind: Kind) -> str:
             adapted_library()
         except FaultUnavailable as error:
             return str(error)
-    return (why_unavailable() or "").removesuffix(".") if kind.needs_disks else ""
+    return (why_no_disks([kind]) or why_unavailable() or "").removesuffix(".") if kind.needs_disks else ""

@@ -60,6 +60,8 @@ async def outage(series: Series) -> AsyncIterator[None]:
         await series.coverage.stop_watching(has_started=has_started)
     if problem and _has_other_cause(series.cluster):
         raise ClusterNotReady(problem)
+    if problem and await _may_be_due_to_tracing(series.cluster):
+        raise ClusterNotReady(f"under the tracer, which may be the cause, {problem}")
     if problem:
         losses = [one for one in series.records[first:] if one.bit.losses is not None]
         losses = [one for one in losses if one.did_bite] or losses  # Others came after an exit.
@@ -88,6 +90,14 @@ def _has_other_cause(cluster: BaseCluster) -> bool:
         line for one in down.values() for line in one.last_lines().splitlines()[-LOG_LINES:]
     )
     return any(PORT_IN_USE in line.lower() for line in last_lines)
+
+
+async def _may_be_due_to_tracing(cluster: BaseCluster) -> bool:
+    """Return whether traced nodes may only be slow, or may have exited over a refused call."""
+    if cluster.disks is None or not cluster.disks.is_traced:
+        return False
+    counts, down = await cluster.disks.counts(), set(cluster.nodes).difference(cluster.running())
+    return all(counts[node].refused for node in down)
 
 
 async def _cut_power(
@@ -264,7 +274,7 @@ async def _interrupt_starts(series: Series, nodes: tuple[str, ...]) -> None:
         start.note(sync, was_reached=bool(series.records[-1].bit.interrupted))
 
 
-def disk_kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
+def disk_kind(name: str, series: Callable[[Series], Awaitable[None]], *, needs_fuse: bool = False) -> Kind:
     """Return a kind that runs *series* on nodes with our disks, while no other fault is active."""
 
     def everything(size: int) -> int:
@@ -279,6 +289,7 @@ def disk_kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
         series=series,
         obstacle=needs_of(name),
         needs_disks=True,
+        needs_fuse=needs_fuse,
         alone=True,
     )
 

@@ -7,7 +7,7 @@ import os
 import re
 import stat
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,7 +15,8 @@ from typing import Final, Self
 
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.machine.disks.client import why_unavailable
+from jepsen_lite.nemeses.machine import why_no_disks
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.outcome.verdict import listed
@@ -38,18 +39,20 @@ def crash_model_of(plan: RunPlan, target: Target, faults: Iterable[Kind]) -> Cra
     return None
 
 
-async def require_disks(plan: RunPlan, target: Target) -> None:
-    """Raise `FaultUnavailable` if this machine does not allow the disks that *plan* needs."""
-    if why := await asyncio.to_thread(why_unavailable):
+async def require_disks(plan: RunPlan, target: Target, faults: Sequence[Kind]) -> None:
+    """Raise `FaultUnavailable` if this machine does not allow the disks that *faults* need."""
+    if why := await asyncio.to_thread(why_no_disks, faults):
+        can_trace = not await asyncio.to_thread(why_no_disks, ())
         others = [
             name
             for name in (() if plan.replay else plan.faults)
-            if not any(kind.needs_disks for kind in kinds_named([name], target))
+            if not any(kind.needs_fuse if can_trace else kind.needs_disks for kind in kinds_named([name], target))
         ]
         if others:
             drop = "drop --crash-model and " if plan.crash_model else ""
             why += f" To run without them, {drop}use --faults {','.join(others)}"
-        raise FaultUnavailable(f"this machine does not allow power losses and disk faults: {why}")
+        what = "disk faults" if can_trace else "power losses and disk faults"
+        raise FaultUnavailable(f"this machine does not allow {what}: {why}")
 
 
 async def age_disks(cluster: BaseCluster, model: CrashModel | None) -> None:
@@ -62,6 +65,18 @@ async def unmodelled(cluster: BaseCluster) -> tuple[str, ...]:
     """Return what the nodes have done so far that their disks cannot model."""
     counts = {} if cluster.disks is None else await cluster.disks.counts()
     return tuple(f"{node} {what}" for node, one in counts.items() for what in one.unmodelled)
+
+
+async def gaps_of_tracing(cluster: BaseCluster) -> list[Gap]:
+    """Return what the tracer has refused to the nodes, and what it has not seen of their files."""
+    gaps = []
+    for node, counts in ({} if cluster.disks is None else await cluster.disks.counts()).items():
+        gaps += [Gap(GapCode.CALL_REFUSED, feature) for feature in counts.refused]
+        for name in counts.untraced:
+            reason = f"the tracer did not see who changed {name}, so that change could not be lost"
+            remedy = "let only a node's own commands write there while it runs, or test with FUSE"
+            gaps.append(Gap(GapCode.OUT_OF_REACH, f"the files of {node}", reason, remedy))
+    return gaps
 
 
 @dataclass(frozen=True, slots=True)

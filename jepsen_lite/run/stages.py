@@ -74,6 +74,8 @@ class Run(ABC, Generic[ClusterT]):
         for row in gap_rows(gap for gap in self.gaps if gap.code is not GapCode.PLANT_MISSED):
             progress.say(row)
         async with self.start() as self.cluster:
+            if self.cluster.is_traced:
+                progress.say("this machine cannot mount a FUSE disk, so the nodes are traced")
             if self.cluster.names_leader:
                 progress.leader = self.cluster.leader
             with ExitStack() as files:
@@ -123,7 +125,7 @@ class Run(ABC, Generic[ClusterT]):
 
     def save_ending(self) -> None:
         """Write `ending` to the run's folder, together with `gaps`."""
-        ending = self.ending()
+        ending = msgspec.structs.replace(self.ending(), traced=self.cluster.is_traced)
         gaps = in_order((*self.gaps, *ending.gaps))
         untested = untested_sentences(gaps)
         write_ending(self.folder, msgspec.structs.replace(ending, gaps=gaps, untested=untested))

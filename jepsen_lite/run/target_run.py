@@ -52,7 +52,7 @@ from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
 from jepsen_lite.run.clock_trial import announce_problem, tried_clocks
-from jepsen_lite.run.disk_use import DiskUse, age_disks, crash_model_of, require_disks, unmodelled
+from jepsen_lite.run.disk_use import DiskUse, age_disks, crash_model_of, gaps_of_tracing, require_disks, unmodelled
 from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
@@ -144,7 +144,7 @@ class TargetRun(ChaosRun[CommandCluster]):
     async def perform(self, folder: Path, progress: Progress) -> None:
         """Execute the run. If it changes clocks, first try the target with unchanged ones."""
         if self.crash_model is not None:
-            await require_disks(self.plan, self.target)
+            await require_disks(self.plan, self.target, self.faults)
         async with AsyncExitStack() as stack:
             if self._jumps_clocks:
                 trying = tried_clocks(self.plan, self._new_trial, folder, progress)
@@ -204,6 +204,7 @@ class TargetRun(ChaosRun[CommandCluster]):
                     self._write_settings(version, clients=len(self._placed))
                     yield self.cluster
                     self._unmodelled = await unmodelled(self.cluster)
+                    self.gaps += await gaps_of_tracing(self.cluster)
                     self._note_blind_spots()
             except (NodeNotStarted, NetworkUnavailable, DisksUnavailable) as failure:
                 raise StartFailed(f"the cluster did not start: {failure}") from None
@@ -216,6 +217,8 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
         if why := await self._readiness.set_up(self.target.start_seconds):
             why = "; ".join((why, *await unmodelled(self.cluster)))
+            if self.cluster.is_traced:
+                why = f"under the tracer, which may be the cause, {why}"
             log = describe_start(self.cluster, self._load.errors)
             raise StartFailed(f"the cluster did not start: {why}\n{log}")
         for warning in self._load.warnings:

@@ -88,7 +88,9 @@ class Thorough:
         """
         given = self.new_run.keywords
         usual = fault_names(self.target.faults if given["faults"] is None else given["faults"])
-        extra = [one for one in added(self.target).thorough_faults if one not in usual]
+        # A default fault that was skipped for lack of FUSE is traced in a part of its own.
+        covered = set(usual) - {gap.subject for gap in first.gaps if _is_beyond_machine(gap)}
+        extra = [name for name in added(self.target).thorough_faults if name not in covered]
         if isinstance(first, ChaosRun):
             usual = first.fault_names
         short = max(SHORT_SHARE * given["time_limit"], min(1, given["time_limit"]))
@@ -154,7 +156,7 @@ class Thorough:
     def _why_refused(self, fault: str, error: Exception) -> Gap:
         """Return the gap for an added *fault* with which a part could not even start."""
         kinds = kinds_named([fault], self.target)
-        for gap in beyond_the_machine(kinds, kinds).values():
+        for gap in beyond_the_machine(kinds, kinds, named=kinds).values():
             return gap
         is_machine = isinstance(error, FaultUnavailable)
         return Gap(
@@ -179,8 +181,13 @@ class Thorough:
         A part with an added fault lacks the usual ones, and the other parts lack the added fault.
         """
         rounds = {*self._left_out, *(fault for _, fault in self._results)}
+
+        def still_holds(gap: Gap) -> bool:
+            return not (_is_beyond_machine(gap) and gap.subject in rounds)
+
+        yield from filter(still_holds, self._initial_gaps)
         for (_, fault), result in self._results.items():
-            for gap in result.gaps:
+            for gap in filter(still_holds, result.gaps):
                 is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
                 if not (is_about_choice and (fault not in {"", LOOK} or gap.subject in rounds)):
                     yield gap
@@ -189,7 +196,7 @@ class Thorough:
     def _combined(self, *, was_stopped: bool) -> RunResult:
         parts = tuple(self._results.values())
         worst = max(parts, key=_gravity)
-        gaps = in_order((*self._initial_gaps, *self._gaps(), *[_STOPPED] * was_stopped))
+        gaps = in_order((*self._gaps(), *[_STOPPED] * was_stopped))
         if worst.verdict is Verdict.FALSE:
             gaps = tuple(gap for gap in gaps if gap.code is not GapCode.PLANT_MISSED)
         is_strict = self.new_run.keywords.get("fail_on_gaps", False)
@@ -210,6 +217,10 @@ class Thorough:
             summary="\n".join((*details, "", "parts:", *rows, "", closing(verdict, gaps))),
             parts=parts,
         )
+
+
+def _is_beyond_machine(gap: Gap) -> bool:
+    return gap.code is GapCode.MACHINE_CANNOT
 
 
 def _gravity(result: RunResult) -> tuple[int, bool]:

@@ -32,6 +32,7 @@ from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.clocks import doubt_after_jumps
 from jepsen_lite.run_checks.convergence import allow_for_lag
 from jepsen_lite.run_checks.invariants import announce, check_invariants
+from jepsen_lite.run_checks.power import doubt_if_traced
 from jepsen_lite.run_checks.power import check_return, doubt_if_syncs_unseen, doubt_if_unmodelled
 from jepsen_lite.run_checks.record import (
     FAULTS,
@@ -78,7 +79,7 @@ def results_of(
     checks: Sequence[Check], ending: RunEnd, mutation: Mapping[str, object] | None = None
 ) -> Results:
     """Combine the *checks* of any workload with the gaps that the run has recorded."""
-    checks = doubt_if_unmodelled(checks, ending)
+    checks = doubt_if_traced(doubt_if_unmodelled(checks, ending), ending)
     if any(check.valid is Verdict.FALSE for check in checks):
         ending = _without(GapCode.PLANT_MISSED, ending)
     return Results(checks, mutation, gaps=ending.gaps)

@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from jepsen_lite.nemeses.faults import DiskFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
 from jepsen_lite.run_checks.record import RunEnd
+
+_OF_LIVENESS: Final = frozenset({"alive", "availability", "progress", "recovery"})
+"""The checks that a correct node can fail merely because it is slow, or dislikes being traced."""
+
+_TRACED: Final = Gap(
+    GapCode.MACHINE_PREVENTS,
+    "tracing",
+    "tracing can slow a node down or make it exit",
+    "run again without power losses, or on a machine with FUSE",
+)
 
 
 def check_return(ending: RunEnd) -> Check | None:
@@ -32,6 +43,18 @@ def doubt_if_unmodelled(checks: Sequence[Check], ending: RunEnd) -> tuple[Check,
     gap = Gap(GapCode.UNMODELLED, "disks", reason)
     revised = (doubted(check, gap) if check.valid is Verdict.FALSE else check for check in checks)
     return (*revised, check_with_gaps("disks", [gap]))
+
+
+def doubt_if_traced(checks: Sequence[Check], ending: RunEnd) -> tuple[Check, ...]:
+    """Make the failed *checks* unknown that tracing can explain.
+
+    A traced run has `no_recovery` only if a node that had worked under the tracer kept exiting.
+    """
+    names = _OF_LIVENESS if ending.traced and not ending.no_recovery else ()
+    return tuple(
+        doubted(check, _TRACED) if check.valid is Verdict.FALSE and check.name in names else check
+        for check in checks
+    )
 
 
 def doubt_if_syncs_unseen(

@@ -68,6 +68,8 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     no_recovery: NoRecovery | None = None
     unmodelled: tuple[str, ...] = ()
     """The nodes' actions that their disks cannot model."""
+    traced: bool = False
+    """Whether the nodes ran under the tracer instead of on FUSE."""
     gaps: tuple[Gap, ...] = ()
     """What the run itself noticed that it did not reach or see. The checks may find more."""
     untested: tuple[str, ...] = ()

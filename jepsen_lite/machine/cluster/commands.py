@@ -124,7 +124,7 @@ class CommandCluster(BaseCluster):
             cluster = cls(target, names, run_folder, opened, clock or RunClock(), directories)
             if crash_model is not None:
                 beside = opened.pid if network == "namespaces" else None
-                disks = open_disks(run_folder, crash_model, beside=beside)
+                disks = open_disks(run_folder, crash_model, beside=beside, traced=None)
                 cluster.disks = await stack.enter_async_context(disks)
                 stack.enter_context(recorded(run_folder, "disks", cluster.disks.pid))
             stack.push_async_callback(cluster._stop)

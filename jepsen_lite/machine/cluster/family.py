@@ -115,7 +115,7 @@ class Family:
             return True
         members = self.members()
         # After `vfork`, a parent sleeps in state D until its child continues.
-        blocked = {one.parent for one in members if one.state == "T"}
+        blocked = {one.parent for one in members if one.state in "Tt"}
         return bool(members) and all(
             one.state in "TtZ" or (one.state == "D" and one.pid in blocked) for one in members
         )

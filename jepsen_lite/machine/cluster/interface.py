@@ -83,6 +83,11 @@ class BaseCluster(ABC):
         members = self.members.items()
         return {name: one for name, one in members if not self.roles or self.roles[name].clients}
 
+    @property
+    def is_traced(self) -> bool:
+        """Whether the nodes run under the tracer, which slows them down."""
+        return self.disks is not None and self.disks.is_traced
+
     def essential(self) -> frozenset[str]:
         """Return the nodes without which, by their roles, no write has to succeed."""
         served = [node for node, role in self.roles.items() if role.clients]

@@ -54,18 +54,25 @@ class DisksFailed(RuntimeError):  # noqa: N818  # our style omits the Error suff
     """The disk process exited, hung or rejected a command. The message says which."""
 
 
+class _ProcessGone(DisksFailed):
+    """The disk process exited, or hung and was killed."""
+
+
 class Disks:
     """A running disk process. Create it with `open_disks`."""
 
-    def __init__(self, process: asyncio.subprocess.Process, log: Path, beside: int | None) -> None:
+    def __init__(self, process: asyncio.subprocess.Process, log: Path, beside: int | None, *, is_traced: bool) -> None:
         self.pid = process.pid
+        self.is_traced = is_traced
+        """Whether the nodes are traced in real directories. These disks can only lose power."""
         self.missed_syncs: set[str] = set()
         """The nodes whose calls of `sync` or `syncfs` may not have reached their disks."""
         self._process = process
         self._log = log
         self._beside = beside
-        self._nsenter: Sequence[str] = ()
-        self._node_options: dict[str, Sequence[str]] = {}
+        self._counts: dict[str, DiskCounts] = {}
+        self._tracer_failure = ""
+        self._prefixes: dict[str, Sequence[str]] = {}
         self._directories: dict[str, Path] = {}
         self._attached_ns: dict[str, int] = {}
         self._leaks: dict[str, str] = {}
@@ -80,7 +87,7 @@ class Disks:
         directory = _resolved(directory)
         self._directories.setdefault(node, directory)
         response = await self._command(commands.Attach(node, bytes(directory)))
-        self._node_options[node] = response.nsenter
+        self._prefixes[node] = [os.fsdecode(word) for word in response.prefix]
         self._directories[node], self._attached_ns[node] = directory, time.time_ns()
 
     async def detach(self, node: str) -> None:
@@ -94,7 +101,9 @@ class Disks:
         *command* may already be wrapped by the network. It sees the files next to the directory
         that exist now.
         """
-        directory, options = self._directories[node], [*self._nsenter, *self._node_options[node]]
+        directory, options = self._directories[node], [*self._prefixes[node]]
+        if self.is_traced:
+            return [*([] if self._tracer_failure else options), *command]
         show_siblings(self.pid, directory)
         if command[0] == options[0] and f"=/proc/{self._beside}/" in "".join(command[1:2]):
             # A process loses its privileges when nsenter executes it, so one call must do it all.
@@ -118,7 +127,8 @@ class Disks:
         Do not wait for the processes in between, because they may be unable to exit until then.
         """
         nodes = tuple(nodes)
-        await self.flush_mappings(nodes)
+        if not self.is_traced:  # The tracer finds the stores once the nodes have exited.
+            await self.flush_mappings(nodes)
         await self._command(commands.Freeze(nodes))
 
     async def lose_power(self, node: str, seed: int, image: str) -> Losses:
@@ -144,9 +154,15 @@ class Disks:
     async def counts(self) -> dict[str, DiskCounts]:
         """Return what each node has asked of its disk, including any earlier disks of that node."""
         response = await self._command(commands.Count())
+        if self._tracer_failure:
+            what = (f"lost its tracer ({self._tracer_failure})",)
+            return {
+                node: replace(self._counts.get(node, DiskCounts()), unmodelled=what)
+                for node in self._prefixes
+            }
         if any(response.symlinks.values()):
             await asyncio.to_thread(self._find_leaks, response.symlinks)
-        counts = response.counts
+        counts = self._counts = response.counts
         for node, leak in self._leaks.items():
             counts[node] = replace(counts[node], unmodelled=(*counts[node].unmodelled, leak))
         return counts
@@ -163,15 +179,25 @@ class Disks:
 
     async def flush_mappings(self, nodes: Iterable[str]) -> None:
         """Pass what *nodes* have changed through mmap on to their disks, without syncing it."""
+        if self.is_traced:
+            await self._command(commands.CollectStores())
+            return
         directories = [self._directories[node] for node in nodes if node in self._directories]
         with suppress(TimeoutError):
             async with asyncio.timeout(FLUSH_SECONDS):
                 await asyncio.to_thread(flush_mappings, directories)
 
     async def _command(self, command: Command) -> Response:
+        """Execute *command*. Once the tracer is gone, do nothing, and let `counts` report that."""
         async with self._lock:
             self._send(command)
-            return await self._response()
+            try:
+                return await self._response()
+            except _ProcessGone as error:
+                if not self.is_traced:
+                    raise
+                self._tracer_failure = self._tracer_failure or str(error)
+                return Response()
 
     def _send(self, command: Command) -> None:
         assert self._process.stdin is not None
@@ -194,12 +220,12 @@ class Disks:
         except TimeoutError as error:
             self._process.kill()  # this releases everyone who waits for a disk
             why = f"the disk process did not respond within {RESPONSE_SECONDS:g} s"
-            raise DisksFailed(why) from error
+            raise _ProcessGone(why) from error
         raise self._failure("has exited")
 
     async def _start(self) -> None:
         try:
-            self._nsenter = (await self._response()).nsenter
+            await self._response()
         except DisksFailed as error:
             raise DisksUnavailable(str(error)) from error
 
@@ -221,20 +247,24 @@ class Disks:
         lines = []
         with suppress(OSError):
             lines = self._log.read_text(errors="replace").splitlines()
-        return DisksFailed(": ".join([f"the disk process {what}", *lines[-1:]]))
+        return _ProcessGone(": ".join([f"the disk process {what}", *lines[-1:]]))
 
 
 @asynccontextmanager
 async def open_disks(
-    run_folder: Path, model: CrashModel, *, beside: int | None = None
+    run_folder: Path, model: CrashModel, *, beside: int | None = None, traced: bool | None = False
 ) -> AsyncIterator[Disks]:
     """Start the disk process. When the block exits, detach every disk and write the images.
 
-    *beside* is the pid of the network's process. Raise DisksUnavailable if the disk process does
-    not start, and DisksFailed if it could not write the files.
+    *beside* is the pid of the network's process. If *traced* is None, the nodes are traced where
+    FUSE does not work. Raise DisksUnavailable if the disk process does not start, and DisksFailed
+    if it could not write the files.
     """
+    if traced is None:
+        traced = await asyncio.to_thread(why_unavailable) is not None
+    options = ["--traced"] if traced else [str(beside)] if beside else []
     log = run_folder / DISKS_LOG
-    arguments = [str(_resolved(log).parent), model.value, *([str(beside)] if beside else [])]
+    arguments = [str(_resolved(log).parent), model.value, *options]
     with log.open("ab") as errors:
         process = await asyncio.create_subprocess_exec(
             sys.executable,
@@ -247,13 +277,13 @@ async def open_disks(
             limit=_LINE_BYTES_MAX,
             start_new_session=True,  # It must outlive the harness's process group, to clean up.
         )
-    disks = Disks(process, log, beside)
+    disks = Disks(process, log, beside, is_traced=traced)
     try:
         await disks._start()  # noqa: SLF001
         yield disks
     finally:
         await disks._stop()  # noqa: SLF001
-    if process.returncode:
+    if process.returncode and not traced:  # The files of traced nodes are always in place.
         raise disks._failure(f"exited with code {process.returncode}")  # noqa: SLF001
 
 
@@ -261,7 +291,7 @@ def watching_syncs(
     disks: Disks | None, node: str
 ) -> AbstractContextManager[Callable[[], object] | None]:
     """Provide the `preexec_fn` without which the disk of *node* misses `sync` and `syncfs`."""
-    if disks is None:
+    if disks is None or disks.is_traced:
         return nullcontext()
     directory = disks._directories[node]  # noqa: SLF001
     return watching_children(directory, partial(disks.missed_syncs.add, node))
@@ -273,22 +303,28 @@ def _resolved(path: Path) -> Path:
 
 
 def why_unavailable() -> str | None:
-    """Return why this machine does not allow the disks, with the remedy, or None if it does."""
+    """Return why this machine does not allow FUSE disks, with the remedy, or None if it does."""
     return _why_unavailable(os.environ.get(DEVICE_VARIABLE))
 
 
+def why_untraceable() -> str | None:
+    """Do the same for the disks of traced nodes."""
+    return _why_unavailable(None, traced=True)
+
+
 @cache
-def _why_unavailable(_device: str | None) -> str | None:
+def _why_unavailable(_device: str | None, *, traced: bool = False) -> str | None:
     with ThreadPoolExecutor(1) as thread:  # the calling thread may have an event loop already
-        return thread.submit(asyncio.run, _try_disk()).result()
+        return thread.submit(asyncio.run, _try_disk(traced=traced)).result()
 
 
-async def _try_disk() -> str | None:
-    """Write a file to a disk from inside the namespace, and read it from outside."""
+async def _try_disk(*, traced: bool) -> str | None:
+    """Write a file to a disk as a node would, and read it as a target would."""
+    failure = "cannot trace a node" if traced else "cannot use a mounted disk"
     try:
         with tempfile.TemporaryDirectory() as name:
             directory = Path(name, "data")
-            async with open_disks(Path(name), CrashModel.EXT4) as disks:
+            async with open_disks(Path(name), CrashModel.EXT4, traced=traced) as disks:
                 await disks.attach("n1", directory)
                 process = await asyncio.create_subprocess_exec(
                     *disks.wrap("n1", ["/bin/sh", "-c", "echo > file"]),
@@ -297,10 +333,10 @@ async def _try_disk() -> str | None:
                 )
                 _, errors = await process.communicate()
                 if process.returncode:
-                    return f"cannot use a mounted disk ({errors.decode(errors='replace').strip()})."
+                    return f"{failure} ({errors.decode(errors='replace').strip()})."
                 (directory / "file").read_bytes()
     except (DisksUnavailable, DisksFailed) as error:
         return str(error)
     except OSError as error:
-        return f"cannot use a mounted disk ({error})."
+        return f"{failure} ({error})."
     return None

@@ -24,6 +24,10 @@ class Detach(_Command, frozen=True):
     node: str
 
 
+class CollectStores(_Command, frozen=True):
+    """Find what traced nodes have changed through mmap."""
+
+
 class WriteBack(_Command, frozen=True):
     """Make everything durable."""
 
@@ -80,6 +84,7 @@ class Exit(_Command, frozen=True):
 Command = (
     Attach
     | Detach
+    | CollectStores
     | WriteBack
     | HoldSyncs
     | Freeze
@@ -97,7 +102,7 @@ class Response(msgspec.Struct, frozen=True, omit_defaults=True):
 
     number: int = 0
     error: str | None = None
-    nsenter: tuple[str, ...] = ()
+    prefix: tuple[bytes, ...] = ()
     losses: Losses = Losses()
     flipped: FlippedBit | None = None
     counts: dict[str, DiskCounts] = {}

@@ -93,6 +93,17 @@ def remove(directory: Path) -> None:
         shutil.rmtree(directory)
 
 
+def empty(directory: Path) -> None:
+    """Delete everything in *directory*, even below a directory that is read-only."""
+    directory.chmod(stat.S_IRWXU)
+    for path in directory.iterdir():
+        if stat.S_ISDIR(path.lstat().st_mode):
+            empty(path)
+            path.rmdir()
+        else:
+            path.unlink()
+
+
 def _load_data(path: Path, disk: Disk, inode: int) -> None:
     with path.open("rb", buffering=0) as file:
         if length := os.fstat(file.fileno()).st_size:  # ext4 treats an emptied file specially

@@ -3,8 +3,6 @@
 It reads commands from standard input, and prints a response to each. When the harness has exited,
 it kills the processes that still use the disks, writes the files to the real directories, and
 exits. A killed harness therefore leaves nothing behind.
-
-The process must never use a path on one of its own disks, because it would wait for itself.
 """
 
 from __future__ import annotations
@@ -17,7 +15,9 @@ import sys
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Final, assert_never
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from jepsen_lite.machine.disks import commands, copying
 from jepsen_lite.machine.disks.boot import BootIds
 from jepsen_lite.machine.disks.commands import Command, Response
-from jepsen_lite.machine.disks.drive import Drive
+from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.disks.mounts import Mounts, way_in
 from jepsen_lite.machine.disks.processes import sharing_mounts_with
 from jepsen_lite.machine.disks.values import DiskCounts
@@ -33,64 +33,52 @@ from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import IMAGES, in_use
 
-TICK_SECONDS: Final = 0.01
-"""How often a stalled disk is checked. Otherwise, the process only wakes up for a request."""
+if TYPE_CHECKING:
+    from jepsen_lite.machine.disks.drive import Drive
+    from jepsen_lite.machine.disks.traced.drive import TracedDrive
 
-KILL_SECONDS: Final = 5.0
-
-_STDIN: Final = 0
+STDIN: Final = 0
 _DECODER: Final = msgspec.json.Decoder(Command)
 
 
-class DiskServer:
+DriveT = TypeVar("DriveT", bound="Drive | TracedDrive")
+
+
+class DiskServer(ABC, Generic[DriveT]):
     """The disks of the run in *run_folder*."""
 
-    def __init__(self, run_folder: Path, model: CrashModel, mounts: Mounts) -> None:
+    def __init__(self, run_folder: Path, model: CrashModel) -> None:
         self._run_folder = run_folder
         self._model = model
-        self._mounts = mounts
-        self._boot_ids = BootIds()
-        self._drives: dict[str, Drive] = {}
+        self._drives: dict[str, DriveT] = {}
         self._earlier_counts: dict[str, DiskCounts] = {}
         self._poller = select.epoll()
-        self._poller.register(_STDIN, select.EPOLLIN)
+        self._poller.register(STDIN, select.EPOLLIN)
         with suppress(OSError, AttributeError):  # before Linux 5.3, we rely on the pipe
             self._poller.register(os.pidfd_open(os.getppid()), select.EPOLLIN)
-        self._locks: dict[str, ExitStack] = {}
         self._is_running = True
         self._unread = b""
         self._number = 0
 
+    @abstractmethod
     def run(self) -> None:
-        """Serve requests and commands until the harness exits, or asks us to exit."""
-        by_device: dict[int | None, Drive] = {}
-        next_tick: float | None = None
-        while self._is_running:
-            for descriptor, _ in self._poller.poll(None if next_tick is None else TICK_SECONDS, 16):
-                if (drive := by_device.get(descriptor)) is not None:
-                    if drive.serve() and next_tick is None:
-                        next_tick = 0.0
-                    continue
-                if descriptor != _STDIN:  # the harness's process
-                    return
-                self._read_commands()
-                by_device = {drive.device: drive for drive in self._drives.values()}
-                next_tick = 0.0
-                break  # the other events may be those of connections that are now closed
-            if next_tick is not None and (now := time.monotonic()) >= next_tick:
-                stalled = [drive for drive in self._drives.values() if drive.is_stalled]
-                for drive in stalled:
-                    drive.tick()
-                next_tick = now + TICK_SECONDS if stalled else None
+        """Serve the nodes and commands until the harness exits, or asks us to exit."""
+
+    @abstractmethod
+    def _attach(self, node: str, directory: Path) -> tuple[str, ...]:
+        """Give *node* a drive, and return the first words of a command that uses it."""
+
+    @abstractmethod
+    def _release(self, node: str, drive: DriveT) -> None:
+        """Stop serving *drive*, and leave its files and images in real directories."""
+
+    @abstractmethod
+    def _stop_nodes(self) -> None:
+        """Kill the processes that still use a disk."""
 
     def close(self) -> bool:
         """Kill the disks' users, and detach every disk. Return whether all files were written."""
-        _kill_users()  # before the abort, so that no node can react to the errors
-        for drive in self._drives.values():
-            drive.abort()
-        deadline = time.monotonic() + KILL_SECONDS
-        while _kill_users() and time.monotonic() < deadline:
-            time.sleep(TICK_SECONDS)
+        self._stop_nodes()
         is_complete = True
         for node in tuple(self._drives):
             try:
@@ -101,7 +89,7 @@ class DiskServer:
         return is_complete
 
     def _read_commands(self) -> None:
-        data = os.read(_STDIN, 1 << 16)
+        data = os.read(STDIN, 1 << 16)
         self._is_running = bool(data)
         *lines, self._unread = (self._unread + data).split(b"\n")
         for line in lines:
@@ -115,8 +103,8 @@ class DiskServer:
     def _execute(self, command: Command) -> Response | None:
         match command:
             case commands.Attach(node, directory):
-                self._attach(node, Path(os.fsdecode(directory)))
-                return Response(nsenter=self._boot_ids.nsenter(node))
+                prefix = self._attach(node, Path(os.fsdecode(directory)))
+                return Response(prefix=tuple(map(os.fsencode, prefix)))
             case commands.Detach(node):
                 self._detach(node)
             case commands.WriteBack():
@@ -128,16 +116,7 @@ class DiskServer:
                 for drive in [self._drive(node) for node in nodes]:
                     drive.freeze()
             case commands.LosePower(node, seed, image):
-                self._boot(node)
                 return Response(losses=self._drive(node).lose_power(seed, image))
-            case commands.SetTrouble(node, trouble):
-                self._drive(node).set_trouble(trouble)
-            case commands.FlipBit(node, seed):
-                self._drive(node).mount()
-                return Response(flipped=self._drive(node).disk.flip_bit(seed))
-            case commands.Repair(node):
-                self._drive(node).mount()
-                self._drive(node).disk.repair()
             case commands.Count():
                 nodes = tuple(self._earlier_counts | self._drives)
                 counts = {node: self._counts(node) for node in nodes}
@@ -146,57 +125,36 @@ class DiskServer:
             case commands.Exit():
                 self._is_running = False
             case _:
-                assert_never(command)
+                raise CommandRefused(f"these disks do not support {command}")
         return None
 
-    def _drive(self, node: str) -> Drive:
+    def _drive(self, node: str) -> DriveT:
         if node not in self._drives:
             raise CommandRefused(f"{node} has no disk")
         return self._drives[node]
 
-    def _attach(self, node: str, directory: Path) -> None:
-        real = self._mounts.outside(directory)
+    def _load(self, node: str, real: Path, owner: tuple[int, int] | None) -> Disk:
         if node in self._drives:
             raise CommandRefused(f"{node} already has a disk")
         if real.is_symlink():
             raise CommandRefused(f"the directory of {node} is a symlink, but must be a directory")
         real.mkdir(parents=True, exist_ok=True)
         try:
-            disk = copying.load(real, self._model, self._mounts.only_owner)
+            return copying.load(real, self._model, owner)
         except OSError as error:
             why = "they exceed its capacity" if error.errno == errno.ENOSPC else error.strerror
             raise CommandRefused(f"cannot copy the files of {node} to its disk: {why}") from error
-        drive = Drive(disk, directory, self._mounts, self._poller)
-        drive.mount()
-        self._drives[node], self._locks[node] = drive, ExitStack()
-        self._locks[node].enter_context(in_use(real.parent))  # see `reclaim`
-        copying.remove(real)
-        real.symlink_to(way_in(os.getpid(), directory))
-        if node not in self._earlier_counts:
-            self._boot(node)
-
-    def _boot(self, node: str) -> None:
-        try:
-            self._boot_ids.boot(node)
-        except CommandRefused as error:  # few programs read the ID, so the run is still of use
-            sys.stderr.write(f"{node} keeps its boot ID: {error}\n")
 
     def _detach(self, node: str) -> None:
         drive = self._drive(node)
         self._earlier_counts[node] = self._counts(node)
         del self._drives[node]
-        drive.abort()
-        self._mounts.unmount(drive.directory)
-        with self._locks.pop(node):
-            self._save(node, drive)
+        self._release(node, drive)
 
-    def _save(self, node: str, drive: Drive) -> None:
-        real = self._mounts.outside(drive.directory)
-        if not real.parent.is_dir():  # the run folder was deleted
-            return
-        copying.remove(real)
-        copying.save(drive.disk.walk(), real)
-        images = self._mounts.outside(self._run_folder / "nodes" / node / IMAGES)
+    def _images_of(self, node: str) -> Path:
+        return self._run_folder / "nodes" / node / IMAGES
+
+    def _save_images(self, node: str, drive: DriveT, images: Path) -> None:
         for name, image in drive.images:
             if image.dropped:
                 sys.stderr.write(f"{node} needed the memory of the image {name}\n")
@@ -219,35 +177,25 @@ class DiskServer:
         return replace(total, unmodelled=tuple(dict.fromkeys(total.unmodelled)))
 
 
-def serve(run_folder: Path, model: CrashModel, beside: int | None) -> int:
+def serve(new_server: Callable[[], DiskServer[Any]]) -> int:
     """Run the disk process, and return its exit code."""
     # After Ctrl-C, the harness still needs the disks while it stops the nodes.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:
-        mounts = Mounts(beside)
+        server = new_server()
     except CommandRefused as error:
         _print_line(Response(error=str(error)))
         return 1
-    server = DiskServer(run_folder, model, mounts)
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda *_: sys.exit("the disk process was told to exit"))
     try:
-        _print_line(Response(nsenter=tuple(mounts.nsenter)))
+        _print_line(Response())
         server.run()
     finally:
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.SIG_IGN)
         is_complete = server.close()
     return 0 if is_complete else 1
-
-
-def _kill_users() -> bool:
-    """Send SIGKILL to every other process in our mount namespace. Return whether there was one."""
-    users = sharing_mounts_with(os.getpid())
-    for pid in users:
-        with suppress(OSError):
-            os.kill(pid, signal.SIGKILL)
-    return bool(users)
 
 
 def _print_line(response: Response) -> None:

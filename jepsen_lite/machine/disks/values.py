@@ -112,3 +112,7 @@ class DiskCounts(msgspec.Struct, frozen=True, omit_defaults=True):
 
     Each item completes the sentence "n1 ...". If there is one, the run proves nothing.
     """
+    refused: tuple[str, ...] = ()
+    """The features that the tracer has refused to the node, such as io_uring."""
+    untraced: tuple[str, ...] = ()
+    """The first file that changed while the node ran, without a call that the tracer saw."""

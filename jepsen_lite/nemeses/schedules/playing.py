@@ -63,6 +63,7 @@ class Replay:
             obstacle=self._obstacle,
             series=self._play,
             needs_disks=not self.verbs.isdisjoint(ON_DISKS),
+            needs_fuse=not self.verbs.isdisjoint(ON_DISKS.keys() - {"power-loss"}),
         )
 
     def without_effect(self, records: Iterable[FaultRecord]) -> tuple[str, ...]:

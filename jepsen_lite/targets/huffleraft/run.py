@@ -26,7 +26,7 @@ from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun, Clients
-from jepsen_lite.run.disk_use import age_disks, unmodelled
+from jepsen_lite.run.disk_use import age_disks, gaps_of_tracing, unmodelled
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
@@ -141,6 +141,7 @@ class MixedRun(ChaosRun[Cluster]):
             self._members, self.faults_begin_ns = WantedMembers(cluster), cluster.now()
             yield cluster
             self._known["unmodelled"] = await unmodelled(cluster)
+            self.gaps += await gaps_of_tracing(cluster)
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the workloads of the catalogue, unless an option needs this run's own."""

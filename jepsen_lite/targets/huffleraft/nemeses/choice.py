@@ -78,7 +78,9 @@ def choose_faults(
     is_default = tuple(names) == DEFAULT
     added = DEFAULT_POWER_LOSSES if power_loss and is_default else ()
     left_out = {row.name: gap for row in MIXED if (gap := _misfit(row, size, simulated=simulated))}
-    left_out |= _beyond_the_machine([*names, "power-loss"] if added else names, left_out)
+    wanted = _with_synonyms([*names, "power-loss"] if added else names, left_out)
+    named = _with_synonyms([name for name in names if name != EVERYTHING], left_out)
+    left_out |= beyond_the_machine(wanted, wanted, named)
     chosen = tuple(kind for kind in (*MIXED.kinds(names), *added) if kind.name not in left_out)
     if is_default:  # Seeds depend on this order. A kind that does not fit is owed.
         chosen = tuple(dict.fromkeys((*DEFAULT_KINDS, *chosen)))
@@ -110,8 +112,7 @@ def _misfit(row: Row, size: int, *, simulated: bool) -> Gap | None:
     return Gap(GapCode.NOT_APPLICABLE, row.name, f"that needs {needed}")
 
 
-def _beyond_the_machine(names: Sequence[str], misfits: Collection[str]) -> dict[str, Gap]:
-    """Return the machine's gaps for the kinds that *names* select, and for their synonyms."""
+def _with_synonyms(names: Sequence[str], misfits: Collection[str]) -> list[Kind]:
+    """Return the kinds that *names* select and their synonyms, without the *misfits*."""
     meanings = {_meaning(MIXED[kind.name]) for kind in MIXED.kinds(names)}
-    wanted = [row.kind for row in MIXED if _meaning(row) in meanings and row.name not in misfits]
-    return beyond_the_machine(wanted, wanted)
+    return [row.kind for row in MIXED if _meaning(row) in meanings and row.name not in misfits]
