@@ -12,10 +12,14 @@ from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
-_NAME_IT: Final = "name power-loss in --faults to trace the nodes instead, or run jepsen-lite doctor"
+_NAME_IT: Final = (
+    "name power-loss in --faults to trace the nodes instead, or run jepsen-lite doctor"
+)
 
 
-def beyond_the_machine(wanted: Sequence[Kind], kinds: Sequence[Kind], named: Sequence[Kind] = ()) -> dict[str, Gap]:
+def beyond_the_machine(
+    wanted: Sequence[Kind], kinds: Sequence[Kind], named: Sequence[Kind] = ()
+) -> dict[str, Gap]:
     """Return a gap for each of *kinds* that this machine cannot inject, by the kind's name.
 
     Only what the *wanted* kinds need is tried. Tracing slows the nodes down, so it replaces FUSE
@@ -53,4 +57,8 @@ def why_refused(kind: Kind) -> str:
             adapted_library()
         except FaultUnavailable as error:
             return str(error)
-    return (why_no_disks([kind]) or why_unavailable() or "").removesuffix(".") if kind.needs_disks else ""
+    return (
+        (why_no_disks([kind]) or why_unavailable() or "").removesuffix(".")
+        if kind.needs_disks
+        else ""
+    )

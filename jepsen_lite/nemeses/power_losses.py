@@ -274,7 +274,9 @@ async def _interrupt_starts(series: Series, nodes: tuple[str, ...]) -> None:
         start.note(sync, was_reached=bool(series.records[-1].bit.interrupted))
 
 
-def disk_kind(name: str, series: Callable[[Series], Awaitable[None]], *, needs_fuse: bool = False) -> Kind:
+def disk_kind(
+    name: str, series: Callable[[Series], Awaitable[None]], *, needs_fuse: bool = False
+) -> Kind:
     """Return a kind that runs *series* on nodes with our disks, while no other fault is active."""
 
     def everything(size: int) -> int:

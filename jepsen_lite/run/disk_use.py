@@ -15,10 +15,10 @@ from typing import Final, Self
 
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses.machine import why_no_disks
-from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.machine import why_no_disks
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import listed
 from jepsen_lite.plan import CrashModel, InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.target import Target
@@ -46,7 +46,10 @@ async def require_disks(plan: RunPlan, target: Target, faults: Sequence[Kind]) -
         others = [
             name
             for name in (() if plan.replay else plan.faults)
-            if not any(kind.needs_fuse if can_trace else kind.needs_disks for kind in kinds_named([name], target))
+            if not any(
+                kind.needs_fuse if can_trace else kind.needs_disks
+                for kind in kinds_named([name], target)
+            )
         ]
         if others:
             drop = "drop --crash-model and " if plan.crash_model else ""

@@ -52,7 +52,14 @@ from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
 from jepsen_lite.run.clock_trial import announce_problem, tried_clocks
-from jepsen_lite.run.disk_use import DiskUse, age_disks, crash_model_of, gaps_of_tracing, require_disks, unmodelled
+from jepsen_lite.run.disk_use import (
+    DiskUse,
+    age_disks,
+    crash_model_of,
+    gaps_of_tracing,
+    require_disks,
+    unmodelled,
+)
 from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals

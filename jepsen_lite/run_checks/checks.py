@@ -32,8 +32,12 @@ from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.clocks import doubt_after_jumps
 from jepsen_lite.run_checks.convergence import allow_for_lag
 from jepsen_lite.run_checks.invariants import announce, check_invariants
-from jepsen_lite.run_checks.power import doubt_if_traced
-from jepsen_lite.run_checks.power import check_return, doubt_if_syncs_unseen, doubt_if_unmodelled
+from jepsen_lite.run_checks.power import (
+    check_return,
+    doubt_if_syncs_unseen,
+    doubt_if_traced,
+    doubt_if_unmodelled,
+)
 from jepsen_lite.run_checks.record import (
     FAULTS,
     HISTORY,

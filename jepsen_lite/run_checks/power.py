@@ -11,7 +11,7 @@ from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
 from jepsen_lite.run_checks.record import RunEnd
 
-_OF_LIVENESS: Final = frozenset({"alive", "availability", "progress", "recovery"})
+_OF_LIVENESS: Final = frozenset({"alive", "availability", "members", "progress", "recovery"})
 """The checks that a correct node can fail merely because it is slow, or dislikes being traced."""
 
 _TRACED: Final = Gap(

@@ -61,7 +61,9 @@ class _ProcessGone(DisksFailed):
 class Disks:
     """A running disk process. Create it with `open_disks`."""
 
-    def __init__(self, process: asyncio.subprocess.Process, log: Path, beside: int | None, *, is_traced: bool) -> None:
+    def __init__(
+        self, process: asyncio.subprocess.Process, log: Path, beside: int | None, *, is_traced: bool
+    ) -> None:
         self.pid = process.pid
         self.is_traced = is_traced
         """Whether the nodes are traced in real directories. These disks can only lose power."""

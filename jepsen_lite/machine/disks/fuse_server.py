@@ -5,18 +5,13 @@ The process must never use a path on one of its own disks, because it would wait
 
 from __future__ import annotations
 
-import errno
 import os
-import select
 import signal
 import sys
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Final, assert_never
-
-import msgspec
-from msgspec.structs import replace
+from typing import Final
 
 from jepsen_lite.machine.disks import commands, copying
 from jepsen_lite.machine.disks.boot import BootIds
@@ -24,12 +19,10 @@ from jepsen_lite.machine.disks.commands import Command, Response
 from jepsen_lite.machine.disks.drive import Drive
 from jepsen_lite.machine.disks.mounts import Mounts, way_in
 from jepsen_lite.machine.disks.processes import sharing_mounts_with
-from jepsen_lite.machine.disks.values import DiskCounts
+from jepsen_lite.machine.disks.server import STDIN, DiskServer
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.plan import CrashModel
-from jepsen_lite.support.folders import IMAGES, in_use
-
-from jepsen_lite.machine.disks.server import STDIN, DiskServer
+from jepsen_lite.support.folders import in_use
 
 TICK_SECONDS: Final = 0.01
 """How often a stalled disk is checked. Otherwise, the process only wakes up for a request."""
@@ -134,5 +127,3 @@ def _kill_users() -> bool:
         with suppress(OSError):
             os.kill(pid, signal.SIGKILL)
     return bool(users)
-
-

@@ -12,26 +12,22 @@ import os
 import select
 import signal
 import sys
-import time
-from contextlib import ExitStack, suppress
-from pathlib import Path
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from jepsen_lite.machine.disks import commands, copying
-from jepsen_lite.machine.disks.boot import BootIds
 from jepsen_lite.machine.disks.commands import Command, Response
 from jepsen_lite.machine.disks.model import Disk
-from jepsen_lite.machine.disks.mounts import Mounts, way_in
-from jepsen_lite.machine.disks.processes import sharing_mounts_with
 from jepsen_lite.machine.disks.values import DiskCounts
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.plan import CrashModel
-from jepsen_lite.support.folders import IMAGES, in_use
+from jepsen_lite.support.folders import IMAGES
 
 if TYPE_CHECKING:
     from jepsen_lite.machine.disks.drive import Drive

@@ -85,7 +85,9 @@ class MaelstromCluster(BaseCluster):
         async with AsyncExitStack() as stack:
             stack.enter_context(recorded(self.run_folder, HARNESS, os.getpid()))
             if crash_model is not None:
-                disks = await stack.enter_async_context(open_disks(self.run_folder, crash_model, traced=None))
+                disks = await stack.enter_async_context(
+                    open_disks(self.run_folder, crash_model, traced=None)
+                )
                 self.disks = disks
                 for name, member in self.members.items():
                     member.dir.mkdir()

@@ -7,7 +7,6 @@ import pytest
 from jepsen_lite.cli import main
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.nemeses import machine
-from jepsen_lite.run import disk_use
 from jepsen_lite.run.launch import new_run, run_target
 from jepsen_lite.targets.maelstrom import Maelstrom
 
@@ -17,7 +16,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reas
 @pytest.mark.parametrize(
     "fault, variable, missing",
     [
-        ("power-loss", "JEPSEN_LITE_FUSE_DEVICE", "modprobe fuse"),
+        ("disk", "JEPSEN_LITE_FUSE_DEVICE", "modprobe fuse"),
         ("clock-jump", "JEPSEN_LITE_LIBFAKETIME", "libfaketime"),
     ],
 )
@@ -48,8 +47,8 @@ class Lenient(Strict):
 
 @pytest.fixture
 def no_disks(monkeypatch):
-    for module in (machine, disk_use):
-        monkeypatch.setattr(module, "why_unavailable", lambda: "no FUSE.")
+    monkeypatch.setattr(machine, "why_unavailable", lambda: "no FUSE.")
+    monkeypatch.setattr(machine, "why_untraceable", lambda: "no ptrace.")
 
 
 def test_a_skippable_fault_is_kept_if_the_machine_allows_it(monkeypatch):
@@ -86,6 +85,19 @@ def test_the_error_for_an_unavailable_fault_suggests_the_available_ones(
 ):
     with pytest.raises(FaultUnavailable, match=f"{ending}$"):
         run_target(target, runs=tmp_path, **arguments)
+
+
+def test_the_tracer_serves_only_power_losses_that_were_named(no_disks, monkeypatch, tmp_path):
+    monkeypatch.setattr(machine, "why_untraceable", lambda: None)
+
+    assert new_run(Lenient).crash_model is None
+    assert new_run(Lenient, faults="everything").crash_model is None
+    for faults in None, "everything", "all,power-loss", "everything,power-loss":
+        kinds = new_run("huffleraft", faults=faults).plan.fault_choice().kinds
+        assert any(kind.needs_disks for kind in kinds) == ("power-loss" in (faults or ""))
+        assert not any(kind.needs_fuse for kind in kinds)
+    with pytest.raises(FaultUnavailable, match=r"allow disk faults: .* --faults power-loss$"):
+        run_target(Lenient, runs=tmp_path, faults="power-loss,slow-disk")
 
 
 def test_a_fault_that_every_machine_allows_is_not_skippable():

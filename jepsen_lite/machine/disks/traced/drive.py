@@ -79,10 +79,12 @@ class TracedDrive:
         self._finish_if_unused()
 
     def kill(self) -> None:
-        """Send SIGKILL to the node. Repeat this, and `handle` the exits, until it has no threads."""
+        """Send SIGKILL to the node. Repeat this, and `handle` the exits, until it is gone."""
         for thread in tuple(self.threads):
             try:
-                os.waitid(os.P_PID, thread, os.WEXITED | os.WNOHANG | os.WNOWAIT | ptrace.WAIT_FOR_ALL)
+                os.waitid(
+                    os.P_PID, thread, os.WEXITED | os.WNOHANG | os.WNOWAIT | ptrace.WAIT_FOR_ALL
+                )
                 os.kill(thread, signal.SIGKILL)
             except (ChildProcessError, ProcessLookupError):  # It has lost its ID in an exec.
                 self.threads.discard(thread)
@@ -132,7 +134,9 @@ class TracedDrive:
             writes=counts.writes - self._adopted_writes,
             syncs=counts.syncs - self._adopted_syncs,
             held_syncs=self._held_syncs,
-            refused=tuple(sorted(self._refused.union(self._tracer.refused if self._tracer else ()))),
+            refused=tuple(
+                sorted(self._refused.union(self._tracer.refused if self._tracer else ()))
+            ),
             untraced=self._untraced,
         )
 

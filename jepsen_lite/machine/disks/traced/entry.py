@@ -6,15 +6,14 @@ site-packages, so it and its imports may use only the standard library.
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 import socket
 import sys
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.tracing.filter import enter
 
 _SET_PTRACER: Final = 0x5961_6D61
@@ -34,8 +33,8 @@ def prefix(address: str, directory: Path) -> tuple[str, ...]:
 def main() -> None:
     """Do what the words of `prefix` ask for."""
     tracer, address, directory, *command = sys.argv[1:]
-    with suppress(OSError):  # Only a kernel with Yama needs this call, or knows it.
-        call_libc("prctl", _SET_PTRACER, int(tracer), 0, 0, 0)
+    # Yama otherwise lets only an ancestor attach. Without Yama, this call fails, and is not needed.
+    ctypes.CDLL(None).prctl(_SET_PTRACER, int(tracer), 0, 0, 0)
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.connect(f"\0{address}")
@@ -44,7 +43,7 @@ def main() -> None:
         os.chdir(directory)
         _undo_start_of_python()
         enter()
-        os.execvp(command[0], command)
+        os.execvp(command[0], command)  # noqa: S606  # the target has chosen it
     except OSError as error:
         sys.exit(f"jepsen-lite: cannot start {command[0]} under the tracer: {error}")
 

@@ -50,7 +50,9 @@ class _Adoption:
             self._paired.add(inode)
             old = disk.attributes(inode)
             if (old.mode, old.uid, old.gid) != (status.st_mode, status.st_uid, status.st_gid):
-                disk.set_attributes(inode, mode=status.st_mode, uid=status.st_uid, gid=status.st_gid)
+                disk.set_attributes(
+                    inode, mode=status.st_mode, uid=status.st_uid, gid=status.st_gid
+                )
             if (stat.S_ISREG(status.st_mode) and self._copy_data(inode, path, status)) or is_new:
                 yield path, status.st_ctime_ns
             if stat.S_ISDIR(status.st_mode):

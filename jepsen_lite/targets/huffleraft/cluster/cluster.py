@@ -104,7 +104,9 @@ class Cluster(BaseCluster):
                 clocks = stack.enter_context(open_clocks())
                 clocks.problem = await asyncio.to_thread(why_broken, clocks)
             if config.crash_model is not None:
-                disks = await stack.enter_async_context(open_disks(run_folder, config.crash_model, traced=None))
+                disks = await stack.enter_async_context(
+                    open_disks(run_folder, config.crash_model, traced=None)
+                )
             yield await stack.enter_async_context(
                 cls.of(config, run_folder, proxy, clock, disks=disks, clocks=clocks)
             )

@@ -7,7 +7,12 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from jepsen_lite.machine.disks.client import open_disks, watching_syncs, why_unavailable
+from jepsen_lite.machine.disks.client import (
+    open_disks,
+    watching_syncs,
+    why_unavailable,
+    why_untraceable,
+)
 from jepsen_lite.plan import CrashModel
 
 TIMEOUT = 60.0
@@ -18,9 +23,9 @@ def say(*words): print(*words, flush=True)
 """
 
 
-def require_disks():
-    """Skip the test on a machine without FUSE. In CI, fail instead."""
-    if (why := why_unavailable()) is not None:
+def require_disks(*, traced=False):
+    """Skip the test on a machine without FUSE, or without ptrace. In CI, fail instead."""
+    if (why := why_untraceable() if traced else why_unavailable()) is not None:
         (pytest.fail if os.environ.get("HUFFLERAFT_CI") == "1" else pytest.skip)(why)
 
 
@@ -74,9 +79,9 @@ class Machine:
 
 
 @asynccontextmanager
-async def machine_in(folder, model=CrashModel.EXT4):
-    require_disks()
-    async with open_disks(folder, model) as disks:
+async def machine_in(folder, model=CrashModel.EXT4, *, traced=False):
+    require_disks(traced=traced)
+    async with open_disks(folder, model, traced=traced) as disks:
         machine = Machine(disks, folder / "nodes/n1/data")
         await disks.attach("n1", machine.directory)
         try:

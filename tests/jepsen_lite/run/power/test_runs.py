@@ -149,7 +149,7 @@ def test_a_node_that_hides_a_disk_fault_loses_writes(run, mistake, fault):
     assert fault != "bit-flip" or "of journal" in str(result)
 
 
-def test_a_machine_without_fuse_refuses_the_run(run, monkeypatch):
+def test_a_machine_without_fuse_refuses_disk_faults(run, monkeypatch):
     monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "/nonexistent")
     with pytest.raises(TargetError, match="/nonexistent"):
-        run(Journal())
+        run(Journal(), faults="disk")

@@ -33,6 +33,7 @@ def with_disks(monkeypatch):
 @pytest.fixture
 def without_disks(monkeypatch):
     monkeypatch.setattr(machine, "why_unavailable", lambda: REASON)
+    monkeypatch.setattr(machine, "why_untraceable", lambda: "no ptrace.")
 
 
 def plan_of(**arguments):
