@@ -8,6 +8,7 @@ from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.process import LOG_LINES
+from jepsen_lite.machine.disks.values import LOSE_ALL
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
 from jepsen_lite.nemeses.kinds import Kind, kill_several
 from jepsen_lite.nemeses.obstacles import needs_of
@@ -119,7 +120,7 @@ async def _cut_power(
     if not series.expects_health:
         nodes = [node for node in nodes if node in series.cluster.running()]
     syncs = _next_syncs(series) if hold else None
-    loss = PowerLoss(tuple(sorted(nodes)), series.rng.getrandbits(32), syncs)
+    loss = PowerLoss(tuple(sorted(nodes)), _next_seed(series, hold=hold), syncs)
     if nodes:
         async with series.fault(name or series.kind, loss, keep_down=keep_down):
             if series.expects_health and not keep_down and not series.cluster.running():
@@ -127,6 +128,20 @@ async def _cut_power(
         if syncs is not None:
             coverage.write.note(syncs, was_reached=bool(series.records[-1].bit.interrupted))
     return loss.nodes
+
+
+def _next_seed(series: Series, *, hold: bool) -> int:
+    """Return the seed that decides what survives.
+
+    Random seeds can all spare the same change, and traced nodes have time for fewer of them. Two
+    kinds therefore take everything when they first hold the syncs of such nodes.
+    """
+    seed = series.rng.getrandbits(32)
+    if not (hold and series.cluster.is_traced and series.kind in {ALL_NODES.name, MAJORITY.name}):
+        return seed
+    earlier = (record.fault for record in series.journal.closed if record.kind == series.kind)
+    is_done = any(isinstance(fault, PowerLoss) and fault.seed == LOSE_ALL for fault in earlier)
+    return seed if is_done else LOSE_ALL
 
 
 def _next_syncs(series: Series) -> int:

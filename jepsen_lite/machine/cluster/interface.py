@@ -16,7 +16,7 @@ from jepsen_lite.machine.cluster.operator import Operator
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, UnexpectedEnd
 from jepsen_lite.machine.disks.client import Disks
-from jepsen_lite.machine.disks.values import Losses
+from jepsen_lite.machine.disks.values import LOSE_ALL, Losses
 from jepsen_lite.machine.proxy.network import Network
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.jsonl import Lines
@@ -151,6 +151,9 @@ class BaseCluster(ABC):
         disks, chosen = self.disks, self._present(nodes)
         assert disks is not None, "a power loss needs disks"
 
+        def seed_of(node: str) -> int:
+            return seed if seed == LOSE_ALL else derive_rng(seed, node).getrandbits(32)
+
         async def cut() -> tuple[int, dict[str, Losses]]:
             await disks.freeze(chosen)
             off_ns = self.now()
@@ -160,10 +163,7 @@ class BaseCluster(ABC):
             for process in up:
                 process.signal_kill()
             # A process that waits for its disk cannot exit before the disk is disconnected.
-            losses = {
-                node: await disks.lose_power(node, derive_rng(seed, node).getrandbits(32), image)
-                for node in chosen
-            }
+            losses = {node: await disks.lose_power(node, seed_of(node), image) for node in chosen}
             await self.kill(chosen)
             for node in chosen:  # It may have exited too early for `kill` to notice it.
                 await self.proxy.withdraw(node)

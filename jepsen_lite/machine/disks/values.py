@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Literal, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 import msgspec
+
+LOSE_ALL: Final = 1 << 32
+"""The seed of a power loss that takes all that is unsynced. Random seeds are smaller."""
 
 
 class Trouble(StrEnum):

@@ -24,7 +24,7 @@ def test_the_missing_sync_of_the_directory(tmp_path, is_fixed):
         server.write_text(patched(server.read_text("utf-8"), diff), "utf-8")
     _, _, *words = BLOCKS[-1][1].splitlines()[0].split()
     main = "import conftest, jepsen_lite.cli; jepsen_lite.cli.main()"
-    command = [sys.executable, "-c", main, *words, "--seed=5", *["--time-limit=2"] * is_fixed]
+    command = [sys.executable, "-c", main, *words, "--seed=1", "--time-limit=2"]
 
     run = subprocess.run(
         in_container(*command), cwd=tmp_path, capture_output=True, text=True, check=False

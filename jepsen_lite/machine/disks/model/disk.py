@@ -16,7 +16,7 @@ from jepsen_lite.machine.disks.model.outcomes import list_outcomes
 from jepsen_lite.machine.disks.model.snapshots import SnapshotEntry, entries_below
 from jepsen_lite.machine.disks.model.survival import Outcome, Span, Unsynced
 from jepsen_lite.machine.disks.model.tearing import commit_some, tear
-from jepsen_lite.machine.disks.values import FlippedBit, Losses, Trouble
+from jepsen_lite.machine.disks.values import LOSE_ALL, FlippedBit, Losses, Trouble
 
 KEEP_SIZE: Final = 0x01
 PUNCH_HOLE: Final = 0x02
@@ -267,6 +267,8 @@ class Disk(Names):
         """Store what survives, mount the disk again, and return the changes that were undone."""
         self._begun.clear()
         self._journal.underway.clear()
+        if choice == LOSE_ALL:
+            choice = Outcome()
         if isinstance(choice, int):
             random = Random(choice)
             commit_some(self._journal, random, ext4=self._ext4)

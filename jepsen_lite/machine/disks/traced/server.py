@@ -95,6 +95,8 @@ class TracingServer(DiskServer[TracedDrive]):
             case commands.WriteBack():
                 for drive in self._drives.values():
                     drive.note_write_back()
+            case _:
+                pass
         return super()._execute(command)
 
     def _attach(self, node: str, directory: Path) -> tuple[str, ...]:

@@ -8,6 +8,7 @@ from subprocess import PIPE
 import pytest
 
 from jepsen_lite.machine.disks.traced.drive import file_time_ns
+from jepsen_lite.machine.disks.values import LOSE_ALL
 from tests.jepsen_lite.machine.disks.machine import TIMEOUT, machine_in, next_line
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]
@@ -33,10 +34,10 @@ async def test_a_held_sync_saves_nothing(machine):
         while not (await machine.counts()).held_syncs:
             pass
 
-    losses = await machine.lose_power(seed=1)
+    losses = await machine.lose_power(LOSE_ALL)
 
     assert (losses.calls[-1].name, losses.calls[-1].fate) == ("fsync", "in flight")
-    assert 40960 <= (machine.directory / "f").read_bytes().count(b"x") < 81920
+    assert (machine.directory / "f").read_bytes() == b"x" * 40960
 
 
 async def test_only_a_power_loss_changes_the_boot_id(machine):
