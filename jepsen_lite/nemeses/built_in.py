@@ -289,7 +289,7 @@ BUILT_IN: Final = FaultTable(
         groups=("disk",),
         in_all=False,
         least_nodes=1,
-        needs=(Need.DISKS,),
+        needs=(Need.FUSE,),
         works_on=Nodes.REAL,
     ),
     Row(
@@ -299,7 +299,7 @@ BUILT_IN: Final = FaultTable(
         groups=("disk",),
         in_all=False,
         least_nodes=1,
-        needs=(Need.DISKS,),
+        needs=(Need.FUSE,),
         works_on=Nodes.REAL,
     ),
     Row(
@@ -309,7 +309,7 @@ BUILT_IN: Final = FaultTable(
         groups=("disk",),
         in_all=False,
         least_nodes=1,
-        needs=(Need.DISKS,),
+        needs=(Need.FUSE,),
         works_on=Nodes.REAL,
     ),
     Row(
@@ -319,7 +319,7 @@ BUILT_IN: Final = FaultTable(
         groups=("disk",),
         in_all=False,
         least_nodes=1,
-        needs=(Need.DISKS,),
+        needs=(Need.FUSE,),
         works_on=Nodes.REAL,
     ),
     Row(

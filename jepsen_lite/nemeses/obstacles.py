@@ -67,7 +67,7 @@ def _unmet(need: Need, name: str, cluster: BaseCluster) -> Gap | None:
         case Need.MEMBER_HOOKS:
             reason = "the target does not define add_member() and remove_member()"
             return unless(cluster.can_replace, reason)
-        case Need.DISKS | Need.LEADER:  # These are checked before the nodes start.
+        case Need.DISKS | Need.FUSE | Need.LEADER:  # These are checked before the nodes start.
             return None
         case _:
             assert_never(need)

@@ -26,7 +26,8 @@ _RISKS: Final = {"power-loss": "a missing fsync goes unnoticed"}
 class Need(Enum):
     """What a fault needs of the machine, the network or the target. The manual shows the value."""
 
-    DISKS = "FUSE"
+    DISKS = "FUSE or ptrace"
+    FUSE = "FUSE"
     CLOCKS = "libfaketime"
     CUTS = "links that can be cut"
     CONNECTIONS = "TCP connections"

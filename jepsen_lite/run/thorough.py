@@ -156,7 +156,7 @@ class Thorough:
     def _why_refused(self, fault: str, error: Exception) -> Gap:
         """Return the gap for an added *fault* with which a part could not even start."""
         kinds = kinds_named([fault], self.target)
-        for gap in beyond_the_machine(kinds, kinds, named=kinds).values():
+        for gap in beyond_the_machine(kinds, kinds, kinds).values():
             return gap
         is_machine = isinstance(error, FaultUnavailable)
         return Gap(

@@ -29,9 +29,10 @@ from msgspec.structs import replace
 from jepsen_lite.machine.disks import commands
 from jepsen_lite.machine.disks.commands import Command, Response
 from jepsen_lite.machine.disks.global_syncs import watching_children
-from jepsen_lite.machine.disks.mounts import DEVICE_VARIABLE, show_siblings
+from jepsen_lite.machine.disks.mounts import show_siblings
 from jepsen_lite.machine.disks.unseen import flush_mappings, is_written_outside
 from jepsen_lite.machine.disks.values import DiskCounts, FlippedBit, Losses, Trouble
+from jepsen_lite.machine.namespaces.obstacles import fuse_device
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import reclaim
 
@@ -264,14 +265,14 @@ async def open_disks(
     """
     if traced is None:
         traced = await asyncio.to_thread(why_unavailable) is not None
-    options = ["--traced"] if traced else [str(beside)] if beside else []
+    options = [str(beside)] if beside and not traced else []
     log = run_folder / DISKS_LOG
     arguments = [str(_resolved(log).parent), model.value, *options]
     with log.open("ab") as errors:
         process = await asyncio.create_subprocess_exec(
             sys.executable,
             "-m",
-            "jepsen_lite.machine.disks",
+            "jepsen_lite.machine.traced_disks" if traced else "jepsen_lite.machine.disks",
             *arguments,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
@@ -306,7 +307,7 @@ def _resolved(path: Path) -> Path:
 
 def why_unavailable() -> str | None:
     """Return why this machine does not allow FUSE disks, with the remedy, or None if it does."""
-    return _why_unavailable(os.environ.get(DEVICE_VARIABLE))
+    return _why_unavailable(fuse_device())
 
 
 def why_untraceable() -> str | None:

@@ -18,7 +18,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.namespaces.obstacles import DEVICE_VARIABLE as DEVICE_VARIABLE  # noqa: PLC0414
 from jepsen_lite.machine.namespaces.obstacles import fuse_device
 from jepsen_lite.machine.namespaces.privileges import (
     CAP_SYS_ADMIN,

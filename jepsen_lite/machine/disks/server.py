@@ -16,28 +16,46 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import Any, Final, Generic, Protocol, TypeVar
 
 import msgspec
 from msgspec.structs import replace
 
 from jepsen_lite.machine.disks import commands, copying
 from jepsen_lite.machine.disks.commands import Command, Response
-from jepsen_lite.machine.disks.model import Disk
-from jepsen_lite.machine.disks.values import DiskCounts
+from jepsen_lite.machine.disks.model import Disk, Snapshot
+from jepsen_lite.machine.disks.values import DiskCounts, Losses
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import IMAGES
-
-if TYPE_CHECKING:
-    from jepsen_lite.machine.disks.drive import Drive
-    from jepsen_lite.machine.disks.traced.drive import TracedDrive
 
 STDIN: Final = 0
 _DECODER: Final = msgspec.json.Decoder(Command)
 
 
-DriveT = TypeVar("DriveT", bound="Drive | TracedDrive")
+class AnyDrive(Protocol):
+    """One node's disk, together with whatever passes the node's calls on to it."""
+
+    disk: Disk
+    images: list[tuple[str, Snapshot]]
+
+    def hold_syncs(self, after: int) -> None:
+        """Complete *after* more syncs, and keep the following ones waiting."""
+
+    def freeze(self) -> None:
+        """Serve no call until the power loss."""
+
+    def lose_power(self, seed: int, image: str) -> Losses:
+        """Lose unsynced changes, and keep what remains as *image*."""
+
+    def counts(self) -> DiskCounts:
+        """Return what the node has asked of the disk."""
+
+    def symlinks(self) -> list[tuple[bytes, bytes]]:
+        """Return the path and the target of each symlink."""
+
+
+DriveT = TypeVar("DriveT", bound=AnyDrive)
 
 
 class DiskServer(ABC, Generic[DriveT]):

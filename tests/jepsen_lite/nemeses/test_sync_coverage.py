@@ -24,7 +24,9 @@ class Service(FakeCluster):
         self.activity = Activity(self.now, lambda *_: True)
         self.hit = {"start": set(), "write": set()}
         self.syncs, self.held, self.hold_at = 0, 0, None
-        self.disks = SimpleNamespace(counts=self.counts, hold_syncs=self.hold_syncs)
+        self.disks = SimpleNamespace(
+            counts=self.counts, hold_syncs=self.hold_syncs, is_traced=False
+        )
 
     async def _start_node(self, node):
         await super()._start_node(node)

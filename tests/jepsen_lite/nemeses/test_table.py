@@ -46,7 +46,8 @@ def code_of(kind, size, cannot_cut=None):
 
 def test_each_row_agrees_with_its_kind():
     for row in (*ROWS, *MIXED):
-        assert (row.kind.name, row.kind.needs_disks) == (row.name, Need.DISKS in row.needs)
+        assert (row.kind.name, row.kind.needs_fuse) == (row.name, Need.FUSE in row.needs)
+        assert row.kind.needs_disks == (Need.DISKS in row.needs or Need.FUSE in row.needs)
 
 
 def test_each_kind_can_be_named_unless_it_needs_a_leader():

@@ -7,8 +7,8 @@ from subprocess import PIPE
 
 import pytest
 
-from jepsen_lite.machine.disks.traced.drive import file_time_ns
 from jepsen_lite.machine.disks.values import LOSE_ALL
+from jepsen_lite.machine.traced_disks.drive import file_time_ns
 from tests.jepsen_lite.machine.disks.machine import TIMEOUT, machine_in, next_line
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]

@@ -18,9 +18,9 @@ from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.drive import IMAGES_MAX
 from jepsen_lite.machine.disks.model import Disk, Snapshot
 from jepsen_lite.machine.disks.model.trail import TracedDisk
-from jepsen_lite.machine.disks.traced import entry
-from jepsen_lite.machine.disks.traced.outsiders import adopt_changes
 from jepsen_lite.machine.disks.values import DiskCounts, Losses
+from jepsen_lite.machine.traced_disks import entry
+from jepsen_lite.machine.traced_disks.outsiders import adopt_changes
 from jepsen_lite.machine.tracing import ptrace
 from jepsen_lite.machine.tracing.steps import Sync
 from jepsen_lite.machine.tracing.tracer import Tracer

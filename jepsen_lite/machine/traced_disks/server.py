@@ -14,8 +14,8 @@ from typing import Final
 from jepsen_lite.machine.disks import commands
 from jepsen_lite.machine.disks.commands import Command, Response
 from jepsen_lite.machine.disks.server import STDIN, DiskServer
-from jepsen_lite.machine.disks.traced.drive import TracedDrive, file_time_ns
 from jepsen_lite.machine.proxy.server import CommandRefused
+from jepsen_lite.machine.traced_disks.drive import TracedDrive, file_time_ns
 from jepsen_lite.machine.tracing.ptrace import WAIT_FOR_ALL
 from jepsen_lite.machine.tracing.self_test import obstacle
 from jepsen_lite.plan import CrashModel

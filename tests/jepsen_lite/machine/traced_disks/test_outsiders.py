@@ -9,7 +9,7 @@ import pytest
 
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.model import ROOT
-from jepsen_lite.machine.disks.traced.outsiders import adopt_changes
+from jepsen_lite.machine.traced_disks.outsiders import adopt_changes
 from jepsen_lite.plan import CrashModel
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
