@@ -137,8 +137,9 @@ class Checker:
             while self._busy:
                 self._busy.pop().close()
             if self._idle and self._archive.edition and why_no_mounts():
-                self._idle[0].submit(None)  # Another sandbox may need the real directory next.
-                self._idle[0].result()
+                self._busy.add(worker := self._idle.pop())
+                worker.submit(None)  # Another sandbox may need the real directory next.
+                self._finish(worker)
 
     def close(self) -> None:
         """Stop all sandboxes."""
