@@ -17,7 +17,7 @@ from jepsen_lite.machine.tracing.files import Files
 from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.names import AT_SYMLINK_NOFOLLOW, Names
-from jepsen_lite.machine.tracing.steps import Run, Steps
+from jepsen_lite.machine.tracing.steps import Steps
 from jepsen_lite.machine.tracing.syncs import Syncs
 from jepsen_lite.machine.tracing.writes import Writes
 from jepsen_lite.support.visibility import is_hidden
@@ -61,8 +61,8 @@ class Handlers:
                 why = "that needs CAP_SYS_PTRACE"
             if call.has_run:
                 self._limits.note_unfollowed(call, why)
-            elif isinstance(error, FileNotFoundError) and call.has_path:
-                yield from self._limits.doubt(call, why, Run.ALONE)  # before anyone creates it
+            elif isinstance(error, FileNotFoundError | NotADirectoryError) and call.has_path:
+                yield from self._limits.expect_failure(call, why)
             else:
                 yield from self._limits.doubt(call, why)
 

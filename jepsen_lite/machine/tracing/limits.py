@@ -23,9 +23,15 @@ class Limits:
         self._files = files
         self._on_crossing = on_crossing
 
-    def doubt(self, call: Call, why: str = "", run: Run = Run.BESIDE_OTHERS) -> Steps:
+    def doubt(self, call: Call, why: str = "") -> Steps:
         """Run a call that we cannot follow. It is harmless only if it fails."""
-        if not has_failed((yield run)):
+        if not has_failed((yield Run.BESIDE_OTHERS)):
+            self.note_unfollowed(call, why)
+
+    def expect_failure(self, call: Call, why: str) -> Steps:
+        """Run a call whose path leads nowhere, before another thread can create that path."""
+        result = yield Run.ALONE
+        if result is not None and result >= 0:
             self.note_unfollowed(call, why)
 
     def note_unfollowed(self, call: Call, why: str = "") -> None:

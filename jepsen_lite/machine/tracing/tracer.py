@@ -131,6 +131,12 @@ class Tracer:
                 self._handle_stop(thread, status)
         else:
             self.threads.discard(thread)
+            if os.WIFSIGNALED(status):  # Nothing reports the former ID of a thread in an exec.
+                self.threads -= {
+                    other
+                    for other in self.threads
+                    if not (other in self._in_progress or other in self._queue or _is_traced(other))
+                }
             self._abandon_call(thread)
             if thread in (writers := self._handlers.mappings.writers):
                 writers.remove(thread)
@@ -165,8 +171,6 @@ class Tracer:
                         os.kill(thread, signal.SIGKILL)
                     killed.add(thread)
                 self.handle(*os.waitpid(-1, ptrace.WAIT_FOR_ALL))
-                # The former ID of a thread is never reported if it is killed during an exec.
-                self.threads = set(filter(_is_traced, self.threads))
         return self._handlers.finish(compare=compare)
 
     def _handle_stop(self, thread: int, status: int) -> None:

@@ -167,6 +167,22 @@ def test_an_exec_from_a_thread_ends_the_calls_of_the_others(trace):
     assert calls(trace(run)).endswith("mkdir")
 
 
+def test_a_thread_that_is_killed_during_its_exec_is_not_waited_for(trace, monkeypatch):
+    event_message = ptrace.event_message
+
+    def kill_first(thread):
+        if Path(f"/proc/{thread}/comm").read_text() == "sh\n":
+            os.kill(thread, signal.SIGKILL)
+        return event_message(thread)
+
+    def child():
+        threading.Thread(target=os.execv, args=("/bin/sh", ["sh"])).start()
+        signal.pause()
+
+    monkeypatch.setattr(ptrace, "event_message", kill_first)
+    assert calls(trace(lambda: os.waitpid(in_child(child), 0))) == ""
+
+
 def test_a_child_is_followed_between_vfork_and_exec(trace):
     def run():
         action = os.POSIX_SPAWN_OPEN, 1, "f", os.O_WRONLY | os.O_CREAT, 0o600
@@ -184,6 +200,7 @@ CUT_CALLS = {
     "link": lambda _: os.link("f", "g"),
     "rename": lambda _: os.rename("f", "g"),
     "unlink": lambda _: os.unlink("f"),
+    "a failing call": lambda _: new("missing/g"),
 }
 
 
@@ -202,7 +219,8 @@ def test_the_call_of_a_killed_process_is_recorded_if_it_happened(trace, monkeypa
         os.symlink("f", "last")
 
     monkeypatch.setattr(ptrace, moment, kill_first)
-    assert calls(trace(run)).split() == ["create", *[name] * (moment == "result"), "symlink"]
+    has_happened = moment == "result" and name in CHANGES
+    assert calls(trace(run)).split() == ["create", *[name] * has_happened, "symlink"]
 
 
 def test_unusual_ways_to_create_a_file_are_followed(trace):
@@ -478,6 +496,11 @@ def test_a_setup_that_was_not_recorded_whole_gives_no_verdict(crash, monkeypatch
 def test_a_run_that_needs_a_refused_call_is_told_so(crash):
     with pytest.raises(ValueError, match="had to refuse Linux AIO"):
         crash(lambda: call_libc("syscall", NATIVE.others["io_setup"], 0, 0), is_saved)
+
+
+def test_leak_detection_is_turned_off_and_other_options_are_kept(trace, monkeypatch):
+    monkeypatch.setenv("LSAN_OPTIONS", "verbosity=1")
+    trace('test "$LSAN_OPTIONS" = verbosity=1:detect_leaks=0')
 
 
 def test_the_directory_itself_cannot_be_moved_or_removed(trace):
