@@ -17,8 +17,8 @@ from jepsen_lite.machine.threads import Reason
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import count
 
-HOLD_SECONDS_MAX: Final = 4.0
-"""How long to wait for idleness. Each hold that reaches this cap halves it."""
+HOLD_SECONDS_MAX: Final = 2.0
+"""How long to wait for idleness. Many servers give up on a request after 5 s."""
 TOTAL_SECONDS_MAX: Final = 60.0
 TICKER_SECONDS_MAX: Final = 10.0
 """After holds of this length in all, only some syncs of each kind still wait for tickers."""
@@ -26,7 +26,8 @@ TICKER_SECONDS_MAX: Final = 10.0
 EARLY_REPLIES: Final = "replies that do not wait for a sync"
 
 _OVERTAKES_MAX: Final = 2
-_PAUSE_SECONDS: Final = (0.0002, 0.005)
+_OVERTAKEN_SECONDS_MAX: Final = 1.0
+_PAUSE_SECONDS: Final = (0.0002, 0.02)
 """The shortest and the longest time between two looks at the program."""
 
 
@@ -35,6 +36,7 @@ class _Hold:
     thread: int
     finish: Callable[[], object]
     care: Care
+    began: float
     overtakes: int = 0
 
 
@@ -77,7 +79,7 @@ class Holds:
         care = Care.BRIEF if self.seconds < TICKER_SECONDS_MAX else Care.NONE
         if self._kinds[kind].bit_count() == 1:  # the first, second, fourth and so on
             care = Care.THOROUGH
-        self._held.append(_Hold(thread, finish, care))
+        self._held.append(_Hold(thread, finish, care, time.monotonic()))
         self._watch = None
         self.tick()
 
@@ -89,7 +91,9 @@ class Holds:
         hold, waited = next(overdue, self._held[-1]), time.monotonic() - self._since
         if self._is_idle(hold):
             self._release(hold)
-        elif waited >= HOLD_SECONDS_MAX * 0.5**self._cut_short or self.seconds >= TOTAL_SECONDS_MAX:
+            while self._held and self._since - self._held[0].began >= _OVERTAKEN_SECONDS_MAX:
+                self._release(self._held[0])
+        elif waited >= self._cap():
             self._cut_short += len(self._held)
             self.release_all()
         else:
@@ -128,13 +132,24 @@ class Holds:
             gaps.append(Gap(GapCode.SAMPLED, "some replies from periodic threads", reason, remedy))
         return tuple(gaps)
 
+    def _cap(self) -> float:
+        """Return the limit of the current wait. A program that is rarely idle gets less."""
+        halvings = self._cut_short
+        if self._spent < TOTAL_SECONDS_MAX / 3:  # Even a short hold reveals most early replies.
+            halvings = min(halvings, 3)
+        return min(HOLD_SECONDS_MAX * 0.5**halvings, TOTAL_SECONDS_MAX - self._spent)
+
     def _is_idle(self, hold: _Hold) -> bool:
         if self._watch and len(self._held) == 1 and self.observer.is_alone(hold.thread):
             return True
+        sleepers = None
         self._watch = self._watch or Watch(time.monotonic(), self._tickers, hold.care)
-        sleepers = self.observer.sleepers({held.thread for held in self._held})
-        if not self._watch.is_idle(time.monotonic(), sleepers):
-            return False
+        for is_last in (False, True):  # Under load, a ticker would spoil two looks far apart.
+            sleepers = self.observer.sleepers({held.thread for held in self._held})
+            if self._watch.is_idle(time.monotonic(), sleepers):
+                break
+            if sleepers is None or is_last:
+                return False
         assert sleepers is not None
         self._hurried += self._watch.has_skipped_tickers
         self._blocking += any(thread.is_stuck for thread in sleepers)

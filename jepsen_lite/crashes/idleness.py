@@ -97,6 +97,7 @@ class Watch:
         self._quiet_seconds = 0.0
         self._ticks: dict[int, dict[Thread, float]] = {}
         """For each thread, when each of its short waits was first seen."""
+        self._other_waits: dict[Thread, float] = {}
 
     def is_idle(self, now: float, sleepers: Sleepers | None) -> bool:
         """Take one look into account, and return whether the program is idle."""
@@ -107,10 +108,12 @@ class Watch:
         waking = {thread: wait for thread, wait in sleepers.items() if _may_end_soon(wait)}
         for thread in waking:
             self._ticks.setdefault(thread.id, {}).setdefault(thread, now)
-        # A look takes time, in which one thread can wake another. A second look reveals that.
-        if previous is None or _without_ticks(previous) != _without_ticks(sleepers):
+        if self._is_working(sleepers) or previous is None:
             return False
-        self._quiet_seconds += elapsed
+        self._quiet_seconds += elapsed if previous == sleepers else min(elapsed, _GRACE_SECONDS)
+        # A look takes time, in which one thread can wake another. A second look reveals that.
+        if _without_ticks(previous) != _without_ticks(sleepers):
+            return False
         awaited = {thread for thread, wait in waking.items() if not self._is_ticking(thread, wait)}
         if self._quiet_seconds >= _PATIENCE_SECONDS:
             # A loop in a shell ticks by starting one `sleep` after another.
@@ -124,7 +127,17 @@ class Watch:
         else:
             return False
         self._tickers |= {(thread.id, wait.call) for thread, wait in waking.items()}
+        self._tickers |= self._other_waits.keys() & sleepers.keys()
         return True
+
+    def _is_working(self, sleepers: Sleepers) -> bool:
+        """Return whether a thread has only just begun to wait for something, such as its disk."""
+        ages = [
+            self._last_look - self._other_waits.setdefault(thread, self._last_look)
+            for thread, wait in sleepers.items()
+            if wait.reason is Reason.OTHER and thread not in self._tickers
+        ]
+        return any(age < _TICKING_SECONDS for age in ages)
 
     def _may_skip(self, thread: Thread, wait: Wait) -> bool:
         is_known = not self._tickers.isdisjoint({(thread.id, wait.call), thread.parent})
@@ -132,10 +145,12 @@ class Watch:
         return is_known and (self._care is Care.NONE or has_ticked)
 
     def _is_ticking(self, thread: Thread, wait: Wait) -> bool:
-        """Return whether *thread* has been in short or unknown waits for long enough."""
+        """Return whether *thread* has been in short or hidden waits for long enough."""
         times = self._ticks[thread.id].values()
-        has_repeated = len(times) >= _TICKS or not _is_short(wait)
-        return has_repeated and self._last_look - min(times) >= _TICKING_SECONDS
+        seconds = self._last_look - min(times)
+        if len(times) >= _TICKS or wait.reason is Reason.HIDDEN:
+            return seconds >= _TICKING_SECONDS
+        return seconds >= _PATIENCE_SECONDS  # Under load, we miss many ticks.
 
     def _is_successor(self, thread: Thread) -> bool:
         """Return whether a sibling of *thread* was in a short wait too, and has exited."""
@@ -148,7 +163,7 @@ def _is_short(wait: Wait) -> bool:
 
 
 def _may_end_soon(wait: Wait) -> bool:
-    return _is_short(wait) or wait.reason in {Reason.OTHER, Reason.HIDDEN}
+    return _is_short(wait) or wait.reason is Reason.HIDDEN
 
 
 def _without_ticks(sleepers: Sleepers) -> set[Hashable]:

@@ -137,12 +137,14 @@ def is_alone(thread: int, root: int, ignored: Collection[int]) -> bool:
     """Return True if all other `threads_below` *root* surely wait for a child or a pipe."""
     if not _LISTS_CHILDREN:
         return False
-    others = sorted(threads_below(root, ignored) - {thread})
-    others += others[:-1]  # One of them can wake another while we look.
-    try:
-        return all(_read(f"/proc/{other}/wchan") in _PROCESS_WAITS for other in others)
-    except OSError:
-        return False
+    if not (others := threads_below(root, ignored) - {thread}):
+        return True
+    # While we look, one of them can start a child or wake another.
+    return (
+        _wait_for_processes(others)
+        and threads_below(root, ignored) - {thread} == others
+        and _wait_for_processes(others)
+    )
 
 
 def state_of(thread: int) -> Thread | None:
@@ -178,6 +180,13 @@ def read_memory(thread: int, address: int, size: int) -> bytes:
         os.close(memory)
 
 
+def _wait_for_processes(threads: Collection[int]) -> bool:
+    try:
+        return all(_read(f"/proc/{thread}/wchan") in _PROCESS_WAITS for thread in threads)
+    except OSError:
+        return False
+
+
 def _reason(thread: int, call: str, arguments: Sequence[int]) -> Reason:
     match call:
         case "wait4" | "waitid":
@@ -190,7 +199,7 @@ def _reason(thread: int, call: str, arguments: Sequence[int]) -> Reason:
             target = str(Path(f"/proc/{thread}/fd/{arguments[0]}").readlink())
             if target.startswith("pipe:"):
                 return Reason.PROCESS
-            return Reason.OTHER if target.startswith("/") or "timerfd" in target else Reason.EVENT
+            return Reason.OTHER if target.startswith("/") else Reason.EVENT
     return Reason.EVENT
 
 

@@ -46,7 +46,9 @@ class Etcd:
         with self.serving() as port:
             for key in "12":
                 request(port, "put", key, value=VALUE)
+                time.sleep(0.1)  # A slow client hides the defect, unless the sync is slower.
                 print(key)
+            request(port, "range", "0")  # This waits for the last sync.
 
     def check(self, acknowledged):
         with self.serving() as port:

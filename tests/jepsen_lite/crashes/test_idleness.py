@@ -2,11 +2,13 @@
 
 from functools import partial
 from math import inf
+from types import SimpleNamespace
 
 import pytest
 
 from jepsen_lite.crashes.holds import Holds
 from jepsen_lite.crashes.idleness import Care, Watch
+from jepsen_lite.machine import threads
 from jepsen_lite.machine.threads import Reason, Thread, Wait
 
 
@@ -39,8 +41,20 @@ def idle_after(program, care, tickers):
         (lambda now: sleeper(Reason.TIME, 1) if now < 1 else {}, 1),
         (lambda now: sleeper(Reason.EVENT, 0.3) if now < 0.3 else {}, 0.3),
         (ticker, 0.25),
+        (lambda now: sleeper(Reason.OTHER, switches=now // 0.1), inf),
+        (lambda now: sleeper(Reason.TIME, 1) if now < 1 else sleeper(Reason.OTHER), 1.25),
     ],
-    ids=["runnable", "wakes unseen", "parent", "long sleep", "sleep", "timeout", "ticker"],
+    ids=[
+        "runnable",
+        "wakes unseen",
+        "parent",
+        "long sleep",
+        "sleep",
+        "timeout",
+        "ticker",
+        "one write after another",
+        "a write after a sleep",
+    ],
 )
 def test_a_program_is_idle_once_nothing_new_can_happen_soon(program, seconds, care):
     assert idle_after(program, care, set()) == seconds
@@ -68,9 +82,17 @@ def test_a_known_ticker_does_not_excuse_another_thread():
     assert idle_after(program, Care.NONE, tickers) == 0.5
 
 
+def test_a_child_that_starts_during_a_look_is_noticed(monkeypatch):
+    listings = iter([{1, 2}, {1, 2, 3}])
+    monkeypatch.setattr(threads, "threads_below", lambda *_: next(listings))
+    monkeypatch.setattr(threads, "_read", lambda _: b"do_wait")
+    assert not threads.is_alone(1, 0, ())
+
+
 @pytest.fixture
 def holds(monkeypatch):
     monkeypatch.setattr(Holds, "_set_timer", lambda *_: None)
+    monkeypatch.setattr("jepsen_lite.crashes.holds.time", SimpleNamespace(monotonic=float))
     return Holds(enabled=True)
 
 
@@ -83,9 +105,10 @@ def test_a_lone_thread_does_not_wait(holds):
 
 def test_newer_syncs_overtake_an_older_one_but_do_not_starve_it(holds):
     finished = []
-    holds.observer.is_alone, holds.observer.sleepers = lambda _: False, lambda _: {}
+    holds.observer.is_alone, holds.observer.sleepers = lambda _: False, lambda _: None
     for thread in range(4):
         holds.hold(thread, "kind", partial(finished.append, thread))
-    for _ in range(8):
+    holds.observer.sleepers = lambda _: {}
+    for _ in range(4):
         holds.tick()
     assert finished == [3, 2, 0, 1]
