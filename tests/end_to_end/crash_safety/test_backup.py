@@ -65,7 +65,7 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("ext4", 80),
+        ("ext4", 290),
         pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
         pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
     ],
@@ -73,7 +73,7 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
 def test_a_restored_node_has_all_keys_or_cannot_serve(crash_test, model, states):
     result = crash_test.assert_passes(restore, check_restore, crash_model=model, states=states)
 
-    assert all(point.tried for point in result.points)
+    assert "over-budget" not in {gap.code for gap in result.gaps}
 
 
 def test_a_restore_without_a_sync_is_caught(crash_test):

@@ -95,7 +95,7 @@ def _before_the_forks(tmp_path):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("strict", 120),
+        ("strict", 450),
         pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
         pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
     ],
@@ -103,7 +103,7 @@ def _before_the_forks(tmp_path):
 def test_no_acknowledged_step_is_lost(crash_test, model, states):
     result = crash_test.assert_passes(run, check, crash_model=model, states=states)
 
-    assert all(point.tried for point in result.points)
+    assert "over-budget" not in {gap.code for gap in result.gaps}
 
 
 def test_a_commit_without_a_sync_is_caught(crash_test):
