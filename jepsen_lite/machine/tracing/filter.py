@@ -9,6 +9,8 @@ from typing import Final, NamedTuple
 
 from jepsen_lite.machine.tracing.numbers import NATIVE
 
+CLONE_UNTRACED: Final = 0x80_0000
+
 _LOAD, _AND, _IF_EQUAL, _IF_ABOVE, _IF_AT_LEAST, _RETURN = 0x20, 0x54, 0x15, 0x25, 0x35, 0x06
 _NUMBER, _ARCHITECTURE, _ARGUMENTS = 0, 4, 16
 _SET_SECCOMP, _SET_NO_NEW_PRIVILEGES, _MODE_FILTER = 22, 38, 2
@@ -40,6 +42,8 @@ _CONDITIONS: Final = {
     "mprotect": _Condition(2, 0x2, 0x2),  # PROT_WRITE
     "pkey_mprotect": _Condition(2, 0x2, 0x2),
     "madvise": _Condition(2, 0xFFFF_FFFF, 9),  # MADV_REMOVE
+    "clone": _Condition(0, CLONE_UNTRACED, CLONE_UNTRACED),
+    "fcntl": _Condition(1, 0xFFFF_FFFF, 1024),  # F_SETLEASE
     "seccomp": _Condition(1, 0x8, 0x8),  # a new listener, which would get calls instead of us
     "ioctl": _Condition(1, 0xFF00, 0x5400, _ALLOW, _TRACE),  # terminals, and FIOCLEX and the like
 }

@@ -40,8 +40,8 @@ class Handlers:
         self.mappings = Mappings(files)
         self._boot_id = BootId(boot_id)
         self._syncs = Syncs(files, self.mappings)
-        self._writes = Writes(files, self.mappings, self._closes, self._syncs, will_fail)
-        self._limits = Limits(files, on_crossing)
+        self._limits = limits = Limits(files, on_crossing)
+        self._writes = Writes(files, self.mappings, self._closes, self._syncs, limits, will_fail)
         self._names = Names(files, self.mappings, self._writes, self._boot_id, self._limits)
         self.refused = self._limits.refused
 
@@ -192,6 +192,12 @@ class Handlers:
                 limits.set_extended_attribute(call, key, name, follow=call.name == "setxattr")
             case "fsetxattr", [file, key, *_]:
                 limits.set_extended_attribute(call, key, base=file)
+            case "fcntl", [file, *_]:
+                limits.lease(call, file)
+            case "clone", [flags, *_]:
+                limits.clone(call, flags)
+            case "clone3", [options, *_]:
+                limits.clone(call, call.number_at(options))
             case "io_uring_setup", _:
                 limits.refuse(call, "io_uring")
             case "io_setup", _:

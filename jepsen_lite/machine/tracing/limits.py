@@ -9,6 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.tracing.call import AT_FDCWD, Call
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.filter import CLONE_UNTRACED
 from jepsen_lite.machine.tracing.steps import Run, Steps, has_failed
 
 _EXTENT_REQUESTS: Final = frozenset({0x4004_9409, 0x4020_940D, 0xC018_9436, 0xC020_660B})
@@ -39,10 +40,20 @@ class Limits:
         what = f"used {call.name}, which the tracer could not follow"
         self._files.disk.note_unmodelled(f"{what} ({why})" if why else what)
 
-    def refuse(self, call: Call, feature: str) -> None:
+    def refuse(self, call: Call, feature: str, error: int = errno.ENOSYS) -> None:
         """Fail as on a kernel without *feature*. Most programs then use ordinary calls."""
         self.refused.add(feature)
-        call.set_result(-errno.ENOSYS)
+        call.set_result(-error)
+
+    def clone(self, call: Call, flags: int) -> None:
+        """Handle `clone`. A child with our filter and no tracer could not even open a file."""
+        if flags & CLONE_UNTRACED:
+            self.refuse(call, "CLONE_UNTRACED", errno.EINVAL)
+
+    def lease(self, call: Call, descriptor: int) -> None:
+        """Handle F_SETLEASE. We would break the lease by opening the file, and then wait for it."""
+        if self._files.inode_at(call.file(descriptor)):
+            self.refuse(call, "file leases", errno.EINVAL)
 
     def refuse_to_cross(self, call: Call, outside: bytes) -> None:
         """Fail as at a mount point, because we do not know what is durable *outside*."""

@@ -140,6 +140,8 @@ class Names:
             moved = self._files.inode_of(old.status())
             if old.parent and new.parent:
                 self._prepare_to_lose(new)
+                if moved:  # ext4 writes back a file that replaces another, with its stores.
+                    self._mappings.collect(moved)
                 result = yield Run.ALONE
                 if not has_failed(result) and self._files.inode_of(old.status()) != moved:
                     extra = [flags & 0xFFFF_FFFF] if flags & 0xFFFF_FFFF else []

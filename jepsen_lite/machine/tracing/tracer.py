@@ -190,7 +190,10 @@ class Tracer:
         elif event in ptrace.EVENTS_OF_BIRTH:
             if _is_traced(child := ptrace.event_message(thread)):  # It may be gone already.
                 self.threads.add(child)
-            ptrace.resume(thread)
+            if thread in self._in_progress:  # Its handler waits for the end of this call.
+                ptrace.run_call(thread)
+            else:
+                ptrace.resume(thread)
         else:
             ptrace.resume(thread, 0 if event else signal_number)
 

@@ -15,12 +15,13 @@ from jepsen_lite.machine.tracing.call import AT_FDCWD, Call
 from jepsen_lite.machine.tracing.closes import Closes
 from jepsen_lite.machine.tracing.comparison import changed_pages
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.steps import Run, Steps, Sync, has_failed
 from jepsen_lite.machine.tracing.syncs import Syncs
 
 _AT_POSITION: Final = -1
-_RWF_DSYNC, _RWF_SYNC, _RWF_APPEND, _RWF_NOAPPEND = 0x2, 0x4, 0x10, 0x20
+_RWF_DSYNC, _RWF_SYNC, _RWF_APPEND, _RWF_NOAPPEND, _RWF_ATOMIC = 0x2, 0x4, 0x10, 0x20, 0x40
 _SECTOR: Final = 512
 _BUFFERS_MAX: Final = 1024
 
@@ -34,6 +35,7 @@ class Writes:
         mappings: Mappings,
         closes: Closes,
         syncs: Syncs,
+        limits: Limits,
         will_fail: Callable[[], bool],
     ) -> None:
         self._files = files
@@ -41,6 +43,7 @@ class Writes:
         self._mappings = mappings
         self._closes = closes
         self._syncs = syncs
+        self._limits = limits
         self._will_fail = will_fail
 
     def write(self, call: Call, descriptor: int, size: int, offset: int = _AT_POSITION) -> Steps:
@@ -106,7 +109,7 @@ class Writes:
         mode &= 0xFFFF_FFFF
         self._mappings.collect(inode)
         if mode & ~(KEEP_SIZE | PUNCH_HOLE | ZERO_RANGE):
-            call.set_result(-errno.EOPNOTSUPP)
+            self._limits.refuse(call, "a mode of fallocate", errno.EOPNOTSUPP)
         elif self._will_fail():
             _fail(call, lambda: self._disk.fallocate(inode, mode, offset, length))
         elif (result := (yield Run.ALONE)) == 0 or (
@@ -124,6 +127,9 @@ class Writes:
         run: Run = Run.ALONE,
     ) -> Steps:
         if not (inode := self._files.use(call.file(descriptor))):
+            return
+        if options & _RWF_ATOMIC:  # The model would tear this write.
+            self._limits.refuse(call, "RWF_ATOMIC", errno.EOPNOTSUPP)
             return
         self._files.check_size(inode)
         position, flags = call.open_file(descriptor)

@@ -4,6 +4,7 @@
 
 import ctypes
 import errno
+import fcntl
 import mmap
 import os
 import resource
@@ -284,6 +285,15 @@ def test_stores_are_recorded_when_their_mapping_goes_away(trace, is_unmapped):
             call_libc("munmap", store(), 1)
         else:
             os.waitpid(in_child(store), 0)
+        os.mkdir("d")
+
+    assert calls(trace(run)) == "create truncate write mkdir"
+
+
+def test_stores_are_recorded_before_their_file_is_renamed(trace):
+    def run():
+        os.ftruncate(file := new(), 1)
+        ctypes.memset(map_page(file, mmap.PROT_WRITE), 1, 1)
         os.rename("f", "g")
 
     assert calls(trace(run)) == "create truncate write rename"
@@ -432,19 +442,63 @@ def test_an_unlisted_call_is_doubted_only_if_it_succeeds(trace, monkeypatch):
     assert f"system call {number}" in trace(lambda: os.getsid(0)).unmodelled[0]
 
 
-def get_pid_as_on_i386():
+def call_as_on_i386(number):
     code = mmap.mmap(-1, 8, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC)
-    code.write(b"\xb8\x14\0\0\0\xcd\x80\xc3")  # mov eax, 20; int 0x80; ret
+    code.write(b"\xb8%c\0\0\0\xcd\x80\xc3" % number)  # mov eax, number; int 0x80; ret
     signal.signal(signal.SIGSEGV, signal.SIG_DFL)
     ctypes.CFUNCTYPE(ctypes.c_int)(ctypes.addressof(ctypes.c_char.from_buffer(code)))()
 
 
 @pytest.mark.skipif(NATIVE is not X86_64, reason="only x86-64 lets a program mix two ABIs")
-def test_a_call_of_another_abi_is_doubted(trace):
-    take = trace(lambda: os.write(1, b"%d" % os.waitpid(in_child(get_pid_as_on_i386), 0)[1]))
+@pytest.mark.parametrize("number", [20, 2], ids=["getpid", "fork"])
+def test_a_call_of_another_abi_is_doubted(trace, number):
+    def child():
+        call_as_on_i386(number)
+        os.open(".", os.O_RDONLY)
+
+    take = trace(lambda: os.write(1, b"%d" % os.waitpid(in_child(child), 0)[1]))
     if take.events[-1].args != (b"0",):
         pytest.skip("this kernel runs no 32-bit programs")
     assert "32-bit" in take.unmodelled[0]
+
+
+def clone(name, *arguments):
+    if (child := call_libc("syscall", NATIVE.others[name], *arguments)) == 0:
+        os._exit(0)
+    os.waitpid(child, 0)
+
+
+def error_of(function, *arguments):
+    try:
+        function(*arguments)
+    except OSError as error:
+        return error.errno
+    raise AssertionError("the call succeeded")
+
+
+UNTRACED = 0x80_0000
+
+
+@pytest.mark.parametrize(
+    "feature, use",
+    [
+        ("CLONE_UNTRACED", lambda: clone("clone", UNTRACED | signal.SIGCHLD, 0, 0, 0, 0)),
+        ("file leases", lambda: fcntl.fcntl(new(), fcntl.F_SETLEASE, fcntl.F_WRLCK)),
+        ("RWF_ATOMIC", lambda: os.pwritev(new(), [b"x"], 0, 0x40)),
+        ("a mode of fallocate", lambda: call_libc("fallocate", new(), 0x8, 0, 4096)),
+    ],
+)
+def test_a_feature_that_cannot_be_traced_is_refused_with_a_gap(trace, feature, use):
+    take = trace(lambda: error_of(use))
+    assert [(gap.code, gap.subject) for gap in take.gaps] == [(GapCode.CALL_REFUSED, feature)]
+
+
+def test_clone3_cannot_start_an_untraced_child_either(trace):
+    if error_of(clone, "clone3", None, 0) != errno.EINVAL:
+        pytest.skip("this machine forbids clone3")
+    options = struct.pack("Q24xQ24x", UNTRACED, signal.SIGCHLD)
+    take = trace(lambda: error_of(clone, "clone3", options, len(options)))
+    assert [gap.subject for gap in take.gaps] == ["CLONE_UNTRACED"]
 
 
 BLIND_SPOTS = {
