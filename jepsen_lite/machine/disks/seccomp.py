@@ -23,6 +23,9 @@ NAMINGS: Final = ("rename", "renameat", "renameat2", "link", "linkat")
 
 _TABLE: Final = {  # on x86-64 and on arm64, with 0 for a call that does not exist
     "architecture": (0xC000_003E, 0xC000_00B7),
+    "32-bit architecture": (0x4000_0003, 0x4000_0028),
+    "32-bit sync": (36, 36),
+    "32-bit syncfs": (344, 373),
     "seccomp": (317, 277),
     "sync": (162, 81),
     "syncfs": (306, 267),
@@ -88,6 +91,12 @@ def _install(flags: int, names: Collection[str]) -> int | None:
     numbers = [number for name, number in _NUMBERS.items() if name in names]
     program = [
         (_LOAD, 0, 0, _ARCHITECTURE),
+        (_IF_EQUAL, 0, 5, _NUMBERS["32-bit architecture"]),
+        (_LOAD, 0, 0, _CALL),
+        (_IF_EQUAL, 2, 0, _NUMBERS["32-bit sync"]),
+        (_IF_EQUAL, 1, 0, _NUMBERS["32-bit syncfs"]),
+        (_RETURN, 0, 0, _ALLOW),
+        (_RETURN, 0, 0, _NOTIFY),
         (_IF_EQUAL, 0, len(numbers) + 5, _NUMBERS["architecture"]),
         (_LOAD, 0, 0, _CALL),
         *((_IF_EQUAL, len(numbers) - at + 4, 0, number) for at, number in enumerate(numbers)),
@@ -111,7 +120,7 @@ def _install(flags: int, names: Collection[str]) -> int | None:
 
 def stopped_calls(listener: int) -> Iterator[StoppedCall]:
     """Yield each watched call, until every process with the filter has exited."""
-    names = {number: name for name, number in _NUMBERS.items()}
+    names = {number: name.removeprefix("32-bit ") for name, number in _NUMBERS.items()}
     poller = select.poll()
     poller.register(listener, select.POLLIN)
     while not poller.poll()[0][1] & select.POLLHUP:
