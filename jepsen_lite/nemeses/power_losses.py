@@ -98,7 +98,7 @@ async def _may_be_due_to_tracing(cluster: BaseCluster) -> bool:
     if cluster.disks is None or not cluster.disks.is_traced:
         return False
     counts, down = await cluster.disks.counts(), set(cluster.nodes).difference(cluster.running())
-    return all(counts[node].refused for node in down)
+    return all(counts[node].refused for node in down.intersection(counts))
 
 
 async def _cut_power(
