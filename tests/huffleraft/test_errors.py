@@ -53,10 +53,14 @@ def test_every_error_survives_pickling(fact: type[HuffleraftError]) -> None:
 
 
 def test_codes_and_the_exit_codes_of_start_up_are_each_used_once() -> None:
-    codes = [fact.code for fact in FACTS]
+    # A subclass that refines a released error keeps that error's code.
+    codes = [fact.code for fact in FACTS if fact.code != fact.__base__.code]
     assert len(set(codes)) == len(codes)
+    assert {fact.code for fact in FACTS} == set(codes)
     start_up = [fact.exit_code for fact in FACTS if fact.exit_code not in (1, 20)]
-    assert sorted(start_up) == [*range(10, 20), 21, 22, 23, 24, 25, 69]
+    assert set(start_up) == {*range(10, 20), *range(21, 28), 69}
+    # 11 is for damaged or mixed files, and 13 for a directory or peers of another cluster.
+    assert {code for code in start_up if start_up.count(code) > 1} <= {11, 13}
 
 
 def test_only_what_may_still_take_effect_is_indefinite() -> None:

@@ -221,9 +221,10 @@ def validate_answer(
     if isinstance(response, Refusal):
         if response.removed and (believes is None or believes(response)):
             raise MemberRemoved(me.node_id)
-        raise (OtherClusterRefused if response.other_cluster else HandshakeRefused)(
-            f"{callee or 'the other node'} refused the connection: {response.why}"
-        )
+        refused = f"{callee or 'the other node'} refused the connection: {response.why}"
+        if response.other_cluster:
+            raise OtherClusterRefused(f"{refused}; two clusters cannot merge, so keep them apart")
+        raise HandshakeRefused(refused)
     if response.version not in VERSIONS:
         raise HandshakeRefused(
             f"{response.node_id} chose version {response.version} of the peer protocol, "

@@ -245,8 +245,11 @@ class ReplicaHost(Host):
     def receive(self, data):
         try:
             self.replica.receive(data, self.now())
-        except DecodeError:
-            assert self.suffers("other cluster")
+        except DecodeError:  # both sides of such a mismatch report it
+            names = self.name, *self.replica.refused_peers
+            assert self.has("other cluster") or any(
+                self.has(f"other cluster on {name}") for name in names
+            )
 
     def propose(self, command):
         self.replica.propose(command, self.now())

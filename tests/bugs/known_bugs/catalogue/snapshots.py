@@ -1,7 +1,16 @@
 """Bugs in snapshots and log compaction."""
 
 from tests.bugs.known_bugs.bug import bug, core, playground
-from tests.bugs.known_bugs.checks import RuleTest, Schedules, Script, Spec, World, liveness, safety
+from tests.bugs.known_bugs.checks import (
+    Progress,
+    RuleTest,
+    Schedules,
+    Script,
+    Spec,
+    World,
+    liveness,
+    safety,
+)
 
 BUGS = (
     bug("S01", "an older snapshot rolls a server back",
@@ -148,5 +157,6 @@ BUGS = (
         Script("§5.1", "snapshot_that_finishes_after_a_newer_one_is_ignored"),
         core("snapshot", "    if index <= last_included(server):\n        return server\n", "")),
     bug("entries-are-retained-for-a-dead-peer", RuleTest("§5.1", "retention", "5_1_nothing_is"),
+        Progress("nodes", "SilentPeerHoldsNothing", 2, "overlap"),
         core("policies.retention", "retention.silent_checks < limit", "True")),
 )  # fmt: skip
