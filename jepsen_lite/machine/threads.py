@@ -41,6 +41,7 @@ _NUMBERS: Final = {  # on x86-64 and on arm64
     "readv": (19, 65),
     "recvfrom": (45, 207),
     "recvmsg": (47, 212),
+    "restart_syscall": (219, 128),
     "rt_sigsuspend": (130, 133),
     "rt_sigtimedwait": (128, 137),
     "select": (23, None),
@@ -72,7 +73,8 @@ _TIME_AT: Final = {
 }
 _TIME: Final = Struct("=qq")
 _TIMER_ABSTIME: Final = 1
-_FUTEX_COMMAND, _FUTEX_CLOCK_REALTIME = 0x7F, 0x100
+_MAX_CLOCKS: Final = 16
+_FUTEX_COMMAND, _FUTEX_CLOCK_REALTIME, _FUTEX_LOCK_PI = 0x7F, 0x100, 6
 
 _STATUS: Final = re.compile(rb"\nState:\s+(\S).*?\nPPid:\s+(\d+)", re.DOTALL)
 _PROCESS_WAITS: Final = frozenset({b"do_wait", b"pipe_read", b"anon_pipe_read"})
@@ -164,6 +166,11 @@ def wait_of(thread: int) -> Wait:
         if not registers or (call := _NAMES.get(int(number))) is None:
             return Wait(Reason.OTHER if _NAMES else Reason.HIDDEN, number.decode())
         arguments = [int(register, 16) for register in registers]
+        if call == "restart_syscall":  # Under a tracer, even an ignored signal leads here.
+            # The arguments are those of the interrupted call. The other calls start with a pointer.
+            if arguments[0] >= _MAX_CLOCKS:
+                return Wait(Reason.OTHER, call)
+            call = "clock_nanosleep"
         return Wait(_reason(thread, call, arguments), call, _timeout(thread, call, arguments))
     except PermissionError:
         return Wait(Reason.HIDDEN)
@@ -213,8 +220,10 @@ def _timeout(thread: int, call: str, arguments: Sequence[int]) -> float:
     seconds: float = whole + part / (1e6 if call == "select" else 1e9)
     if call == "clock_nanosleep" and arguments[1] & _TIMER_ABSTIME:
         return seconds - time.clock_gettime(c_int(arguments[0]).value)
-    if call == "futex" and arguments[1] & _FUTEX_COMMAND:  # Only FUTEX_WAIT takes a duration.
-        return seconds - (time.time() if arguments[1] & _FUTEX_CLOCK_REALTIME else time.monotonic())
+    if call == "futex" and (command := arguments[1] & _FUTEX_COMMAND):
+        # Only FUTEX_WAIT, which is 0, takes a duration.
+        is_real_time = command == _FUTEX_LOCK_PI or arguments[1] & _FUTEX_CLOCK_REALTIME
+        return seconds - (time.time() if is_real_time else time.monotonic())
     return seconds
 
 
