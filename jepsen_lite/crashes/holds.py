@@ -26,7 +26,7 @@ TICKER_SECONDS_MAX: Final = 10.0
 EARLY_REPLIES: Final = "replies that do not wait for a sync"
 
 _OVERTAKES_MAX: Final = 2
-_OVERTAKEN_SECONDS_MAX: Final = 1.0
+_OVERTAKEN_SECONDS_MAX: Final = 1.5
 _PAUSE_SECONDS: Final = (0.0002, 0.02)
 """The shortest and the longest time between two looks at the program."""
 
@@ -43,13 +43,16 @@ class _Hold:
 class Holds:
     """The syncs that wait until the program is idle. Call `tick` whenever `timer` is readable.
 
-    They finish one at a time, and the newest first, which a careless program expects the least.
+    They finish one at a time. Of two that overlap, the older and the newer take turns at finishing
+    last, because a reply may wait for either one and ignore the other.
     """
 
     def __init__(self, enabled: bool) -> None:
         self.enabled = enabled
         self.observer = Observer()
         self._held: list[_Hold] = []
+        """The last one finishes next, unless another has been overtaken too often."""
+        self._overlaps = 0
         self._kinds: Counter[Hashable] = Counter()
         self._tickers: set[Hashable] = set()
         self._watch: Watch | None = None
@@ -80,6 +83,10 @@ class Holds:
         if self._kinds[kind].bit_count() == 1:  # the first, second, fourth and so on
             care = Care.THOROUGH
         self._held.append(_Hold(thread, finish, care, time.monotonic()))
+        if len(self._held) == 2 and not self._held[0].overtakes:
+            self._overlaps += 1
+            if self._overlaps % 2 == 0:
+                self._held.reverse()
         self._watch = None
         self.tick()
 

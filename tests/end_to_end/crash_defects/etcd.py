@@ -44,7 +44,7 @@ class Etcd:
 
     def run(self):
         with self.serving() as port:
-            for key in "12":
+            for key in "1234":
                 request(port, "put", key, value=VALUE)
                 time.sleep(0.1)  # A slow client hides the defect, unless the sync is slower.
                 print(key)

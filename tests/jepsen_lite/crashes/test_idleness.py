@@ -112,3 +112,16 @@ def test_newer_syncs_overtake_an_older_one_but_do_not_starve_it(holds):
     for _ in range(4):
         holds.tick()
     assert finished == [3, 2, 0, 1]
+
+
+def test_overlapping_syncs_take_turns_at_finishing_last(holds):
+    finished = []
+    holds.observer.is_alone = lambda _: False
+    for _ in range(2):
+        holds.observer.sleepers = lambda _: None
+        for thread in range(2):
+            holds.hold(thread, "kind", partial(finished.append, thread))
+        holds.observer.sleepers = lambda _: {}
+        holds.tick()
+        holds.tick()
+    assert finished == [1, 0, 0, 1]
