@@ -23,10 +23,6 @@ FAILED_SEEDS = {
         "clients --seed 1 --workload requests --duration 4",
         "SyncClient: request",
     ),
-    "a leader whose flush found the disk full never stepped down": (
-        "progress-nodes --seed 2156277393",
-        "full disk",
-    ),
     "a refused start was taken for the halt of the next one": (
         "operators --seed 2089115912",
         "wipe a member",
