@@ -115,7 +115,10 @@ class JournalFile:
             self._file.seek(0)
             data, mark = self._file.readall(), self._mark or _Mark()
             if not data or _Mark().after(memoryview(data)[: mark.size]) != mark:
-                problem = f"its first {mark.size} bytes are not those that were synced"
+                problem = (
+                    f"its first {mark.size} bytes are not those that were synced according to "
+                    f"{self._lock_path.name} (unless that file is the outdated one)"
+                )
                 raise DecodeError(
                     f"the journal {self.path} is damaged or was replaced, because "
                     f"{problem if data else 'it is empty'}; {leftovers.ADVICE}"

@@ -95,12 +95,14 @@ def _exits() -> Cells:
     for row in Exit:
         mark = f"`{row.mark.value}`" if row.mark else ""
         advice = row.advice.format(node_id="ID").replace("in docs/operate/recovery.md", "below")
+        link = "data-directory.md#move-a-directory"
+        advice = _as_sentence(advice.replace(f"docs/operate/{link}", "LINK"))
         yield (
             str(row.code),
             _as_sentence(row.meaning),
             row.restart.value,
             mark,
-            _as_sentence(advice),
+            advice.replace("LINK", f"[these steps]({link})"),
         )
 
 

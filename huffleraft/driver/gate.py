@@ -59,7 +59,8 @@ class _Report(NamedTuple):
 class Gate:
     """Presents the server of *driver* to its peers, and checks their passports.
 
-    A refusal is reported for *report_seconds*, on the clock *now*.
+    A refusal is reported for *report_seconds*, on the clock *now*. A split from a member is
+    reported until that member is admitted again or removed, because it halts and stops calling.
     """
 
     def __init__(
@@ -75,6 +76,7 @@ class Gate:
         self._report_seconds, self._now = report_seconds, now
         self._peers: dict[NodeId, _Peer] = {}
         self._reports: dict[NodeId, _Report] = {}
+        self._splits: dict[NodeId, Refused] = {}
         self._terms: dict[Term, tuple[EntryId, EntryId]] = {}  # the first and last committed entry
         self.attach(driver, lambda: None)
         self.on_review: Callable[[], None] = lambda: None
@@ -99,9 +101,10 @@ class Gate:
 
     @property
     def refusals(self) -> dict[NodeId, Refused]:
-        """The peers that have recently been refused, or have refused this member."""
-        now = self._now()
-        return {peer: last.refused for peer, last in self._reports.items() if now < last.until}
+        """The peers that are reported as refused, or as refusing this member."""
+        now, members = self._now(), self.server.configuration.members
+        recent = {peer: last.refused for peer, last in self._reports.items() if now < last.until}
+        return recent | {peer: split for peer, split in self._splits.items() if peer in members}
 
     @property
     def refused(self) -> dict[NodeId, str]:
@@ -116,12 +119,14 @@ class Gate:
         """Return the nonce of the one process that is admitted as *peer*, if there is one."""
         return self._peers[peer].latest.nonce if peer in self._peers else None
 
-    def passport_for(self, peer: NodeId) -> Passport:
-        """Return what this member currently presents to *peer*."""
+    def passport_for(self, peer: NodeId, theirs: Passport | None = None) -> Passport:
+        """Return what this member currently presents to *peer*, in response to *theirs* if any."""
         server, report = self.server, self._reports.get(peer)
         identities, known = server.configuration.identities, self._recall(peer, server)
         applied = entry_at(server.log, server.last_applied)
-        if report and self._now() < report.until and (disputed := self._disputed(report.passport)):
+        if theirs is None and report and self._now() < report.until:
+            theirs = report.passport
+        if theirs and (disputed := self._disputed(theirs)):
             # A later entry might not show the split to the peer.
             applied = min(applied, disputed, key=lambda entry: entry.index)
         return Passport(
@@ -242,13 +247,24 @@ class Gate:
         It does not if that process is a clone elsewhere, or if our side has a leader of its own.
         A leader that is overtaken halts anyway, because its next entries would erase the evidence.
         """
-        server, known = self.server, self.server.configuration.identities
-        if not (known and theirs.cluster and known.cluster.number == theirs.cluster.number):
+        server = self.server
+        if not self._shares_identity(theirs):
             return False
         leader = None if self._is_overtaken(theirs) else server.leader
         if theirs.nonce == self.admitted(peer):
             return leader in (None, peer)
         return leader is None and address == server.configuration.address_of(peer)
+
+    def _shares_identity(self, theirs: Passport) -> bool:
+        known = self.server.configuration.identities
+        return bool(known and theirs.cluster and known.cluster.number == theirs.cluster.number)
+
+    def _is_member(self, peer: NodeId, theirs: Passport, address: str) -> bool:
+        """Return whether the process at *address* is a member, and not an admitted one's clone."""
+        configuration = self.server.configuration
+        is_elsewhere = address not in ("", configuration.address_of(peer))
+        is_clone = is_elsewhere and self.admitted(peer) not in (None, theirs.nonce)
+        return peer in configuration.members and not is_clone
 
     # Recording the outcome.
 
@@ -256,6 +272,8 @@ class Gate:
         """Admit the process with the passport *theirs* as *peer*, in place of any earlier one."""
         known, is_new = self._recall(peer, self.server), theirs.nonce != self.admitted(peer)
         _remember(self._peers, peer, known, KNOWN_MAX)
+        if is_new or theirs is not known.latest:  # `review` only repeats an earlier passport
+            self._splits.pop(peer, None)
         known.latest, known.boot = theirs, max(known.boot, theirs.boot)
         if theirs.applied.index > known.stored.index:
             known.stored = theirs.applied
@@ -272,8 +290,16 @@ class Gate:
         """Report the process at *address* in `refusals`. Set `loss` if it makes us a witness."""
         report = _Report(refused, theirs, self._now() + self._report_seconds)
         _remember(self._reports, peer, report, KNOWN_MAX)
+        if refused.cause is Mismatch.SPLIT and self._is_member(peer, theirs, address):
+            self._splits[peer] = refused
         if refused.cause is Mismatch.SPLIT and self._is_witness(peer, theirs, address):
             why = f"{peer} has entries that conflict with committed ones"
+            self.lose(Loss.witnessed(self.server, why))
+
+    def check_removal(self, peer: NodeId, theirs: Passport) -> None:
+        """Set `loss` if *peer*, which reports that this member was removed, also shows a split."""
+        if self._shares_identity(theirs) and self._disputed(theirs):
+            why = f"{self._id} was removed, but has committed entries that {peer} contradicts"
             self.lose(Loss.witnessed(self.server, why))
 
     def refuse_other_cluster(self, peer: NodeId, detail: str) -> str:

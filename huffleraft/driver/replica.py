@@ -18,6 +18,7 @@ from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.identity import NewIdentity, random_identity
 from huffleraft.driver.journal import decode_journal
 from huffleraft.driver.journal_writer import JournalWriter, Write
+from huffleraft.driver.leftovers import ADVICE
 from huffleraft.driver.loss import check_leader, mark_for
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
@@ -91,6 +92,12 @@ class Replica:
             )
         if disk.snapshot_file and not snapshot_files:
             raise ValueError("this journal's snapshot is in a file, so pass snapshot_files=True")
+        if last_applied > disk.log.last_index:
+            raise ValueError(
+                f"the state machine has applied up to {last_applied}, but the log holds "
+                f"{disk.log.first_index}..{disk.log.last_index}, so the journal was lost or is "
+                f"older than the state machine's data; {ADVICE}"
+            )
         disk = replace(disk, storage=disk.storage or new_identity())
         self._driver = driver = Driver(
             disk.next_boot(),

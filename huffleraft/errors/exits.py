@@ -79,6 +79,15 @@ class Exit(Enum):
         ),
         MarkFile.ENTRIES,
     )
+    FILES_MIXED = (
+        11,
+        Restart.NEVER,
+        "the database and its write-ahead log were copied at different times",
+        (
+            "copy the stopped original again, into an empty directory. If it is gone, keep these "
+            "files, and follow docs/operate/data-directory.md#move-a-directory"
+        ),
+    )
     SCHEMA_NEWER = (
         12,
         Restart.NEVER,

@@ -101,6 +101,14 @@ class StorageCorrupt(StructuredError):
 
 
 @dataclass(eq=False)
+class FilesMixed(StorageCorrupt):
+    """The files of a data directory do not belong together, although each may be intact."""
+
+    exits_as = Exit.FILES_MIXED
+    template = "{file} cannot be used: {what}. " + exits_as.sentence
+
+
+@dataclass(eq=False)
 class StorageFull(StructuredError):
     """The disk is full. Nothing was written, so the write can be retried.
 

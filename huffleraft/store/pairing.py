@@ -17,7 +17,7 @@ from pathlib import Path
 
 from sqlalchemy import Connection
 
-from huffleraft.errors import StorageCorrupt
+from huffleraft.errors import FilesMixed, StorageCorrupt
 from huffleraft.ports import Recovered
 from huffleraft.store import metadata, raft_log, wal
 from huffleraft.store.database import PAGE_BYTES, ReadOnlyDatabase
@@ -195,11 +195,10 @@ def _page_at(path: Path, offset: int) -> bytes:
         return file.read(PAGE_BYTES)
 
 
-def _mismatch(log: Path, relation: str) -> StorageCorrupt:
-    return StorageCorrupt(
+def _mismatch(log: Path, relation: str) -> FilesMixed:
+    return FilesMixed(
         log.name,
         "its pages",
-        f"they are {relation} {DATABASE} or belong to another database, as happens when files are "
-        "copied at different times (if so, just copy the stopped original again, into a new "
-        "directory); nothing was changed",
+        f"it is {relation} {DATABASE} or belongs to another database, as happens when files are "
+        "copied at different times; nothing was changed",
     )

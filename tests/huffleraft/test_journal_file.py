@@ -249,6 +249,20 @@ def test_an_older_copy_of_the_journal_is_refused(journal, path):
         JournalFile(path)
 
 
+def test_an_older_lock_file_is_named_and_can_be_moved_aside(journal, path):
+    lock = path.with_name(f"{path.name}.lock")
+    older = lock.read_bytes()
+    journal.write(b"newer", replaces=True)
+    journal.close()
+    lock.write_bytes(older)
+
+    with pytest.raises(DecodeError, match=lock.name):
+        JournalFile(path)
+    lock.rename(path.with_name("aside"))
+    with JournalFile(path) as reopened:
+        assert reopened.read() == b"newer"
+
+
 @pytest.mark.parametrize("lock", [None, b"", b"not a mark" * 9])
 def test_a_journal_without_a_mark_opens_whole(lock, tmp_path):
     stored = bytes.fromhex((Path(__file__).parent / "driver" / "journal-1.hex").read_text())

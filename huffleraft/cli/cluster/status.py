@@ -175,7 +175,10 @@ class Cluster:
             )
         if not self.diverged and self._refusing:
             nodes = ", ".join(self._refusing)
-            return f"a peer is refused (see WHY for {nodes}); {self._availability}"
+            peers = sorted({peer for status in self._majority for peer in status.refused_peers})
+            return (
+                f"a peer is refused: {', '.join(peers)} (see WHY for {nodes}); {self._availability}"
+            )
         if not self.diverged:
             return self._availability
         checks = [one.state_check for one in self._statuses.values()]

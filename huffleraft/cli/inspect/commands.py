@@ -52,12 +52,12 @@ def state(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
     show_state(data_dir, output)
 
 
-@app.command(epilog=_EPILOG)
+@app.command(epilog=exit_codes_text(exits.selected(0, 2, 10, 11, 12, 13, 14, 16, 24, 26)))
 def verify(data_dir: DataDir, output: OutputOption = Output.TABLE) -> None:
     """Check a data directory for corruption.
 
     This checks every page, checksum and index, as a starting node does, and reports the first
-    error.
+    error. If the mark of an earlier exit keeps the node from starting, this exits with its code.
     """
     from huffleraft.cli.inspect.directory import verify_directory
 

@@ -8,10 +8,11 @@ from pathlib import Path
 from huffleraft.cli.common.output import Output, print_fields, print_json
 from huffleraft.cli.serve.trace import to_json
 from huffleraft.core import Configuration, Entry
-from huffleraft.errors import FrameInvalid, StorageCorrupt
+from huffleraft.errors import FrameInvalid, HuffleraftError, StorageCorrupt
 from huffleraft.kv.commands import decode_command
 from huffleraft.notation import render_entry, render_id
-from huffleraft.raftstore.lifecycle.marks import describe_marks
+from huffleraft.raftstore.lifecycle.listed_peers import require_no_other_cluster
+from huffleraft.raftstore.lifecycle.marks import read_loss, require_lapsed
 from huffleraft.store.inspection import Inspected, inspect
 
 
@@ -101,8 +102,8 @@ def _flatten(facts: dict[str, object], before: str = "") -> dict[str, object]:
 def verify_directory(data_dir: Path, output: Output) -> None:
     """Check *data_dir* for corruption, and print the result.
 
-    If corruption is found, raise StorageCorrupt, which names the file and the location. With JSON
-    output, the error is printed as JSON before it is raised.
+    If corruption is found, raise StorageCorrupt, which names the file and the location. If a mark
+    applies, raise the error that a start would. With JSON output, the error is printed first.
     """
     try:
         found = inspect(data_dir)
@@ -113,9 +114,16 @@ def verify_directory(data_dir: Path, output: Output) -> None:
         raise
     holds, scan = found.holds, found.write_ahead_log
     last = holds.entries[-1].id if holds.entries else holds.base
-    marks = describe_marks(data_dir)
+    try:
+        if loss := read_loss(data_dir, holds.node_id):
+            require_lapsed(data_dir, loss, holds)
+        require_no_other_cluster(data_dir, holds)
+    except HuffleraftError as refusal:
+        if output is not Output.TABLE:
+            print_json({"sound": True, **_summarize(found), "mark": str(refusal)})
+        raise
     if output is not Output.TABLE:
-        print_json({"sound": True, **_summarize(found), "marks": marks})
+        print_json({"sound": True, **_summarize(found), "mark": None})
         return
     print_fields(
         {
@@ -125,6 +133,6 @@ def verify_directory(data_dir: Path, output: Output) -> None:
             f"the last {render_id(last)}",
             "rows": f"{found.keys} keys and {found.sessions} sessions, "
             f"applied up to {holds.last_applied}",
-            "verdict": "; but ".join(["no corruption found", *marks]),
+            "verdict": "no corruption found",
         }
     )

@@ -19,6 +19,7 @@ import anyio
 
 from huffleraft.core import Log, NodeId
 from huffleraft.errors import HuffleraftError, OtherCluster
+from huffleraft.errors.exits import MarkFile
 from huffleraft.ports import Recovered
 from huffleraft.raftstore.lifecycle.last_start import StartOptions
 from huffleraft.raftstore.lifecycle.marks import Mark
@@ -58,16 +59,12 @@ async def check_restored_start(
     """Raise OtherCluster at a restored node's first start, if a quorum of *peers* still runs."""
     assert OtherCluster.exits_as.mark is not None, "a restart must be refused too"
     mark, node_id = Mark(disk, OtherCluster.exits_as.mark), recovered.node_id
-    is_marked = mark.read() is not None
-    log = Log(recovered.base, recovered.entries)
-    address = log.configuration_at(log.last_index, recovered.snapshot).address_of(node_id)
-    if not peers or address != RESTORED_ADDRESS:
-        if is_marked:
+    if not peers or not _is_newly_restored(recovered):
+        if mark.read() is not None:
             mark.remove()
         return
+    require_no_other_cluster(disk, recovered)
     restored = f"{node_id} was restored as a new cluster"
-    if is_marked:
-        raise OtherCluster(f"{restored}, but an earlier start met another one, and wrote {mark}")
     me = Member(recovered.cluster_id, node_id, INQUIRY_BOOT, credentials=credentials)
     foreign = await _find_foreign(me, peers, timeout)
     if 2 * len(foreign) > len(peers) + 1:
@@ -75,6 +72,22 @@ async def check_restored_start(
         mark.write(f"{error}\n")
         raise error
     _log.warning("%s, so its bootstrap list is ignored; the other nodes must join it", restored)
+
+
+def require_no_other_cluster(disk: Path | MemoryDisk, recovered: Recovered) -> None:
+    """Raise OtherCluster if *disk* has a mark that applies to a start with a bootstrap list."""
+    mark = Mark(disk, MarkFile.OTHER_CLUSTER)
+    if mark.read() is not None and _is_newly_restored(recovered):
+        raise OtherCluster(
+            f"{recovered.node_id} was restored as a new cluster, but an earlier start met another "
+            f"one, and wrote {mark}"
+        )
+
+
+def _is_newly_restored(recovered: Recovered) -> bool:
+    log = Log(recovered.base, recovered.entries)
+    configuration = log.configuration_at(log.last_index, recovered.snapshot)
+    return configuration.address_of(recovered.node_id) == RESTORED_ADDRESS
 
 
 async def watch_listed_peers(opened: OpenedNode, network: PeerNetwork) -> None:

@@ -135,24 +135,15 @@ def read_loss(disk: Path | MemoryDisk, node_id: NodeId) -> Loss | None:
         raise EntriesLost(node_id, why) from None
 
 
-def lift_mark(disk: Path | MemoryDisk, loss: Loss, recovered: Recovered) -> None:
-    """Remove the mark, or raise its error if *loss* still applies to the *recovered* state."""
+def require_lapsed(disk: Path | MemoryDisk, loss: Loss, recovered: Recovered) -> None:
+    """Raise the mark's error if *loss* still applies to the *recovered* state."""
     mark = Mark(disk, MarkFile.ENTRIES)
     if loss.applies_to(recovered.storage, Log(recovered.base, recovered.entries)):
         why = f"an earlier start found that {loss.why}, and wrote {mark}"
         raise halt_error(loss.cause, recovered.node_id, why)
-    mark.remove()
 
 
-def describe_marks(data_dir: Path) -> list[str]:
-    """Return a sentence for each mark in *data_dir*."""
-    sentences = []
-    for file in MarkFile:
-        try:
-            text = Mark(data_dir, file).read()
-        except HuffleraftError as error:
-            text = str(error)
-        if text is not None:
-            summary = text.partition("\n")[0] or "the node does not start; its log has the cause"
-            sentences.append(f"the directory is marked with {file.value}: {summary}")
-    return sentences
+def lift_mark(disk: Path | MemoryDisk, loss: Loss, recovered: Recovered) -> None:
+    """Remove the mark, or raise its error if *loss* still applies to the *recovered* state."""
+    require_lapsed(disk, loss, recovered)
+    Mark(disk, MarkFile.ENTRIES).remove()

@@ -18,7 +18,7 @@ from huffleraft.errors import (
 )
 from huffleraft.runtime.peers.dialling import identify
 from huffleraft.runtime.peers.handshake import INQUIRY_BOOT, Believes, Member, Welcome
-from huffleraft.runtime.peers.introductions import is_from_own_cluster, passport_of
+from huffleraft.runtime.peers.introductions import accept_removal, passport_of
 
 _log = logging.getLogger("huffleraft.links")
 
@@ -65,7 +65,7 @@ async def find_members(
     def refused(address: str, refusal: HandshakeRefused) -> None:
         complain(f"no member was found at {address}: {refusal.why}")
 
-    believes = partial(is_from_own_cluster, gate)
+    believes = partial(accept_removal, gate)
     answers = await _identify_all(me, dict.fromkeys(places), timeout, refused, believes)
     by_boot = sorted(answers.items(), key=lambda one: (one[1].boot, one[0]))
     return {

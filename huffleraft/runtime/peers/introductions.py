@@ -11,9 +11,9 @@ from huffleraft.driver.identity import NO_PASSPORT, Mismatch, Passport, check_pa
 from huffleraft.runtime.peers.handshake import Hello, Introduction, Refusal, Welcome
 
 
-def introduce(gate: Gate, peer: NodeId) -> Introduction:
-    """Return what this node currently presents to *peer*."""
-    ours = gate.passport_for(peer)
+def introduce(gate: Gate, peer: NodeId, theirs: Passport | None = None) -> Introduction:
+    """Return what this node currently presents to *peer*, in response to *theirs* if any."""
+    ours = gate.passport_for(peer, theirs)
     if ours.receiver_storage and peer not in gate.server.configuration.members:
         # A removed member should exit for that reason, whatever storage it has.
         ours = replace(ours, receiver_storage=0, reminder=ORIGIN)
@@ -62,6 +62,13 @@ def is_from_own_cluster(gate: Gate, refusal: Refusal) -> bool:
         return False
     mismatch = check_passport(server, gate.storages[server.id], refusal.node_id, theirs)
     return mismatch in (None, Mismatch.SELF_REPLACED)
+
+
+def accept_removal(gate: Gate, refusal: Refusal) -> bool:
+    """Return whether to believe the removal in *refusal*. If so, let *gate* look for a split."""
+    if is_believed := is_from_own_cluster(gate, refusal):
+        gate.check_removal(refusal.node_id, passport_of(refusal))
+    return is_believed
 
 
 def learn_from(gate: Gate, refusal: Refusal, address: str) -> None:

@@ -326,10 +326,12 @@ class PeerNetwork:
         inbox = self._inbox
         if inbox is None or self._tasks is None:  # we are not running, so let the peer try later
             return None, reader
+        # A removed caller never reaches the gate, so only this reply can show it a split.
+        removed = passport_of(hello) if inbox.has_left(hello.node_id) else None
         reply = answer(
             self._me,
             hello,
-            introduction=introduce(self.gate, hello.node_id),
+            introduction=introduce(self.gate, hello.node_id, removed),
             known_boot=self.gate.highest_boot(hello.node_id),
             empty=inbox.is_empty,
             level=inbox.level,

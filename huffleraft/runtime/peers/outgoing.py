@@ -46,8 +46,8 @@ from huffleraft.runtime.peers.handshake import (
     validate_answer,
 )
 from huffleraft.runtime.peers.introductions import (
+    accept_removal,
     introduce,
-    is_from_own_cluster,
     learn_from,
     passport_of,
 )
@@ -240,7 +240,7 @@ class OutgoingLink:
         response = decode_answer(body)
         if isinstance(response, Refusal):
             learn_from(self._gate, response, self.address)
-        believes = partial(is_from_own_cluster, self._gate)
+        believes = partial(accept_removal, self._gate)
         welcome = validate_answer(self._me, self.peer, response, self._level(), believes)
         if why := await self._admit(welcome, self.address):
             raise HandshakeRefused(why)

@@ -122,7 +122,8 @@ def test_a_node_whose_files_were_replaced_with_older_ones_stays_down(cluster, tm
 
 
 @pytest.mark.deep
-def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path):
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path, is_removed):
     *majority, witness = cluster(3)
     for node in majority:
         node.running.send(signal.SIGSTOP)
@@ -138,6 +139,8 @@ def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path):
     for node in majority:
         node.start()
     assert majority[0].key("GET") == (200, b"1")
+    if is_removed:
+        run_for_text("cluster", "remove", witness.name, "--endpoints", majority[0].address)
     assert witness.start().running.end() == 26
     for node in majority:
         node.kill()

@@ -286,6 +286,7 @@ def test_a_refused_peer_fails_the_status_of_a_cluster_that_serves():
     cluster = Cluster([said("n1", "leader", 3), refusing])
     assert (cluster.serves, cluster.exit_code) == (True, 32)
     assert cluster.document()["members"][1]["why"] == "peer n3: it is a copy"
+    assert "a peer is refused: n3" in cluster.verdict
 
 
 def test_one_that_was_founded_apart_has_its_row_and_hides_nobody() -> None:

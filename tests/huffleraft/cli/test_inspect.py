@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from huffleraft.cli import main
+from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.directory import WAL
 from tests.huffleraft.cli.test_command_line import sentence_of
 from tests.huffleraft.store import directories
@@ -119,8 +120,28 @@ def test_what_cannot_be_looked_at_is_refused(
     assert "is not a node's data directory" in sentence
 
 
-@pytest.mark.parametrize("form", ["table", "json"])
-def test_verify_reports_a_mark(form, stopped, tmp_path, capsys):
+@pytest.mark.parametrize(
+    "name, text, code",
+    [
+        ("entries-lost.txt", "no evidence", 24),
+        ("entries-lost.txt", '{"why":"","entry":{"term":2,"index":6}}', 24),
+        ("entries-lost.txt", '{"why":"","entry":{"term":2,"index":5}}', 0),
+        ("entries-lost.txt", 'witness {"why":"","held":{"term":2,"index":5}}', 26),
+        ("entries-lost.txt", 'witness {"why":"","held":{"term":2,"index":6}}', 0),
+        ("other-cluster.txt", "", 0),
+    ],
+)
+def test_verify_fails_while_a_mark_applies(name, text, code, stopped, tmp_path, capsys):
     node = directories.copy(stopped, tmp_path / "node")
-    (node / "entries-lost.txt").write_text("the cause\n")
-    assert "entries-lost.txt: the cause" in told(capsys, "verify", node, "-o", form)
+    (node / name).write_text(text)
+    with pytest.raises(SystemExit) as ended:
+        main(["inspect", "verify", str(node), "-o", "json"])
+    assert ended.value.code == code
+    assert bool(json.loads(capsys.readouterr().out)["mark"]) == bool(code)
+    assert (node / name).exists()
+
+
+def test_verify_fails_for_a_restored_node_that_has_met_another_cluster(tmp_path, capsys):
+    restore_backup(Path(__file__).parents[1] / "raftstore" / "backup-1", tmp_path, "n3")
+    (tmp_path / "other-cluster.txt").touch()
+    assert "other-cluster.txt" in sentence_of(capsys, 13, "inspect", "verify", tmp_path)

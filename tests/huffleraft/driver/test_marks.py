@@ -238,6 +238,14 @@ def test_the_report_of_a_witness_advises_to_keep_its_storage():
     assert "keep its storage" in cluster.up[cluster.leaders()[0]].refused_peers["c"]
 
 
+def test_a_journal_that_is_older_than_the_state_machine_is_refused_with_a_remedy():
+    journal = working().journals["c"]
+    disk = decode_journal(journal)
+    Replica("c", journal, 0.0, cluster=disk.cluster, last_applied=disk.log.last_index)
+    with pytest.raises(ValueError, match=r"older than the state machine.*latest folder"):
+        Replica("c", journal, 0.0, cluster=disk.cluster, last_applied=disk.log.last_index + 1)
+
+
 def test_a_long_promise_of_an_earlier_start_is_visible():
     cluster = working(lease=True)
     cluster.start("c", lease=True, timing=Timing(election_min=600, election_max=700))

@@ -17,7 +17,7 @@ from huffleraft.errors import (
 )
 from huffleraft.errors.exits import MarkFile
 from huffleraft.raftstore.lifecycle import bootstrap as first_start
-from huffleraft.raftstore.lifecycle.marks import Mark, describe_marks
+from huffleraft.raftstore.lifecycle.marks import Mark
 from huffleraft.raftstore.restore.backup import restore_backup
 from huffleraft.store.memory import MemoryDisk
 from tests.support.nodes import founded
@@ -44,7 +44,6 @@ def test_the_stored_mark_of_a_witness_is_understood(tmp_path):
     (tmp_path / "entries-lost.txt").write_text(f"keep it\nwitness {evidence}\n")
     with pytest.raises(Contradicted, match="n2 differs"), RaftStore.open(tmp_path):
         pass
-    assert describe_marks(tmp_path) == ["the directory is marked with entries-lost.txt: keep it"]
 
 
 @pytest.mark.anyio
@@ -104,7 +103,7 @@ def test_a_restored_node_is_refused_only_in_the_place_of_a_member_of_a_running_q
     with pytest.raises(OtherCluster, match="an earlier start"), opening("n3", "refused"):
         pass
     with opening("n3", "refused", bootstrap=None):
-        assert not describe_marks(tmp_path / "refused")
+        assert not (tmp_path / "refused" / "other-cluster.txt").exists()
 
 
 @pytest.mark.parametrize("name", ["entries-lost.txt", "other-cluster.txt", "diverged.json"])

@@ -12,7 +12,12 @@ from huffleraft.driver import DiskImage, Driver
 from huffleraft.driver.gate import KNOWN_MAX, Gate
 from huffleraft.driver.identity import Mismatch
 from huffleraft.runtime.peers.handshake import VERSIONS, Hello, Introduction, Refusal
-from huffleraft.runtime.peers.introductions import introduce, is_from_own_cluster, passport_of
+from huffleraft.runtime.peers.introductions import (
+    accept_removal,
+    introduce,
+    is_from_own_cluster,
+    passport_of,
+)
 from huffleraft.runtime.peers.message_frames import decode_peer_message, encode_peer_message
 from huffleraft.settings import NodeSettings
 from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greeted, living
@@ -30,9 +35,9 @@ def give_log(gate, node, cluster, storages=()):
     return driver
 
 
-def a_gate(cluster=OURS):
+def a_gate(cluster=OURS, report_seconds=1):
     driver = Driver(DiskImage("n1", 1), 0.0)
-    gate = Gate(driver, storage=11, nonce=9, report_seconds=1, now=lambda: 0.0)
+    gate = Gate(driver, storage=11, nonce=9, report_seconds=report_seconds, now=lambda: 0.0)
     give_log(gate, "n1", cluster, (("n1", 11), ("n2", 22)))
     return gate
 
@@ -99,6 +104,41 @@ def test_a_split_halts_a_witness_only_if_it_comes_from_the_members_address(addre
     gate.refuse("n2", theirs, gate.objection("n2", theirs), address)
     assert gate.refusals["n2"].cause is Mismatch.SPLIT
     assert (gate.loss is not None) == halts
+
+
+def commit(gate, *entries):
+    log = gate.server.log.append(entries)
+    disk = DiskImage("n1", 1, Vote(log.last_id.term), None, log)
+    gate.attach(Driver(disk, 0.0, last_applied=log.last_index), list)
+
+
+@pytest.mark.parametrize("ending", ["admitted", "removed"])
+@pytest.mark.parametrize("was_admitted", [False, True])
+@pytest.mark.parametrize("address", ["a:2", "elsewhere:2"])
+def test_a_split_stays_reported_unless_it_comes_from_a_clone(address, was_admitted, ending):
+    gate, theirs = a_gate(None, report_seconds=0), passport_of(hello(nonce=2, applied=(2, 3)))
+    commit(gate, Entry(3, 3, b""))
+    if was_admitted:
+        admit(gate, hello())
+    gate.refuse("n2", theirs, gate.objection("n2", theirs), address)
+    gate.review()
+    assert ("n2" in gate.refused) == (address == "a:2" or not was_admitted)
+
+    if ending == "admitted":
+        admit(gate, hello(nonce=3))
+    else:
+        commit(gate, Entry(4, 4, Configuration.of({"n1": "a:1"})))
+    assert not gate.refused
+
+
+@pytest.mark.parametrize("term, halts", [(2, True), (3, False)])
+def test_a_removed_member_learns_of_a_split_that_the_cluster_has_long_passed(term, halts):
+    removed, member = a_gate(), a_gate()
+    commit(removed, Entry(term=term, index=3, payload=b""))
+    commit(member, Entry(3, 3, b""), Entry(4, 4, b""))
+    reply = introduce(member, "n9", removed.passport_for("n7"))
+    assert accept_removal(removed, Refusal("", True, "n7", reply))
+    assert (removed.loss and removed.loss.held) == (EntryId(2, 3) if halts else None)
 
 
 @pytest.mark.slow

@@ -296,8 +296,9 @@ def test_an_upgrade_protects_the_data_and_so_does_another_after_a_rollback(node,
             assert inspect(node).state_hash == expected
         upgraded = read_files(node)
         for files in images[:-1]:
-            with pytest.raises(StorageCorrupt, match="older than"):
+            with pytest.raises(StorageCorrupt, match=r"older than.*#move-a-directory$") as refusal:
                 inspect(write_files(upgraded | {WAL: files[WAL]}, node))
+            assert "remove" not in str(refusal.value)
         write_files(upgraded, node)
 
 
