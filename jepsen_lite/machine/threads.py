@@ -76,6 +76,7 @@ _TIMER_ABSTIME: Final = 1
 _MAX_CLOCKS: Final = 16
 _FUTEX_COMMAND, _FUTEX_CLOCK_REALTIME, _FUTEX_LOCK_PI = 0x7F, 0x100, 6
 
+_TIMER_VALUE: Final = re.compile(rb"\nit_value: \((\d+), (\d+)\)")
 _STATUS: Final = re.compile(rb"\nState:\s+(\S).*?\nPPid:\s+(\d+)", re.DOTALL)
 _PROCESS_WAITS: Final = frozenset({b"do_wait", b"pipe_read", b"anon_pipe_read"})
 _LISTS_CHILDREN: Final = Path("/proc/thread-self/children").exists()
@@ -171,7 +172,8 @@ def wait_of(thread: int) -> Wait:
             if arguments[0] >= _MAX_CLOCKS:
                 return Wait(Reason.OTHER, call)
             call = "clock_nanosleep"
-        return Wait(_reason(thread, call, arguments), call, _timeout(thread, call, arguments))
+        seconds = min(_timeout(thread, call, arguments), _next_timer(thread, call, arguments))
+        return Wait(_reason(thread, call, arguments), call, seconds)
     except PermissionError:
         return Wait(Reason.HIDDEN)
     except (OSError, ValueError):  # It has moved on, unless this kernel lacks the file.
@@ -207,7 +209,24 @@ def _reason(thread: int, call: str, arguments: Sequence[int]) -> Reason:
             if target.startswith("pipe:"):
                 return Reason.PROCESS
             return Reason.OTHER if target.startswith("/") else Reason.EVENT
-    return Reason.EVENT
+        case _:
+            return Reason.EVENT
+
+
+def _next_timer(thread: int, call: str, arguments: Sequence[int]) -> float:
+    """Return the seconds until a timerfd can end this wait. See fdinfo in proc(5)."""
+    if call in {"read", "readv"}:
+        descriptors = [arguments[0]]
+    elif "poll" in call or "select" in call:
+        descriptors = _numbers_in(f"/proc/{thread}/fd")
+    else:
+        return inf
+    seconds = inf
+    for descriptor in descriptors:
+        with suppress(OSError):
+            if match := _TIMER_VALUE.search(_read(f"/proc/{thread}/fdinfo/{descriptor}")):
+                seconds = min(seconds, int(match[1]) + int(match[2]) / 1e9 or inf)  # 0 is disarmed
+    return seconds
 
 
 def _timeout(thread: int, call: str, arguments: Sequence[int]) -> float:

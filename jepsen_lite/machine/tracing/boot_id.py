@@ -47,10 +47,13 @@ class BootId:
             if has_failed(result):
                 raise OSError(-result, "it could not be given a new boot ID")
 
-    def describe_file_system(self, call: Call, descriptor: int, buffer: int) -> Steps:
-        """Handle `fstatfs`."""
-        is_ours = self._was_opened and _PREFIX.encode() in os.readlink(call.file(descriptor))
-        if is_ours and (yield Run.ALONE) == 0:
+    def is_behind(self, call: Call, descriptor: int) -> bool:
+        """Return whether *descriptor* refers to the temporary file."""
+        return self._was_opened and _PREFIX.encode() in os.readlink(call.file(descriptor))
+
+    def describe_file_system(self, call: Call, buffer: int) -> Steps:
+        """Handle `fstatfs` on the temporary file."""
+        if (yield Run.ALONE) == 0:
             call.write(buffer, pack("q", _PROC_SUPER_MAGIC))
 
 

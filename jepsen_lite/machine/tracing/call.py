@@ -21,7 +21,7 @@ AT_FDCWD: Final = -100
 _NAMES: Final = {number: name for name, number in NATIVE.others.items()}
 _PATH_BYTES_MAX: Final = 4096
 _SYMLINKS_MAX: Final = 40
-_WITHOUT_TAG: Final = (1 << 56) - 1  # arm64 ignores the highest byte of an address
+WITHOUT_TAG: Final = (1 << 56) - 1  # arm64 ignores the highest byte of an address
 
 
 class OpenFile(NamedTuple):
@@ -57,12 +57,12 @@ class Call:
 
     def read(self, address: int, size: int) -> bytes:
         """Return *size* bytes of the thread's memory, or fewer if its mapping ends earlier."""
-        return _read(b"/proc/%d/mem" % self.thread, size, address & _WITHOUT_TAG)
+        return _read(b"/proc/%d/mem" % self.thread, size, address & WITHOUT_TAG)
 
     def write(self, address: int, data: bytes) -> None:
         """Change the thread's memory."""
         with opened(b"/proc/%d/mem" % self.thread, os.O_WRONLY) as memory:
-            os.pwrite(memory, data, address & _WITHOUT_TAG)
+            os.pwrite(memory, data, address & WITHOUT_TAG)
 
     def number_at(self, address: int) -> int:
         """Return the 64-bit number at *address*."""

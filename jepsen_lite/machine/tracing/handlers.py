@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from jepsen_lite.machine.disks.model import Disk
-from jepsen_lite.machine.tracing import ptrace
+from jepsen_lite.machine.tracing import file_system, ptrace
 from jepsen_lite.machine.tracing.boot_id import BootId
 from jepsen_lite.machine.tracing.call import Call
 from jepsen_lite.machine.tracing.closes import Closes
@@ -183,8 +183,12 @@ class Handlers:
                 self.mappings.unmap(call, address, length)
             case "madvise", [address, length, *_]:
                 self.mappings.punch_hole(call, address, length)
+            case "fstatfs", [file, buffer, *_] if self._boot_id.is_behind(call, file):
+                return self._boot_id.describe_file_system(call, buffer)
             case "fstatfs", [file, buffer, *_]:
-                return self._boot_id.describe_file_system(call, file, buffer)
+                return file_system.describe(self._files, call, call.file(file), buffer)
+            case "statfs", [name, buffer, *_]:
+                return file_system.describe_by_name(self._files, call, name, buffer)
 
             case "ioctl", [file, request, *_]:
                 limits.control(call, file, request)

@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from jepsen_lite.machine.tracing.call import Call
+from jepsen_lite.machine.tracing.call import WITHOUT_TAG, Call
 from jepsen_lite.machine.tracing.comparison import changed_pages
 from jepsen_lite.machine.tracing.files import Files
 from jepsen_lite.machine.tracing.steps import Run, Steps, has_failed
@@ -126,6 +126,7 @@ def _table(thread: int) -> bytes:
 
 def _shared_mappings(table: bytes, address: int, length: int) -> Iterator[tuple[bytes, int, int]]:
     """Yield the file of each shared mapping in a range of memory, with the offsets in that file."""
+    address &= WITHOUT_TAG
     for *numbers, key in _SHARED.findall(table):
         low, high, offset = (int(number, 16) for number in numbers)
         start, end = max(low, address), min(high, address + length)

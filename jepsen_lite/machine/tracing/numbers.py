@@ -57,12 +57,12 @@ sethostname:170:161 setitimer:38:103 setns:308:268 setpgid:109:154 setpriority:1
 setregid:114:143 setresgid:119:149 setresuid:117:147 setreuid:113:145 setrlimit:160:164
 setsid:112:157 setsockopt:54:208 settimeofday:164:170 setuid:105:146 shmat:30:196 shmctl:31:195
 shmdt:67:197 shmget:29:194 shutdown:48:210 sigaltstack:131:132 signalfd:282:- signalfd4:289:74
-socket:41:198 socketpair:53:199 stat:4:- statfs:137:43 statmount:457:457 statx:332:291 sysfs:139:-
-sysinfo:99:179 syslog:103:116 tee:276:77 tgkill:234:131 time:201:- timer_create:222:107
-timer_delete:226:111 timer_getoverrun:225:109 timer_gettime:224:108 timer_settime:223:110
-timerfd_create:283:85 timerfd_gettime:287:87 timerfd_settime:286:86 times:100:153 tkill:200:130
-umask:95:166 uname:63:160 unshare:272:97 userfaultfd:323:282 ustat:136:- vfork:58:- vhangup:153:58
-vmsplice:278:75 wait4:61:260 waitid:247:95
+socket:41:198 socketpair:53:199 stat:4:- statmount:457:457 statx:332:291 sysfs:139:- sysinfo:99:179
+syslog:103:116 tee:276:77 tgkill:234:131 time:201:- timer_create:222:107 timer_delete:226:111
+timer_getoverrun:225:109 timer_gettime:224:108 timer_settime:223:110 timerfd_create:283:85
+timerfd_gettime:287:87 timerfd_settime:286:86 times:100:153 tkill:200:130 umask:95:166 uname:63:160
+unshare:272:97 userfaultfd:323:282 ustat:136:- vfork:58:- vhangup:153:58 vmsplice:278:75
+wait4:61:260 waitid:247:95
 """
 
 _OTHERS: Final = """
@@ -78,7 +78,7 @@ open_by_handle_at:304:265 open_tree:428:428 openat:257:56 openat2:437:437 pivot_
 pkey_mprotect:329:288 process_madvise:440:440 ptrace:101:117 pwrite64:18:68 pwritev:296:70
 pwritev2:328:287 quotactl:179:60 quotactl_fd:443:443 remap_file_pages:216:234 rename:82:-
 renameat:264:38 renameat2:316:276 rmdir:84:- seccomp:317:277 sendfile:40:71 setxattr:188:5
-splice:275:76 swapoff:168:225 swapon:167:224 symlink:88:- symlinkat:266:36 sync:162:81
+splice:275:76 statfs:137:43 swapoff:168:225 swapon:167:224 symlink:88:- symlinkat:266:36 sync:162:81
 sync_file_range:277:84 syncfs:306:267 truncate:76:45 umount2:166:39 unlink:87:- unlinkat:263:35
 utime:132:- utimensat:280:88 utimes:235:- write:1:64 writev:20:66
 """

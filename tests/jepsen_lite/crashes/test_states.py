@@ -147,6 +147,14 @@ def test_a_recording_of_version_2_is_read_with_its_gaps():
     assert (b"saved\n", b"new\n") in contents(Exploration(saved.under(CrashModel.EXT4), 100))
 
 
+def test_a_recording_of_version_2_is_read_with_its_held_sync():
+    saved = SavedRecording.read(VERSION_1.with_name("recording-2-held"))
+    recording = saved.under(CrashModel.EXT4)
+    assert saved.recorder == "ptrace"
+    assert BEGIN_SYNC in {event.name for event in recording.events}
+    assert (b"saved\n", b"old\n") in contents(Exploration(recording, 100))
+
+
 def test_a_recording_of_version_1_is_read():
     recording = SavedRecording.read(VERSION_1).under(CrashModel.EXT4)
     assert {event.name for event in recording.events} >= METHODS - {BEGIN_SYNC}

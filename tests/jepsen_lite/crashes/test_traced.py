@@ -559,3 +559,19 @@ def test_leak_detection_is_turned_off_and_other_options_are_kept(trace, monkeypa
 
 def test_the_directory_itself_cannot_be_moved_or_removed(trace):
     assert calls(trace('! rmdir "$PWD" && ! mv "$PWD" "$PWD.old" && : > f')) == "create"
+
+
+def test_the_directory_seems_to_be_on_ext4_so_that_no_program_skips_its_syncs(trace):
+    def type_from(call, argument):
+        status = (ctypes.c_long * 32)()
+        call_libc(call, argument, status)
+        return status[0]
+
+    def run():
+        file = os.open("f", os.O_CREAT)
+        assert type_from("fstatfs", file) == type_from("statfs", b".") == 0xEF53
+        assert type_from("statfs", b"/proc") == 0x9FA0
+        with pytest.raises(FileNotFoundError):
+            os.statvfs("missing")
+
+    assert not trace(run).unmodelled

@@ -49,3 +49,14 @@ def test_the_deadline_of_a_lock_with_priority_inheritance_is_in_real_time():
     held_by_us, deadline = f"byref(c_int({os.getpid()}))", int(time.time()) + 500
     with calling("futex", f"{held_by_us}, 6, 0, (c_long * 2)({deadline})") as pid:
         assert 400 < timed_wait_of(pid).seconds <= 500
+
+
+@pytest.mark.parametrize(
+    "name,arguments",
+    [("read", "{}, (c_long * 1)(), 8"), ("ppoll", "(c_int * 2)({}, 1), 1, None, None")],
+)
+def test_a_wait_for_a_timerfd_ends_when_that_expires(name, arguments):
+    create = "(timer := CDLL(None).timerfd_create(1, 0))"
+    start = "CDLL(None).timerfd_settime(timer, 0, (c_long * 4)(0, 0, 500, 0), None)"
+    with calling(name, arguments.format(f"{create} + {start}")) as pid:
+        assert 400 < timed_wait_of(pid).seconds <= 500
