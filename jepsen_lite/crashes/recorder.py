@@ -18,6 +18,7 @@ from jepsen_lite.crashes.interceptor import Interceptor
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.crashes.recording import BEGIN_SYNC, CHANGES, METHODS, PRINT, Event, StillDisk
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, read_available
+from jepsen_lite.crashes.sync_starts import SyncStarts
 from jepsen_lite.machine.disks.drive import Drive
 from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.disks.mounts import Mounts
@@ -72,6 +73,7 @@ class Recorder:
         self._injection = injection
         self._holds = holds
         self._tickets = count()
+        self._starts = SyncStarts()
         self._last_sync = 0
         self._has_printed = False
         self._output = bytearray()
@@ -106,6 +108,10 @@ class Recorder:
             del self._output[:end]
             self._has_printed = True
 
+    def note_write(self, writer: int | None) -> None:
+        """Note who makes the next write. See `SyncStarts`."""
+        self._starts.note_write(writer, len(self.events))
+
     def request_sync(
         self,
         thread: int,
@@ -136,7 +142,7 @@ class Recorder:
         kind = inode and pattern_of(self._disk.path_of(inode)), changes, self._has_printed
         self._last_sync = len(self.events)
         begin = sync._replace(name=BEGIN_SYNC, options={**scope, "ticket": next(self._tickets)})
-        self.events.append(begin)
+        self.events.insert(self._starts.insert(thread, len(self.events)), begin)
         self._holds.hold(thread, kind, partial(self._finish_sync, begin, sync, done))
 
     def _finish_sync(self, begin: Event, sync: Event, done: Callable[[int], object]) -> None:
@@ -213,6 +219,7 @@ def record(
         recorder = Recorder(disk, injection, holds)
         drive = Drive(recorder.as_disk(), directory, mounts, select.epoll())
         drive.request_sync = recorder.request_sync
+        drive.before_write = recorder.note_write if slow_syncs else None
         drive.mount()
         device = drive.device
         assert device is not None

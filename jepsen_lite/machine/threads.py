@@ -151,12 +151,13 @@ def is_alone(thread: int, root: int, ignored: Collection[int]) -> bool:
 
 
 def state_of(thread: int) -> Thread | None:
-    """Return the state of *thread*, unless it has exited."""
+    """Return the state of *thread*, unless it has exited and its parent can know that."""
     with suppress(OSError):
         status = _read(f"/proc/{thread}/status")
-        if (match := _STATUS.search(status)) and match[1] not in b"ZX":
+        match = _STATUS.search(status)
+        if match and (match[1] not in b"ZX" or _awaits_tracer(thread, status)):
             switches = status.partition(b"\nvoluntary_ctxt_switches:")[2]
-            return Thread(thread, int(match[2]), match[1] in b"Rt", switches, match[1] == b"D")
+            return Thread(thread, int(match[2]), match[1] in b"RtZX", switches, match[1] == b"D")
     return None
 
 
@@ -187,6 +188,15 @@ def read_memory(thread: int, address: int, size: int) -> bytes:
         return os.pread(memory, size, address % (1 << 56))  # arm64 allows a tag in the top byte.
     finally:
         os.close(memory)
+
+
+def _awaits_tracer(zombie: int, status: bytes) -> bool:
+    """Return whether a tracer is about to reap *zombie*. Only then does its parent wake up.
+
+    The first thread of a process cannot be reaped before the others. See ptrace(2).
+    """
+    has_to_stay = b"\nTgid:\t%d\n" % zombie in status and b"\nThreads:\t1\n" not in status
+    return b"\nTracerPid:\t0\n" not in status and not has_to_stay
 
 
 def _wait_for_processes(threads: Collection[int]) -> bool:

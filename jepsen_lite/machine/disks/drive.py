@@ -82,6 +82,8 @@ class Drive:
         self.directory = directory
         self.device: int | None = None
         self.images: list[tuple[str, Snapshot]] = []
+        self.before_write: Callable[[int | None], object] | None = None
+        """Gets the thread of each write, or None if the write comes from the page cache."""
         self.request_sync: SyncRequest | None = None
         """If set, it applies each sync to the disk, whenever it likes."""
         self.has_lost_naming = False
@@ -142,6 +144,9 @@ class Drive:
             if opcode != _WRITE:
                 return self._serve_other()
             # Most requests are writes, so they take the shortest path.
+            if self.before_write:
+                thread, write_flags = fuse.WRITER.unpack_from(_BUFFER)
+                self.before_write(None if write_flags & fuse.WRITE_CACHE else thread)
             size = self.disk.write(inode, offset, _BUFFER[_WRITE_DATA:length])
             if flags & _UNBUFFERED:
                 self._note_unbuffered(flags, offset, offset + size)

@@ -88,6 +88,8 @@ OUT_HEADER: Final = Struct("=IiQ")  # length, negative errno, unique
 
 # These two include the header.
 WRITE_IN: Final = Struct("=IIQQ24xQ16xI4x")  # length, opcode, unique, inode, offset, open flags
+WRITER: Final = Struct("=32xI24xI")  # of a whole write request: thread, write flags
+WRITE_CACHE: Final = 1
 WRITE_OUT: Final = Struct("=I4xQI4x")  # length, unique, size
 
 NUMBER: Final = Struct("=Q")  # the whole body of FORGET, and the start of RENAME, LINK and RELEASE

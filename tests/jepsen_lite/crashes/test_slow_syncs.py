@@ -14,7 +14,7 @@ from threading import Event, Thread
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.crashes import holds, idleness
+from jepsen_lite.crashes import holds, idleness, interceptor
 from jepsen_lite.machine import threads
 from jepsen_lite.machine.disks import seccomp
 from jepsen_lite.outcome.gaps import GapCode, GapEffect, with_effect
@@ -117,6 +117,31 @@ def commit_in_groups(*, is_correct):
 def test_a_sync_covers_only_the_writes_before_it(crash_log):
     assert crash_log(partial(commit_in_groups, is_correct=True), fail_on_gaps=True)
     assert crash_log(partial(commit_in_groups, is_correct=False)).verdict is Verdict.FALSE
+
+
+@pytest.mark.parametrize("crash_log", ["fuse"], indirect=True)
+def test_a_sync_does_not_cover_a_write_that_overtakes_it_on_the_way_to_fuse(crash_log, monkeypatch):
+    def after_the_second_write(file, thread, stand_in=interceptor._stand_in):
+        while os.pread(file, 2, 0) != b"ab":
+            os.sched_yield()
+        stand_in(file, thread)
+
+    monkeypatch.setattr(interceptor, "_stand_in", after_the_second_write)
+    assert crash_log(partial(commit_in_groups, is_correct=True), fail_on_gaps=True)
+    assert crash_log(partial(commit_in_groups, is_correct=False)).verdict is Verdict.FALSE
+
+
+def test_a_sync_covers_the_stores_that_it_flushes(crash_log):
+    def run():
+        start(Event().wait)
+        log = os.open("log", os.O_RDWR)
+        os.write(log, b"a")
+        with mmap.mmap(log, 0) as memory:
+            memory[1:2] = b"b"
+            os.fsync(log)
+            print("b")
+
+    assert crash_log(run).passed
 
 
 @pytest.mark.parametrize("crash_log", ["fuse"], indirect=True)

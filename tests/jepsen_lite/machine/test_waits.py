@@ -10,7 +10,8 @@ from math import inf
 
 import pytest
 
-from jepsen_lite.machine.threads import Reason, wait_of
+from jepsen_lite.machine.threads import Reason, state_of, wait_of
+from jepsen_lite.machine.tracing import ptrace
 from jepsen_lite.machine.tracing.numbers import NATIVE
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
 
@@ -60,3 +61,15 @@ def test_a_wait_for_a_timerfd_ends_when_that_expires(name, arguments):
     start = "CDLL(None).timerfd_settime(timer, 0, (c_long * 4)(0, 0, 500, 0), None)"
     with calling(name, arguments.format(f"{create} + {start}")) as pid:
         assert 400 < timed_wait_of(pid).seconds <= 500
+
+
+@pytest.mark.parametrize("is_traced", [False, True])
+def test_a_process_that_has_exited_is_busy_until_its_tracer_has_reaped_it(is_traced):
+    with calling("clock_nanosleep", "0, 0, (c_long * 2)(500), None") as pid:
+        timed_wait_of(pid)
+        if is_traced:
+            ptrace.seize(pid)
+        os.kill(pid, signal.SIGKILL)
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+        state = state_of(pid)
+        assert state.is_runnable if is_traced else state is None
