@@ -67,7 +67,7 @@ class Healing:
     def has_slow_leader(self) -> bool:
         """Return whether the leader was not healed, and has a slow disk or slow links.
 
-        A disk that stalls for seconds does not count, because its leader must step down.
+        A disk that stalls for seconds does not count, because a pending write ends the term.
         """
         cluster, leader = self._cluster, self._cluster.leader()
         if leader is None or leader in self.healed:
@@ -75,6 +75,15 @@ class Healing:
         slowness = cluster.nodes[leader].disk.slowness
         is_slow = slowness > QUICK or any(source == leader for source, _ in cluster.hub.delays)
         return is_slow and slowness < STALLING
+
+    def has_slow_sender(self) -> bool:
+        """Return whether the quorum waits while an unhealed leader reads a snapshot slowly."""
+        cluster, leader = self._cluster, self._cluster.leader()
+        if leader is None or leader in self.healed or cluster.nodes[leader].disk.slowness == QUICK:
+            return False
+        server = cluster.records.nodes[leader].server
+        leadership = cluster.watcher.leaderships[leader, server.current_term]
+        return leadership.awaits_an_advancing_snapshot(server)
 
     def stop_leader(self) -> None:
         """Kill the leader, and give the others a new period to recover."""

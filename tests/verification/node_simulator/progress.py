@@ -9,7 +9,8 @@ The leader is required to serve, and so is each member that runs, has a working 
 working link to the leader. If the leader is one of the healed nodes, that includes all of them.
 In the runs that retain `TOO_LITTLE`, a member is excused if the leader reports why it is behind.
 A slow leader that was not healed may miss the rounds, but must keep committing or give way. If it
-still commits after the bound, it is stopped, and the others must pass the rounds without it.
+still commits after the bound, or still sends a snapshot that its quorum needs, it is stopped, and
+the others must pass the rounds without it.
 """
 
 from __future__ import annotations
@@ -220,7 +221,10 @@ async def require_progress(
         now = cluster.loop.now
         if cluster.committed_at > committed:
             committed, committed_when = cluster.committed_at, now
-        if healing.has_slow_leader():
+        if now > healing.since + BOUND_SECONDS and healing.has_slow_sender():
+            healing.stop_leader()
+            passed = 0
+        elif healing.has_slow_leader():
             if committed_when > healing.since + BOUND_SECONDS:
                 healing.stop_leader()
                 passed = 0

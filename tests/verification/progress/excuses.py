@@ -12,10 +12,10 @@ class Excuse(Enum):
 
     OUTSIDE_LEADER = (
         ("core", "hosts", "nodes"),
-        "A leader outside the healed quorum keeps committing.",
+        "A leader outside the healed quorum keeps committing, or sending a needed snapshot.",
         (
             "The check stops it, and restarts the deadline. A node is stopped only if it is "
-            "slow, and still commits after the deadline."
+            "slow, and still does so after the deadline."
         ),
     )
     UNREACHED_MEMBER = (

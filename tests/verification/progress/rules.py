@@ -14,6 +14,8 @@ from huffleraft.core.invariants import require
 
 RECENT_CHECKS = 12
 """A peer that stored something within this many checks is advancing. A leader waits for 16."""
+STALLED_CHECKS = 17
+"""A peer that has stored nothing for more checks than this has stalled."""
 SILENT_CHECKS = 52
 """A peer is long silent after this many checks without a response. A leader waits up to 50."""
 DOUBTED_CHECKS = 16
@@ -101,6 +103,16 @@ class Leadership:
         heard = {name for name, peer in self._peers.items() if peer.has_responded}
         current = {name for name in heard if self._peers[name].match >= server.log.base.index}
         return _is_quorum(server, heard) and not _is_quorum(server, current)
+
+    def awaits_an_advancing_snapshot(self, server: core.Server) -> bool:
+        """Whether the quorum needs a snapshot, and that snapshot has not stalled."""
+        since = self._checks - STALLED_CHECKS
+        heard = {name: peer for name, peer in self._peers.items() if peer.heard_at >= since}
+        current = {name for name, peer in heard.items() if peer.match >= server.log.base.index}
+        receiving = {
+            name for name, peer in heard.items() if peer.received and peer.advanced_at >= since
+        }
+        return not _is_quorum(server, current) and _is_quorum(server, current | receiving)
 
     def needs_a_stalled_peer(self, server: core.Server) -> bool:
         """Whether the peers that respond are a quorum only with one that stores nothing."""
