@@ -129,10 +129,14 @@ class SavedRecording(msgspec.Struct, frozen=True):
     notes: list[str] = []
     """Version 1 had sentences instead of gaps: *doubts* voided a pass, and *notes* did not."""
     recorder: str = "fuse"
+    tears_alone: bool = True
+    """False if the run was first saved as version 1, whose states must stay the same."""
 
     def under(self, model: CrashModel) -> Recording:
         """Return the run, on a disk with the crash model *model*."""
-        return Recording(Recording(StillDisk(model, now=0), self.setup).final_disk(), self.run)
+        start = Recording(StillDisk(model, now=0), self.setup).final_disk()
+        start.tears_alone = self.tears_alone
+        return Recording(start, self.run)
 
     def write(self, folder: Path) -> None:
         """Save the recording in *folder*."""
@@ -155,7 +159,13 @@ class SavedRecording(msgspec.Struct, frozen=True):
             for text in sentences
         ]
         return cls(
-            2, saved.directory, saved.setup, saved.run, saved.gaps + gaps, recorder=saved.recorder
+            2,
+            saved.directory,
+            saved.setup,
+            saved.run,
+            saved.gaps + gaps,
+            recorder=saved.recorder,
+            tears_alone=saved.tears_alone and saved.version > 1,
         )
 
 

@@ -155,6 +155,21 @@ def test_a_recording_of_version_2_is_read_with_its_held_sync():
     assert (b"saved\n", b"old\n") in contents(Exploration(recording, 100))
 
 
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_recording_of_version_1_gets_no_new_states_even_after_a_replay(tmp_path, version):
+    disk = Recorder(StillDisk(CrashModel.EXT4, now=0))
+    log, file, untouched = (disk.create(ROOT, name, 0o644).inode for name in (b"l", b"f", b"u"))
+    disk.write(file, 0, b"o" * 8192)
+    disk.write(untouched, 0, b"o" * 2**20)
+    disk.write(log, 0, b"n")
+    disk.write(file, 4095, b"nn")
+    SavedRecording(version, b"/data", disk.events[:-2], disk.events[-2:]).write(tmp_path)
+    SavedRecording.read(tmp_path).write(tmp_path)
+    states = Exploration(SavedRecording.read(tmp_path).under(CrashModel.EXT4), 100).states(set())
+    found = {(state.after.read(log, 0, 1), state.after.read(file, 4095, 2)) for state in states}
+    assert ((b"", b"on") in found) == (version == 2)
+
+
 def test_a_recording_of_version_1_is_read():
     recording = SavedRecording.read(VERSION_1).under(CrashModel.EXT4)
     assert {event.name for event in recording.events} >= METHODS - {BEGIN_SYNC}

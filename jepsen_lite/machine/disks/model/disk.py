@@ -31,6 +31,9 @@ class Disk(Names):
     Operations raise OSError with the error number that Linux would return.
     """
 
+    tears_alone = True
+    """Whether `outcomes` also tears each file while all other unsynced changes are lost."""
+
     def read(self, inode: int, offset: int, size: int) -> bytes:
         """Return up to *size* bytes from *offset*."""
         if offset < 0 or size < 0:
@@ -198,7 +201,14 @@ class Disk(Names):
         The list assumes that the outcomes just before each earlier sync are tried too.
         """
         files = self._unsynced_files()
-        return list_outcomes(self._journal, files, seed, last_sync=self._last_sync, ext4=self._ext4)
+        return list_outcomes(
+            self._journal,
+            files,
+            seed,
+            last_sync=self._last_sync,
+            ext4=self._ext4,
+            tears_alone=self.tears_alone,
+        )
 
     def crash(self, seed: int | Outcome) -> Losses:
         """Lose power. A seed, or one of the `outcomes`, decides which unsynced changes survive."""

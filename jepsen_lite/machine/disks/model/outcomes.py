@@ -26,7 +26,7 @@ _WHOLE: Final = (Span(0, MAX_SIZE),)
 
 
 def list_outcomes(
-    journal: Journal, files: list[File], seed: int, *, last_sync: int, ext4: bool
+    journal: Journal, files: list[File], seed: int, *, last_sync: int, ext4: bool, tears_alone: bool
 ) -> list[Outcome]:
     """List the outcomes for *journal* and the *files* with unsynced data, the plainest first.
 
@@ -35,16 +35,23 @@ def list_outcomes(
     A file that was already unsynced at the moment *last_sync* was torn in every way then. If it has
     not changed since, or has no durable data, it is likely a log that nobody syncs. All such files
     are torn together, and only twice, because they would otherwise add states to every crash.
+
+    A file is torn while all else survives. With *tears_alone*, it is also torn while all else is
+    lost, such as the log that would have repaired it.
     """
     if not journal.pending and not files:
         return [Outcome()]
     views = list(_views(journal, files, ext4=ext4))
-    new, old = [], []
+    new, old, alone = [], [], []
     for reached, view in views:
         file, tears = view.file, _damaged(view, reached, ext4=ext4)
         is_first = min(file.moments(), default=NOW) >= last_sync
         if file.changed_at > last_sync and (is_first or file.stored.pages):
-            new.append(tears)
+            new.append(list(tears))
+            if tears_alone and len(files) > 1:
+                alone.append([Outcome(reached, files=tear.files) for tear in new[-1]])
+            if tears_alone and journal.pending and file.stored.pages:
+                alone.append([Outcome(files=tear.files) for tear in new[-1]])
         elif reached == NOW:
             old.append(islice(tears, 2))
     kinds = [
@@ -52,6 +59,7 @@ def list_outcomes(
         _in_turns([*new, _together(old)]),
         _single_files([view for reached, view in views if reached == NOW]),
         _interruptions(files, last_sync, Random(seed)),
+        _in_turns(alone),
     ]
     if not ext4:
         kinds.append(_single_changes(journal))

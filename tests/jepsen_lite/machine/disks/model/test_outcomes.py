@@ -105,6 +105,16 @@ def test_each_file_is_lost_alone_and_the_last_one_is_kept_alone(model):
     assert found >= {b"onn", b"non", b"nno", b"oon"}
 
 
+@pytest.mark.parametrize("model", CrashModel)
+@pytest.mark.parametrize("log, record", [("log", b"record"), ("new", b"record"), ("new", b"")])
+def test_a_file_is_torn_while_its_log_is_lost(model, log, record):
+    for first, second in permutations([(log, record), ("a", NEW * 2, 0)]):
+        states = Folder(model, a=OLD * 2, log=b"old").write(*first).write(*second).states()
+
+        assert {"a": OLD + NEW, "log": b"old"} in states
+        assert {"a": NEW + OLD, "log": b"old"} in states
+
+
 @pytest.mark.parametrize("model, count", [(EXT4, 4), (STRICT, 8)])
 def test_only_the_strict_model_loses_and_keeps_single_names(model, count):
     folder = Folder(model).write("a", b"").write("b", b"").write("c", b"")
