@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple, TypeAlias
 
-from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording, lines_of
+from jepsen_lite.crashes.recording import BEGIN_SYNC, CHANGES, PRINT, SYNCS, Recording, lines_of
 from jepsen_lite.crashes.states import Point, visit
 from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -28,7 +28,7 @@ _TRIES_MAX: Final = 6
 LATE_OUTPUT: Final = Gap(
     GapCode.WEAK_PROMISES,
     "durability between the lines of output",
-    "several lines arrived together after their work, so durability was barely tested",
+    "several lines arrived together after their work, so no crash between them was tested",
     "flush each line, or print only one for work that becomes safe at once",
 )
 _NO_OUTPUT: Final = Gap(
@@ -43,8 +43,9 @@ class _Promise(NamedTuple):
     """Lines with no call between them. Their work began at the event with the index *start*."""
 
     start: int
+    changes: list[int]
     syncs: list[int]
-    """The indexes of the syncs in that work."""
+    """The indexes of the changes and of the syncs in that work."""
     offset: int
     """How many bytes had been printed before."""
     text: bytearray
@@ -62,7 +63,12 @@ def untested_promises(recording: Recording, accepts: Accepts) -> Iterator[Gap]:
     control, kinds = _Control(recording, output, accepts), _by_first_word(_promises(recording))
     if not kinds:
         yield _unnoticed(GapCode.WEAK_PROMISES, lines_of(output)[-1])
-    missed = [kind for kind in kinds if not any(map(control.notices_loss, _sample(kind)))]
+    repeats = set(_repeated_syncs(recording))
+    missed = [
+        kind
+        for kind in kinds
+        if not any(map(control.notices_loss, _sample(_by_work(kind, repeats))))
+    ]
     for kind in missed:
         # Beside real acknowledgements, a single line such as "closed" need not promise anything.
         is_remark = len(kind) == len(kind[0].lines) == 1 and len(missed) < len(kinds)
@@ -115,9 +121,11 @@ def _promises(recording: Recording) -> list[_Promise]:
                 promises[-1].text.extend(event.args[0])
         elif event.name in CHANGES or event.name in SYNCS:
             if not promises or promises[-1].text:
-                promises.append(_Promise(index, [], offset, bytearray()))
+                promises.append(_Promise(index, [], [], offset, bytearray()))
             if event.name in SYNCS:
                 promises[-1].syncs.append(index)
+            else:
+                promises[-1].changes.append(index)
     return [promise for promise in promises if promise.text]
 
 
@@ -128,6 +136,36 @@ def _by_first_word(promises: list[_Promise]) -> list[list[_Promise]]:
         word = re.match(r"\W*([^\W\d]+)\b", promise.lines[0])
         kinds[word and word[1]].append(promise)
     return list(kinds.values()) if len(kinds) <= _KINDS_MAX else [promises]
+
+
+def _repeated_syncs(recording: Recording) -> Iterator[int]:
+    """Yield the index of each sync for which an earlier one has left nothing to do."""
+    begun: set[int] = set()
+    finished: set[tuple[object, ...]] = set()
+    for index, (name, args, options, *_) in enumerate(recording.events):
+        if name in CHANGES:
+            begun.clear()
+            finished.clear()
+        elif name == BEGIN_SYNC:
+            begun.add(options["ticket"])
+        elif name in SYNCS:
+            scope = (*args, options.get("data_only"), *(options.get("span") or ()))
+            if scope in finished:
+                yield index
+            elif "ticket" not in options or options["ticket"] in begun:
+                finished.add(scope)
+
+
+def _by_work(kind: list[_Promise], repeats: set[int]) -> list[_Promise]:
+    """Join promises with only *repeats* of syncs between them, as in a group commit."""
+    joined: list[_Promise] = []
+    for promise in kind:
+        is_next = joined and joined[-1].offset + len(joined[-1].text) == promise.offset
+        if is_next and not promise.changes and repeats.issuperset(promise.syncs):
+            joined[-1].text.extend(promise.text)
+        else:
+            joined.append(promise._replace(text=promise.text.copy()))
+    return joined
 
 
 def _sample(kind: list[_Promise]) -> list[_Promise]:

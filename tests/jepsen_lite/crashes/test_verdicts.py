@@ -194,7 +194,7 @@ def test_buffered_output_is_pointed_out(crash, is_buffered):
 
     result = crash(run, is_saved, setup=old)
     assert result.passed
-    assert ("barely tested" in str(result)) == is_buffered
+    assert ("arrived together" in str(result)) == is_buffered
 
 
 @pytest.mark.parametrize("is_synced", [False, True])
