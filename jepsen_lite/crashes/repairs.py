@@ -10,6 +10,8 @@ from collections.abc import Hashable, Iterator
 from itertools import pairwise, product
 from typing import Final, NamedTuple, TypeAlias
 
+from msgspec.structs import replace
+
 from jepsen_lite.crashes.causes import Cause, pattern_of
 from jepsen_lite.crashes.recording import (
     BEGIN_SYNC,
@@ -71,7 +73,7 @@ def places_in(recording: Recording) -> dict[int, Place]:
     calls: dict[int, Call] = {}
     for index, disk in recording.replay():
         if index and events[index - 1].name in SYNCS and disk.last_call:
-            calls[index - 1] = disk.last_call
+            calls[index - 1] = replace(disk.last_call, detail="")
         if not index or (event := events[index - 1]).name not in CHANGES or event.error:
             continue
         assert disk.last_call is not None
@@ -105,6 +107,8 @@ def _next_syncs(
     ends: dict[int, int] = {}
     upcoming: dict[int | None, Sync] = {}
     found: dict[int, Sync | None] = {len(events): None}
+    nearest: Sync | None = None
+    changed: set[int] = set()
     for index, event in reversed(list(enumerate(events))):
         if event.name in SYNCS and "ticket" in event.options:
             ends[event.options["ticket"]] = index
@@ -114,10 +118,16 @@ def _next_syncs(
                 start -= 1
             if not event.args:  # It syncs the whole disk.
                 upcoming.clear()
-            sync = Sync(calls[end], range(start + 1, end + 1), was_held=index < end)
-            upcoming[next(iter(event.args), None)] = sync
+            nearest = Sync(calls[end], range(start + 1, end + 1), was_held=index < end)
+            upcoming[next(iter(event.args), None)] = nearest
+            changed.clear()
         if index in inodes:
-            found[index] = upcoming.get(inodes[index]) or upcoming.get(None)
+            sync = upcoming.get(inodes[index]) or upcoming.get(None)
+            if sync and sync is nearest and inodes[index] not in changed:
+                # The sync is meant for this change, so any call in between has overtaken it.
+                sync = sync._replace(points=range(index + 1, sync.points.stop))
+            found[index] = sync
+            changed.add(inodes[index])
     return found
 
 
