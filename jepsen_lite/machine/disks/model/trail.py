@@ -51,6 +51,8 @@ class TracedDisk(Disk):
         """The directory and the name of each inode. A further link does not change them."""
         self._paths: dict[int, str] = {}
         """A cache, which is valid until a name changes."""
+        self._calls_before: dict[int, int] = {}
+        """How many calls preceded each unfinished slow sync, by its ticket."""
 
     @property
     def last_call(self) -> Call | None:
@@ -75,6 +77,7 @@ class TracedDisk(Disk):
         other = super().copy()
         other._trail, other._data = self._trail.copy(), self._data.copy()  # noqa: SLF001
         other._places, other._paths = self._places.copy(), {}  # noqa: SLF001
+        other._calls_before = self._calls_before.copy()  # noqa: SLF001
         return other
 
     def reset_counts(self) -> None:
@@ -126,10 +129,16 @@ class TracedDisk(Disk):
         with self._traced("fallocate", self.path_of(inode), detail, inode, erased):
             super().fallocate(inode, mode, offset, length)
 
+    def begin_sync(self, *args: Any, ticket: int, **options: Any) -> None:
+        """Begin a slow sync. It is listed where it finishes, with a note on where it began."""
+        super().begin_sync(*args, ticket=ticket, **options)
+        self._calls_before[ticket] = self._calls
+
     def sync(self, inode: int, data_only: bool = False, **options: Any) -> None:
         """Sync a file or a directory, and remember the call."""
         name, path = "fdatasync" if data_only else "fsync", self.path_of(inode)
         detail = f"only {span[0]}-{span[1] - 1}" if (span := options.get("span")) else ""
+        detail = f"{detail} {self._beginning(options.get('ticket'))}".strip()
         try:
             super().sync(inode, data_only, **options)
         except OSError as error:
@@ -140,7 +149,9 @@ class TracedDisk(Disk):
     def write_back(self, *, asked: bool = False, ticket: int | None = None) -> None:
         """Make everything durable, and remember that as a call of `sync`."""
         super().write_back(asked=asked, ticket=ticket)
-        self.note("sync", "" if asked else "(by jepsen-lite)")
+        self.note(
+            "sync", self._beginning(ticket) if asked or ticket is not None else "(by jepsen-lite)"
+        )
 
     def link(self, inode: int, parent: int, name: bytes) -> Attributes:
         """Give *inode* another name, and remember the call."""
@@ -203,6 +214,11 @@ class TracedDisk(Disk):
             raise
         last = self._journal.position - 1
         self._add(name, path, detail, "", last if last >= first else None, inode, erased)
+
+    def _beginning(self, ticket: int | None) -> str:
+        """Return a note on the first call that came too late for a sync, if there was one."""
+        before = self._calls if ticket is None else self._calls_before.pop(ticket)
+        return f"(began before call {before + 1})" if before < self._calls else ""
 
     def _add_failure(self, name: str, path: str, detail: str, error: OSError) -> None:
         code = errno.errorcode[error.errno or errno.EIO]

@@ -5,6 +5,7 @@ from itertools import product
 import pytest
 
 from jepsen_lite.machine.disks.model import ROOT, Disk
+from jepsen_lite.machine.disks.model.trail import TracedDisk
 from jepsen_lite.plan import CrashModel
 
 FILE = ROOT + 1
@@ -73,3 +74,14 @@ def test_overlapping_syncs_may_finish_in_any_order(model, order, durable):
     for ticket in order:
         disk.sync(FILE, ticket=ticket)
     assert [files[b"f"] for files in extremes(disk)] == [durable, b"2"]
+
+
+@pytest.mark.parametrize("scope", SCOPES, ids=str)
+def test_the_calls_show_where_a_slow_sync_began(scope):
+    disk = TracedDisk(CrashModel.EXT4, now=0)
+    disk.create(ROOT, b"f", 0o644)
+    disk.begin_sync(**scope, ticket=0)
+    disk.write(FILE, 0, b"x")
+    for twin in disk.copy(), disk:
+        finish(twin, scope, ticket=0)
+        assert twin.last_call.detail.endswith("(began before call 2)")
