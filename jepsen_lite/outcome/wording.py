@@ -89,9 +89,15 @@ def untested_sentences(gaps: Iterable[Gap]) -> tuple[str, ...]:
 
 
 def merged(gaps: Iterable[Gap]) -> Iterator[Gap]:
-    """Yield *gaps* in order, and combine those that differ only in their subject."""
-    subjects: dict[Gap, list[str]] = {}
+    """Yield *gaps* in order, and combine those that differ only in their subject.
+
+    Of gaps with the same words, only the gravest is kept.
+    """
+    distinct: dict[tuple[str, str, str], Gap] = {}
     for gap in in_order(gaps):
+        distinct.setdefault((gap.subject, gap.reason, gap.remedy), gap)
+    subjects: dict[Gap, list[str]] = {}
+    for gap in distinct.values():
         subjects.setdefault(replace(gap, subject=""), []).append(gap.subject)
     for gap, names in subjects.items():
         yield replace(gap, subject=join_names(names, "and"))

@@ -30,6 +30,7 @@ def test_a_rename_from_outside_is_not_accused_even_in_a_replay(crash, crash_fuse
     result = crash_fuse(SAVE.format("../staged"))
     assert result.verdict is crash(None, is_saved, replay=result.folder).verdict is Verdict.UNKNOWN
     assert "../staged" in result.headline
+    assert str(result).count("moves into or out of the directory:") == 1
 
 
 @pytest.mark.parametrize(
