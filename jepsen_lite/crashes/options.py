@@ -59,13 +59,9 @@ class Options:
             if (number := getattr(self, name)) is not None and not 0 < number <= most:
                 raise InvalidPlan(f"--{name} must be above 0 and at most {most:,}, not {number}")
 
-    def untested(self) -> Iterator[Gap]:
-        """Yield what any pass with these options leaves open."""
-        for subject in (
-            "other ways to tear data",
-            "other thread schedules",
-            "the order of stores through mmap",
-        ):
+    def untested(self, recorder: str) -> Iterator[Gap]:
+        """Yield what any pass with these options leaves open, if *recorder* recorded the run."""
+        for subject in ("other ways to tear data", "other thread schedules"):
             yield Gap(GapCode.METHOD_LIMIT, subject, "no crash test covers these")
         is_strict = self.crash_model == CrashModel.STRICT
         for subject, option, is_used in (
@@ -73,6 +69,7 @@ class Options:
             ("crashes during recovery", "--during-recovery", self.during_recovery),
             ("failing calls", "--errors ENOSPC,EIO", bool(self.errors)),
             ("other file systems", "--crash-model strict", is_strict),
+            ("the order of stores through mmap", "--recorder ptrace", recorder == "ptrace"),
         ):
             if not is_used:
                 yield Gap(GapCode.NOT_SELECTED, subject, remedy=f"add {option}")

@@ -144,7 +144,7 @@ def _report(
     elif search.is_interrupted:
         doubts.append(Gap(GapCode.STOPPED, "the search"))
     noticed = in_order([*doubts, *search.gaps, *findings.gaps])
-    gaps = in_order([*noticed, *search.left_out(), *options.untested()])
+    gaps = in_order([*noticed, *search.left_out(), *options.untested(recorder)])
     states = count(search.states, "crash state")
     if failures and not doubts:
         verdict = Verdict.FALSE

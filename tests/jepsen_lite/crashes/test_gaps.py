@@ -119,3 +119,10 @@ def test_the_sentences_of_an_old_recording_keep_their_effect(crash, field, verdi
 
     assert result.verdict is verdict
     assert "Some words." in str(result)
+
+
+@pytest.mark.parametrize("recorder", ["fuse", "ptrace"])
+def test_only_fuse_leaves_the_order_of_stores_untested(crash, recorder):
+    result = crash("mkdir d", "true", recorder=recorder)
+    remedies = [gap.remedy for gap in result.gaps if "mmap" in gap.subject]
+    assert remedies == (["add --recorder ptrace"] if recorder == "fuse" else [])
