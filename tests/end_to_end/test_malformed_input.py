@@ -106,7 +106,7 @@ def test_a_peer_that_does_not_belong_here_is_told_and_logged(
     with node.connect() as connection:
         connection.sendall(opening(Hello((version,), cluster or node.cluster_id, node_id, 1)))
         assert words.encode() in until_closed(connection)
-    node.running.line(f"WARNING n1 refused {node_id}: {words}")
+    assert f"WARNING n1 refused {node_id}: " in node.running.line(words)
     node.assert_serves()
 
 

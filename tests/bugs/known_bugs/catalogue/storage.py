@@ -84,7 +84,7 @@ BUGS = (
     bug("leader-with-a-stalled-disk-stays", RuleTest("W13", "durability", "w13_a_leader"),
         core("policies.decide", "if has_disk_stalled(server.disk, role):", "if False:")),
     bug("a-long-write-deposes-the-leader", RuleTest("W13", "durability", "w13_a_leader_with"),
-        Progress("core", "deposed by its disk"),
+        Progress("core", "AdvancingLeaderStays"),
         core("policies.stalled_disk", "APPEND_CHECKS = 3", "APPEND_CHECKS = 1")),
     bug("a-long-snapshot-deposes-the-leader",
         RuleTest("W13", "durability", "w13_a_leader_waits_longer"),
