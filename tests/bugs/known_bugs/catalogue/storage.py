@@ -1,7 +1,7 @@
 """Bugs in what the Raft core writes to disk, and in what waits for those writes."""
 
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
-from tests.bugs.known_bugs.bug import bug, core, playground
+from tests.bugs.known_bugs.bug import bug, core, patch, playground
 from tests.bugs.known_bugs.checks import (
     History,
     Progress,
@@ -103,9 +103,12 @@ BUGS = (
              "{peer for peer, known in role.progress if known.recently_active}):")),
     bug("lost-entries-are-not-reported",
         RuleTest("§3.8", "lost_entries", "3_8_a_server_that_lost_ack"),
-        Progress("hosts", "neither halted nor caught up"),
         Progress("core", "did not report its lost entries"),
         core("replication", "if denies_acknowledged(known, response):", "if False:")),
+    bug("neither-the-core-nor-the-gate-reports-lost-entries",
+        Progress("hosts", "is out of date"),
+        core("replication", "if denies_acknowledged(known, response):", "if False:"),
+        patch("driver.gate", "if is_for_us and lacks(last, theirs.reminder):", "if False:")),
     bug("a-server-that-lost-entries-counts-as-alive",
         RuleTest("§3.8", "lost_entries", "3_8_a_server_that_lost_entries_does"),
         core("replication", "recently_active=known.recently_active", "recently_active=True")),
