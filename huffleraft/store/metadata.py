@@ -103,13 +103,29 @@ def read_boot(connection: Connection) -> tuple[int, bool]:
     """
     boot, complete = read_row(connection, schema.boot)
     assert isinstance(boot, int)
+    _read_stamp(connection)
     return boot, bool(complete)
+
+
+def _read_stamp(connection: Connection) -> Stamp:
+    """Return the stamp of the `boot` row. Raise StorageCorrupt if it is damaged."""
+    query = "SELECT CAST(stamp AS BLOB) FROM boot"
+    stored = connection.exec_driver_sql(query).scalar() if _has_stamp_column(connection) else None
+    if stored is None:
+        return Stamp()
+    if (found := find_stamp(stored)) is None:
+        raise StorageCorrupt(DATABASE, "the row of table boot", "its stamp has a wrong checksum")
+    return found.stamp
+
+
+def _has_stamp_column(connection: Connection) -> bool:
+    query = "SELECT count(*) FROM pragma_table_info('boot') WHERE name = 'stamp'"
+    return bool(connection.exec_driver_sql(query).scalar())
 
 
 def add_stamp_column(connection: Connection) -> None:
     """Add the column for stamps, if an earlier release has created the database."""
-    columns = connection.exec_driver_sql("PRAGMA table_info(boot)").all()
-    if all(column.name != "stamp" for column in columns):
+    if not _has_stamp_column(connection):
         connection.exec_driver_sql("ALTER TABLE boot ADD COLUMN stamp BLOB")
 
 
@@ -120,11 +136,7 @@ def update_boot(
 
     The stamp is the successor of *after*, or else of the row's current stamp.
     """
-    if after is None:
-        query = "SELECT CAST(stamp AS BLOB) FROM boot"
-        found = find_stamp(database.connection.exec_driver_sql(query).scalar() or b"")
-        after = found.stamp if found else Stamp()
-    stamp = after.successor(boot)
+    stamp = (after or _read_stamp(database.connection)).successor(boot)
     database.execute(
         "UPDATE boot SET boot = ?, closed = ?, seal = ?, stamp = ?",
         (boot, complete, checksum("boot", boot, complete), stamp.pack()),

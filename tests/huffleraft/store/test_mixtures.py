@@ -314,3 +314,12 @@ def test_a_crash_during_a_rebuild_that_moves_the_stamp_is_not_refused(node):
     for seed in range(16):
         database = torn(files[DATABASE], rebuilt, Random(seed))
         assert inspect(write_files(files | {DATABASE: database}, node)).state_hash == expected
+
+
+def test_a_damaged_stamp_is_not_taken_for_a_missing_one(node):
+    unpack("data-stamped.zip", node)
+    anyio.run(start_and_stop, node)
+    with closing(sqlite3.connect(node / DATABASE)) as connection:
+        connection.executescript("UPDATE boot SET stamp = zeroblob(length(stamp))")
+    with pytest.raises(StorageCorrupt, match="its stamp"):
+        inspect(node)
