@@ -96,7 +96,7 @@ def others_place() -> Iterator[Path]:
 
 def test_a_directory_that_may_not_be_written_is_refused(others_place: Path) -> None:
     for path in (others_place, others_place / "node"):
-        with pytest.raises(DataDirUnwritable, match="Permission denied; check the disk"):
+        with pytest.raises(DataDirUnwritable, match="Permission denied; use a directory"):
             DataDirectory.claim(path)
 
 
