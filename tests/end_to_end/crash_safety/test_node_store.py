@@ -95,7 +95,7 @@ def _before_the_forks(tmp_path):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("strict", 450),
+        ("strict", 620),
         pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
         pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
     ],
