@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from math import inf
 from struct import pack
 from typing import Final
 
@@ -45,17 +46,24 @@ class Holds:
 
     They finish one at a time. Of two that overlap, the older and the newer take turns at finishing
     last, because a reply may wait for either one and ignore the other.
+
+    A program can look idle while a reply waits for an alarm, a long timeout or another machine. So
+    we watch on after the sync. If the program is idle again before it prints, then the sync did not
+    cause that line, which might also have come without it.
     """
 
     def __init__(self, enabled: bool) -> None:
         self.enabled = enabled
         self.observer = Observer()
+        self.read_output: Callable[[], object] = lambda: None
         self._held: list[_Hold] = []
         """The last one finishes next, unless another has been overtaken too often."""
         self._overlaps = 0
         self._kinds: Counter[Hashable] = Counter()
         self._tickers: set[Hashable] = set()
         self._watch: Watch | None = None
+        self._after_sync: Watch | None = None
+        self._is_idle_after_sync = self._has_delayed_output = False
         self._since = self._spent = 0.0
         self._syncs = self._cut_short = self._blocking = self._hurried = 0
         self._has_hidden_threads = False
@@ -73,6 +81,7 @@ class Holds:
     def hold(self, thread: int, kind: Hashable, finish: Callable[[], object]) -> None:
         """Call *finish* once all but *thread* are idle. Similar syncs have an equal *kind*."""
         self._syncs += 1
+        self._after_sync, self._is_idle_after_sync = None, False
         if not self._held:
             if self.observer.is_alone(thread):
                 finish()
@@ -93,6 +102,7 @@ class Holds:
     def tick(self) -> None:
         """Let one sync finish, if its time has come."""
         if not self._held:
+            self._look_after_sync()
             return
         overdue = (hold for hold in self._held if hold.overtakes >= _OVERTAKES_MAX)
         hold, waited = next(overdue, self._held[-1]), time.monotonic() - self._since
@@ -105,6 +115,11 @@ class Holds:
             self.release_all()
         else:
             self._set_timer(waited / 8)
+
+    def note_output(self) -> None:
+        """Note that the program has just printed something."""
+        self._has_delayed_output |= self._is_idle_after_sync
+        self._after_sync = None
 
     def release_all(self) -> None:
         """Let every sync finish now."""
@@ -128,6 +143,10 @@ class Holds:
         if self._blocking:
             reason = f"during {self._blocking:,} of {syncs}, the kernel kept another thread waiting"
             remedy = "use --recorder ptrace, because FUSE locks a file during some syncs"
+            gaps.append(Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy))
+        if self._has_delayed_output:
+            reason = "the run was idle between a sync and its next line, which can hide their order"
+            remedy = "print each line as soon as the reply arrives, and other messages to stderr"
             gaps.append(Gap(GapCode.PARTLY_CHECKED, EARLY_REPLIES, reason, remedy))
         if self._has_hidden_threads:
             reason = "this machine hides what the run's threads are waiting for"
@@ -168,11 +187,22 @@ class Holds:
         for older in self._held[: self._held.index(hold)]:
             older.overtakes += 1
         self._held.remove(hold)
-        self._set_timer(0)
         hold.finish()
+        if not self._held:
+            self._after_sync = Watch(time.monotonic(), set(self._tickers), Care.THOROUGH)
+        self._set_timer(0 if self._held else inf)
+
+    def _look_after_sync(self) -> None:
+        if self._after_sync:
+            sleepers = self.observer.sleepers(set())
+            self.read_output()  # The program may be idle because it has already printed.
+            if self._after_sync and self._after_sync.is_idle(time.monotonic(), sleepers):
+                self._after_sync, self._is_idle_after_sync = None, True
+        self._set_timer(inf)
 
     def _set_timer(self, seconds: float) -> None:
-        """Make the timer unreadable, and start it again if a sync is waiting."""
+        """Make the timer unreadable, and start it again if there is something to watch."""
         shortest, longest = _PAUSE_SECONDS
-        nanoseconds = int(1e9 * min(max(seconds, shortest), longest)) if self._held else 0
+        is_needed = self._held or self._after_sync
+        nanoseconds = int(1e9 * min(max(seconds, shortest), longest)) if is_needed else 0
         call_libc("timerfd_settime", self.timer, 0, pack("4l", 0, 0, 0, nanoseconds), None)

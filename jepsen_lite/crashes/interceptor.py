@@ -20,10 +20,11 @@ from typing import Final
 from jepsen_lite.machine.disks import global_syncs
 from jepsen_lite.machine.disks import protocol as fuse
 from jepsen_lite.machine.disks.edges import descriptor_field, path_outside
-from jepsen_lite.machine.disks.seccomp import FILE_SYNCS, NAMINGS, StoppedCall
+from jepsen_lite.machine.disks.seccomp import FILE_SYNCS, NAMINGS, OTHER_RANGE_SYNC, StoppedCall
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.threads import is_alone
-from jepsen_lite.outcome.gaps import UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.outcome.gaps import UNFOLLOWED_RANGE_SYNC, UNSEEN_SYNCS, Gap, GapCode
+from jepsen_lite.support.visibility import is_hidden
 
 _PATH_BYTES: Final = 300
 
@@ -33,12 +34,13 @@ class Interceptor:
 
     def __init__(self, directory: Path, *, slow_syncs: bool, watches_edge: bool) -> None:
         self._directory = directory
-        self._calls = FILE_SYNCS * slow_syncs + NAMINGS * watches_edge
+        self._calls = OTHER_RANGE_SYNC, *FILE_SYNCS * slow_syncs, *NAMINGS * watches_edge
         self._sandbox = os.getpid()
         # The three processes share this memory.
         self.helpers = memoryview(mmap.mmap(-1, 8)).cast("q")
         """Holds the helper's pid, once it runs."""
         self._has_missed_syncs = mmap.mmap(-1, 1)
+        self._has_other_range_sync = mmap.mmap(-1, 1)
         self._outside = mmap.mmap(-1, _PATH_BYTES)
 
     def install(self) -> None:
@@ -50,6 +52,8 @@ class Interceptor:
         """Yield the blind spots that the program may have touched. See `Drive.has_lost_naming`."""
         if self._has_missed_syncs[0]:
             yield UNSEEN_SYNCS
+        if self._has_other_range_sync[0]:
+            yield UNFOLLOWED_RANGE_SYNC
         subject = "moves into or out of the directory"
         if path := self._outside[:].rstrip(b"\0").decode(errors="replace"):
             reason = f"a rename or a link failed, because {path} is outside the test's own mount"
@@ -72,6 +76,11 @@ class Interceptor:
             return self._sync_file(call)
         if call.name in NAMINGS:
             self._note_naming(call)
+            return False
+        if call.name == OTHER_RANGE_SYNC:
+            file = Path(f"/proc/{call.thread}/fd/{call.arguments[0]}")
+            if is_hidden(call.thread) or file.stat().st_dev == self._directory.stat().st_dev:
+                self._has_other_range_sync[0] = 1
             return False
         with suppress(OSError), _opened(self._directory) as root:
             _stand_in(root, call.thread)

@@ -72,6 +72,8 @@ class Recorder:
         self._disk = disk
         self._injection = injection
         self._holds = holds
+        if holds:
+            holds.read_output = self.buffer_output
         self._tickets = count()
         self._starts = SyncStarts()
         self._last_sync = 0
@@ -97,6 +99,8 @@ class Recorder:
     def buffer_output(self) -> None:
         """Take what the program has printed, so that it does not block."""
         data = self.read_output()
+        if data and self._holds:
+            self._holds.note_output()
         self._output += data
         self._charge(len(data))
 

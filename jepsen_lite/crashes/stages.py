@@ -175,10 +175,10 @@ def _report(
 
 def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
     """Yield the reasons why the check could have rejected the files of a correct program."""
-    if any(gap.code is GapCode.SYNCS_UNSEEN for gap in search.gaps):
-        yield LOSS_UNPROVEN
     for gap in search.gaps:
-        if gap.code in DETOURS:
+        if gap.code is GapCode.SYNCS_UNSEEN and gap.subject == LOSS_UNPROVEN.subject:
+            yield LOSS_UNPROVEN
+        elif gap.code in {*DETOURS, GapCode.SYNCS_UNSEEN}:
             yield Gap(GapCode.UNMODELLED, gap.subject, gap.reason, gap.remedy)
     if replay.MOVED in search.gaps:
         yield replay.MOVED_AND_FAILED

@@ -91,7 +91,7 @@ def record(
         ended, is_over = wait_for(program, holds, seconds)
         is_same = tracer.finish()
         recorder.record_output(is_complete=is_over)
-        gaps = *holds.gaps(), *_refusals(tracer, outside)
+        gaps = *holds.gaps(), *tracer.gaps, *_refusals(tracer, outside)
         return Take(
             recorder.events, ended, disk.counts().unmodelled, not is_over, gaps, not is_same
         )

@@ -318,6 +318,13 @@ def with_effect(gaps: Iterable[Gap], effect: GapEffect) -> tuple[Gap, ...]:
 
 UNSEEN_SYNCS: Final = Gap(GapCode.SYNCS_UNSEEN, "sync and syncfs")
 
+UNFOLLOWED_RANGE_SYNC: Final = Gap(
+    GapCode.SYNCS_UNSEEN,
+    "sync_file_range",
+    "the recorder cannot tell which writes a call of sync_file_range waited for",
+    "use fdatasync, or write and wait in one call of a 64-bit program",
+)
+
 LOSS_UNPROVEN: Final = Gap(
     GapCode.UNMODELLED,
     UNSEEN_SYNCS.subject,

@@ -47,10 +47,14 @@ def path_outside(call: StoppedCall, directory: Path) -> str | None:
     new = _resolve(call.thread, arguments[2], new_name)
     follows = call.name == "linkat" and (arguments[4] & _AT_SYMLINK_FOLLOW or not old_name)
     source, destination = _mount_of(old if follows else old.parent), _mount_of(new.parent)
-    if source == destination:
+    disk = _mount_of(directory)
+    if source == destination == disk:
         return None
     old.lstat()
-    disk = _mount_of(directory)
+    if source == destination and call.name.startswith("rename"):  # of the directory itself?
+        for path, other in ((old, new_name), (new, old_name)):
+            if os.path.samestat(path.lstat(), directory.stat()):
+                return other
     if {source, destination} != {disk, _mounts()[disk].parent}:
         return None
     return new_name if source == disk else old_name or str(old.readlink())

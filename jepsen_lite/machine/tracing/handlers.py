@@ -44,6 +44,7 @@ class Handlers:
         self._writes = Writes(files, self.mappings, self._closes, self._syncs, limits, will_fail)
         self._names = Names(files, self.mappings, self._writes, self._boot_id, self._limits)
         self.refused = self._limits.refused
+        self.gaps = self._syncs.gaps
 
     def follow(self, call: Call) -> Steps:
         """Handle *call*. If we cannot make sense of it, the kernel normally rejects it too."""

@@ -55,14 +55,14 @@ class Limits:
         if self._files.inode_at(call.file(descriptor)):
             self.refuse(call, "file leases", errno.EINVAL)
 
-    def refuse_to_cross(self, call: Call, outside: bytes) -> None:
+    def refuse_to_cross(self, call: Call, outside: bytes, error: int = errno.EXDEV) -> None:
         """Fail as at a mount point, because we do not know what is durable *outside*."""
         if self._on_crossing:
             self._on_crossing(os.path.realpath(outside))
         else:
             what = "tried to rename or link a file between its directory and the outside"
-            self._files.disk.note_unmodelled(f"{what}, which failed with EXDEV")
-        call.set_result(-errno.EXDEV)
+            self._files.disk.note_unmodelled(f"{what}, which failed with {errno.errorcode[error]}")
+        call.set_result(-error)
 
     def control(self, call: Call, descriptor: int, request: int) -> None:
         """Handle `ioctl`. The model's files support none, so they have no reflinks either."""

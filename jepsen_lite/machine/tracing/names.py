@@ -147,7 +147,9 @@ class Names:
                     extra = [flags & 0xFFFF_FFFF] if flags & 0xFFFF_FFFF else []
                     self._disk.rename(old.parent, old.name, new.parent, new.name, *extra)
             elif ROOT in {moved, self._files.inode_of(new.status())}:
-                call.set_result(-errno.EBUSY)
+                os.lstat(old.path)
+                outside = new.path if moved == ROOT else old.path
+                self._limits.refuse_to_cross(call, outside, errno.EBUSY)
             elif old.parent or new.parent:
                 os.lstat(old.path)  # Without a file to move, the call fails by itself.
                 self._limits.refuse_to_cross(call, new.path if old.parent else old.path)

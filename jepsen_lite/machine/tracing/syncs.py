@@ -5,21 +5,22 @@ from __future__ import annotations
 import mmap
 import os
 import stat
-from typing import Final
 
 from jepsen_lite.machine.tracing.call import Call
 from jepsen_lite.machine.tracing.files import Files
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.steps import Run, Steps, Sync
+from jepsen_lite.outcome.gaps import UNFOLLOWED_RANGE_SYNC, Gap
 
 _MS_INVALIDATE, _MS_SYNC = 0x2, 0x4
-_WRITE_AND_WAIT: Final = 0x6  # flags of sync_file_range
+_ANY_WAIT, _WRITE_AND_WAIT = 0x5, 0x6  # flags of sync_file_range
 
 
 class Syncs:
     """Turns the calls that make data durable into `Sync` steps. The kernel gets invalid ones."""
 
     def __init__(self, files: Files, mappings: Mappings) -> None:
+        self.gaps: set[Gap] = set()
         self._files = files
         self._mappings = mappings
         folders = files.directory, os.path.dirname(files.directory)
@@ -55,9 +56,13 @@ class Syncs:
             yield from self.perform(call, *syncs)
 
     def write_out(self, call: Call, descriptor: int, offset: int, length: int, flags: int) -> Steps:
-        """Handle `sync_file_range`, which matters only if it waits for what it writes."""
+        """Handle `sync_file_range`, which matters only if it waits."""
         inode = self._files.use(call.file(descriptor))
-        if inode and flags & _WRITE_AND_WAIT == _WRITE_AND_WAIT and (yield Run.ALONE) == 0:
+        if not (inode and flags & _ANY_WAIT and (yield Run.ALONE) == 0):
+            return
+        if flags & _WRITE_AND_WAIT != _WRITE_AND_WAIT:
+            self.gaps.add(UNFOLLOWED_RANGE_SYNC)
+        else:
             self._mappings.collect(inode)
             size = self._files.size(inode)
             if offset < (end := min(offset + length, size) if length else size):

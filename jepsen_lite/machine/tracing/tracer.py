@@ -63,6 +63,8 @@ class Tracer:
         self.threads: set[int] = set()
         self.refused = self._handlers.refused
         """The features that a process asked for and did not get, such as "io_uring"."""
+        self.gaps = self._handlers.gaps
+        """The calls that may have made more durable than the model knows."""
         self._on_sync = on_sync or (lambda sync: self.finish_sync(sync, sync.apply(disk)))
         self._in_progress: dict[int, _Progress] = {}
         self._running_alone: int | None = None

@@ -1,5 +1,7 @@
-"""The mount of the FUSE recorder leads neither to an accusation nor to a plain pass."""
+"""What a recorder cannot follow leads neither to an accusation nor to a plain pass."""
 
+import ctypes
+import os
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -45,6 +47,25 @@ def test_a_rename_from_outside_is_not_accused_even_in_a_replay(crash, crash_fuse
 def test_only_a_call_across_the_edge_is_a_gap(crash_fuse, command, crosses):
     result = crash_fuse(f"{SAVE.format('t')}; {command}; true")
     assert (result.passed, has_crossed(result)) == (True, crosses)
+
+
+@pytest.mark.parametrize("recorder", ["fuse", "ptrace"])
+@pytest.mark.parametrize("command", ['mv "$PWD" ../old', 'mkdir ../new; mv -T ../new "$PWD"'])
+def test_renaming_the_directory_itself_is_a_gap(crash_fuse, recorder, command):
+    assert has_crossed(crash_fuse(f"{SAVE.format('t')}; {command}; true", recorder=recorder))
+
+
+@pytest.mark.parametrize("recorder", ["fuse", "ptrace"])
+@pytest.mark.parametrize("flags, verdict", [(2, "false"), (1, "unknown"), (7, "true")])
+def test_waiting_for_earlier_writes_is_not_accused(crash_fuse, recorder, flags, verdict):
+    def run():
+        file, zero = os.open("t", os.O_WRONLY | os.O_CREAT), ctypes.c_int64(0)
+        os.write(file, b"111111111")
+        for each in (2, flags):
+            assert ctypes.CDLL(None).sync_file_range(file, zero, zero, each) == 0
+        Path("t").rename("f")
+
+    assert crash_fuse(run, recorder=recorder).verdict.value == verdict
 
 
 def test_a_run_that_fails_at_the_edge_is_told_why(crash_fuse):

@@ -5,6 +5,8 @@ import asyncio
 import mmap
 import os
 import select
+import socket
+import struct
 import subprocess
 import time
 from functools import partial
@@ -86,6 +88,35 @@ def in_a_child(function):
 def test_an_early_reply_fails_with_the_advice_to_wait(crash_log, name):
     (failure,) = crash_log(lambda: serve(is_early=True, **EARLY_REPLIES[name])).failures
     assert "wait for the sync at call" in failure.advice
+
+
+def wait_for_a_socket_to_time_out():
+    ours, theirs = socket.socketpair()
+    ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 1, 500_000))
+    with ours, theirs, pytest.raises(BlockingIOError):
+        ours.recv(1)
+
+
+HIDDEN_DELAYS = {
+    "alarm": lambda: subprocess.call(["timeout", "1.5", "sleep", "100"]),
+    "long timeout": lambda: Event().wait(1.5),
+    "socket": wait_for_a_socket_to_time_out,
+}
+
+
+@pytest.mark.parametrize("name", HIDDEN_DELAYS)
+def test_an_early_reply_that_outlasts_the_hold_narrows_the_pass(crash_log, name):
+    result = crash_log(lambda: serve(is_early=True, delay=HIDDEN_DELAYS[name]))
+    assert narrowing(result) == [(GapCode.PARTLY_CHECKED, holds.EARLY_REPLIES)]
+
+
+def test_a_pause_after_the_reply_is_no_gap(crash_log):
+    def run():
+        serve(is_early=False)
+        Event().wait(0.5)
+        print("a")
+
+    assert holds.EARLY_REPLIES not in {gap.subject for gap in crash_log(run).gaps}
 
 
 def test_an_early_reply_fails_on_an_older_kernel(crash_log, monkeypatch):
