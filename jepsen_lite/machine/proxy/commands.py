@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 import msgspec
 
 from jepsen_lite.machine.proxy.links import Disturbance, Fate, Link, ProxyReport
+from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Party, Release
 
 
 class Point(msgspec.Struct, tag="point", frozen=True):
@@ -94,6 +95,42 @@ class Watch(msgspec.Struct, tag="watch", frozen=True):
     number: int
 
 
+class Trace(msgspec.Struct, tag="trace", frozen=True):
+    """Begin an empty trace, and set a trap if there are *keys*."""
+
+    number: int
+    keys: tuple[MessageKey, ...] = ()
+    silence: Party | None = None
+
+
+class Traced(msgspec.Struct, tag="traced", frozen=True):
+    """Request the messages of the trace."""
+
+    number: int
+
+
+class Caught(msgspec.Struct, tag="caught", frozen=True):
+    """Respond as soon as the trap has caught a message, or else after *seconds*."""
+
+    number: int
+    seconds: float
+
+
+class ReleaseTrap(msgspec.Struct, tag="release", frozen=True):
+    """Remove the trap, and treat what it has stopped as *how* says."""
+
+    number: int
+    how: Release
+
+
+class EndTrace(msgspec.Struct, tag="end-trace", frozen=True):
+    """Stop tracing, and deliver what is trapped."""
+
+    number: int
+
+
+TraceCommand: TypeAlias = Trace | Traced | Caught | ReleaseTrap | EndTrace
+
 Command: TypeAlias = (
     Add
     | Point
@@ -107,6 +144,7 @@ Command: TypeAlias = (
     | Disturb
     | Report
     | Watch
+    | TraceCommand
 )
 
 
@@ -150,8 +188,8 @@ class Started(msgspec.Struct, frozen=True):
 class Response(msgspec.Struct, frozen=True, omit_defaults=True):
     """The response to the command with the same `number`.
 
-    `error` explains why the command failed, if it did. `placement` responds to `Add`, and
-    `bypasses` to `Watch`.
+    `error` explains why the command failed, if it did. `placement` responds to `Add`,
+    `bypasses` to `Watch`, `messages` to `Traced`, and `caught` to `Caught` and `ReleaseTrap`.
     """
 
     number: int
@@ -159,6 +197,8 @@ class Response(msgspec.Struct, frozen=True, omit_defaults=True):
     placement: Placement | None = None
     report: ProxyReport | None = None
     bypasses: tuple[Bypass, ...] = ()
+    messages: tuple[Message, ...] = ()
+    caught: MessageKey | None = None
 
 
 LINE_BYTES_MAX: Final = 16 << 20

@@ -17,7 +17,9 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.callers import GONE, Address, Arrival, Caller, Identify
 from jepsen_lite.machine.proxy.links import Link, PeerConnection
+from jepsen_lite.machine.proxy.messages.tracer import Tracer
 from jepsen_lite.machine.proxy.stream import LinkState, Stream
+from jepsen_lite.machine.proxy.tap import Tap
 
 OPENING_SECONDS: Final = 10.0
 """A connection is reset if its caller has not identified itself within this time."""
@@ -42,6 +44,7 @@ class Network:
     """Whether a caller can still be identified after it has sent its last byte."""
     strangers: int = 0
     """The number of callers that were neither a client nor a known node."""
+    tracer: Tracer = field(default_factory=Tracer)
 
     def links_between(self, caller: Caller, node: str) -> tuple[LinkState, LinkState] | None:
         """Return the links from *caller* to *node* and back, or None to reject the caller.
@@ -85,6 +88,7 @@ class ProxiedConnection:
         self._caller: Caller | None = None
         self._forward: Stream | None = None
         self._backward: Stream | None = None
+        self._tap: Tap  # It is created with the streams.
         self._connecting: asyncio.Task[None] | None = None
         self._deadline: asyncio.TimerHandle | None = None
 
@@ -124,7 +128,7 @@ class ProxiedConnection:
 
     def _from_caller(self, data: bytes) -> None:
         if self._forward is not None:
-            self._forward.feed(data)
+            self._tap.feed(self._forward, data, is_caller=True)
         elif self._caller is None:
             self._opening += data
             self.identify()
@@ -166,7 +170,7 @@ class ProxiedConnection:
 
     def _from_node(self, data: bytes) -> None:
         if self._backward is not None:
-            self._backward.feed(data)
+            self._tap.feed(self._backward, data, is_caller=False)
 
     def _node_ended(self, lost: bool) -> None:
         """Handle EOF from the node. If *lost* is true, the node's socket has closed entirely."""
@@ -192,6 +196,7 @@ class ProxiedConnection:
             return
         outbound, inbound = links
         outbound.connections += 1
+        self._tap = Tap(self._network.tracer, outbound, inbound)
         self._forward = Stream(
             outbound,
             self._caller_socket,
@@ -207,7 +212,7 @@ class ProxiedConnection:
             ended=self._close_when_done,
         )
         self._backward.attach(self._caller_socket)
-        self._forward.feed(bytes(self._opening))
+        self._from_caller(bytes(self._opening))
         if self._opening_ended:
             self._forward.end()
 

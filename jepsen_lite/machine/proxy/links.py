@@ -56,7 +56,7 @@ class LinkReport:
     - `bytes_delayed` counts the bytes sent while the link was delayed.
     - `bytes_passed` counts the bytes forwarded to the link's target.
     - `packets_dropped` counts the packets that faults dropped. Only namespaces drop packets.
-    - `messages_hit` counts the messages that a `Disturbance` stalled or lost.
+    - `messages_hit` counts the messages that a `Disturbance` or a trap stalled or lost.
     """
 
     link: Link

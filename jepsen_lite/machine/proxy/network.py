@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from jepsen_lite.machine.proxy.links import Fate, Link, ProxyReport
+from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Party, Release
 
 
 class Network(Protocol):
@@ -42,4 +43,33 @@ class Network(Protocol):
 
     async def report(self) -> ProxyReport:
         """Return the traffic statistics since the start of the run."""
+        ...
+
+
+@runtime_checkable
+class TraceableNetwork(Protocol):
+    """The optional methods of a network that can trace and trap messages. See `ProxyProcess`."""
+
+    async def trace(self) -> None:
+        """Begin an empty trace of the messages on all links."""
+        ...
+
+    async def traced(self) -> tuple[Message, ...]:
+        """Return the messages since the trace began."""
+        ...
+
+    async def trap(self, keys: Iterable[MessageKey], silence: Party | None = None) -> None:
+        """Begin an empty trace, and hold the first message that has one of *keys*."""
+        ...
+
+    async def caught(self, seconds: float) -> MessageKey | None:
+        """Wait for up to *seconds*, and return the key of the trapped message."""
+        ...
+
+    async def release(self, how: Release) -> MessageKey | None:
+        """Remove the trap, and return the key that it caught."""
+        ...
+
+    async def end_trace(self) -> None:
+        """Stop tracing, and deliver what is trapped."""
         ...

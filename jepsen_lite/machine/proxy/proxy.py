@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from typing import IO, Final, Self
@@ -13,25 +14,33 @@ import msgspec
 from jepsen_lite.machine.proxy.commands import (
     LINE_BYTES_MAX,
     Add,
+    Caught,
     Command,
     Cut,
     Delay,
     Disturb,
+    EndTrace,
     Heal,
     Placement,
     Point,
+    ReleaseTrap,
     Report,
     Response,
+    Trace,
+    Traced,
     Withdraw,
     encoder,
     response_decoder,
     started_decoder,
 )
 from jepsen_lite.machine.proxy.links import Disturbance, Fate, Link, ProxyReport
+from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Party, Release
 
 RESPONSE_SECONDS: Final = 20.0
 """If the proxy does not respond within this time, it is considered hung and the run fails."""
 
+CAUGHT_SECONDS: Final = 0.05
+"""How long one command waits for the trap. Other commands must wait for it in turn."""
 
 EXIT_SECONDS: Final = 5.0
 """How long the proxy may take to exit after its standard input is closed."""
@@ -134,6 +143,39 @@ class ProxyProcess:
         """Stall or reset some connections on *links*. None ends that, and every stall."""
         chosen = tuple(links)
         return await self._command_with_report(lambda number: Disturb(number, chosen, how))
+
+    async def trace(self) -> None:
+        """Begin an empty trace of the messages on all links."""
+        await self._command(Trace)
+
+    async def traced(self) -> tuple[Message, ...]:
+        """Return the messages since the trace began."""
+        return (await self._command(Traced)).messages
+
+    async def trap(self, keys: Iterable[MessageKey], silence: Party | None = None) -> None:
+        """Begin an empty trace, and hold the first message that has one of *keys*.
+
+        From then on, also hold all that the node *silence* sends. To the other nodes, a kill that
+        follows then happens exactly at that message. Release the trap before the node restarts.
+        """
+        chosen = tuple(keys)
+        await self._command(lambda number: Trace(number, chosen, silence))
+
+    async def caught(self, seconds: float) -> MessageKey | None:
+        """Return the trapped message's key as soon as there is one, or None after *seconds*."""
+        end, step = time.monotonic() + seconds, min(seconds, CAUGHT_SECONDS)
+        while True:
+            key = (await self._command(lambda number: Caught(number, step))).caught
+            if key is not None or time.monotonic() >= end:
+                return key
+
+    async def release(self, how: Release) -> MessageKey | None:
+        """Remove the trap, and treat what it holds as *how* says. Return the key that it caught."""
+        return (await self._command(lambda number: ReleaseTrap(number, how))).caught
+
+    async def end_trace(self) -> None:
+        """Stop tracing, and deliver what is trapped."""
+        await self._command(EndTrace)
 
     async def report(self) -> ProxyReport:
         """Return the traffic statistics since the proxy started."""

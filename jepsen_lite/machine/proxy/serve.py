@@ -17,6 +17,7 @@ import msgspec
 
 from jepsen_lite.machine.proxy.commands import (
     LINE_BYTES_MAX,
+    Caught,
     Response,
     Started,
     command_decoder,
@@ -43,17 +44,19 @@ async def _serve(make_server: Callable[[], ProxyServer], nodes: Sequence[str]) -
     try:
         _print_line(Started(server.placements, server.cannot_cut))
         while line := await commands.readline():
-            _print_line(_handle_line(server, line))
+            _print_line(await _handle_line(server, line))
     finally:
         server.close()
     return 0
 
 
-def _handle_line(server: ProxyServer, line: bytes) -> Response:
+async def _handle_line(server: ProxyServer, line: bytes) -> Response:
     try:
         command = command_decoder.decode(line)
     except msgspec.DecodeError as error:
         return Response(0, error=f"invalid proxy command: {error}")
+    if isinstance(command, Caught):
+        await server.await_trap(command.seconds)
     try:
         return server.execute(command)
     except (CommandRefused, NoFreePorts, OSError) as error:

@@ -2,25 +2,33 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 from jepsen_lite.machine.proxy.callers import Identify
 from jepsen_lite.machine.proxy.commands import (
     Add,
     Bypass,
+    Caught,
     Command,
     Cut,
     Delay,
     Disturb,
+    EndTrace,
     Heal,
     Lose,
     Placement,
     Point,
+    ReleaseTrap,
     Report,
     Response,
     Running,
     Starting,
+    Trace,
+    TraceCommand,
+    Traced,
     Watch,
     Withdraw,
 )
@@ -80,10 +88,34 @@ class ProxyServer:
                 self._withdraw(self._require_node(node))
             case Watch(number):
                 return Response(number, bypasses=self._watch())
+            case Trace() | Traced() | Caught() | ReleaseTrap() | EndTrace():
+                return self._trace(command)
             case _:
                 self._change_links(command)
                 return Response(command.number, report=self._report())
         return Response(command.number)
+
+    async def await_trap(self, seconds: float) -> None:
+        """Wait for up to *seconds* until the trap has caught a message."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._network.tracer.sprung.wait(), seconds)
+
+    def _trace(self, command: TraceCommand) -> Response:
+        tracer = self._network.tracer
+        caught = tracer.caught
+        match command:
+            case Trace(_, keys, silence):
+                self._states(step.link for key in keys for step in key.steps)
+                tracer.begin(keys, silence)
+            case Traced(number):
+                return Response(number, messages=tuple(tracer.messages))
+            case ReleaseTrap(_, how):
+                tracer.release(how)
+            case EndTrace():
+                tracer.end()
+            case Caught():
+                pass
+        return Response(command.number, caught=caught)
 
     def _change_links(self, command: Cut | Heal | Delay | Lose | Disturb | Report) -> None:
         match command:

@@ -149,6 +149,7 @@ class Stream:
         self._source_lost = False
         self._sink_full = False
         self._is_stalled = False
+        self._before_trap: int | None = None  # how many waiting items a trap lets pass
         self._source_paused = False
         self._timer: asyncio.TimerHandle | None = None
         self.is_done = False
@@ -184,6 +185,16 @@ class Stream:
             self._source_paused = True
             self.source.pause_reading()
 
+    def trap(self) -> None:
+        """Hold back whatever is fed from now on, until `release` is called."""
+        if self._before_trap is None:
+            self._before_trap = len(self._waiting)
+
+    def release(self, is_lost: bool) -> None:
+        """Forward what `trap` has held back, or reset the connection if it *is_lost*."""
+        self._before_trap = None
+        self._continue(is_lost)
+
     def end(self, *, source_lost: bool = False) -> None:
         """Queue the end-of-stream marker.
 
@@ -215,8 +226,10 @@ class Stream:
             return
         while self._waiting:
             due, data = self._waiting[0]
-            if not self._is_due(due) or self._sink_full:
+            if not self._is_due(due) or self._sink_full or self._before_trap == 0:
                 return
+            if self._before_trap is not None:
+                self._before_trap -= 1
             self._waiting.popleft()
             self.size -= len(data)
             self._link.bytes_passed += len(data)
@@ -229,6 +242,9 @@ class Stream:
 
     def _resume(self, is_lost: bool) -> None:
         self._is_stalled = False
+        self._continue(is_lost)
+
+    def _continue(self, is_lost: bool) -> None:
         if is_lost:
             self.reset_connection()
         else:

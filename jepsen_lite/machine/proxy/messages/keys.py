@@ -20,7 +20,7 @@ _STEP: Final = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """A message that the proxy saw *seconds* after the trace began.
+    """A message that the proxy saw when its monotonic clock showed *seconds*.
 
     *size* is a size class. It grows with the number of values in the message, or with the number
     of bytes if the message *is_opaque*. *request* is the *number* of the message that this one

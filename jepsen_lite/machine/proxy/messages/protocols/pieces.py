@@ -1,0 +1,80 @@
+"""What a protocol's reader is given, and what it returns."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Protocol
+
+
+class Turn(Enum):
+    """The place of a piece in a conversation."""
+
+    ALONE = auto()
+    PART = auto()
+    """The first part of a message that a later piece completes."""
+    REQUEST = auto()
+    """A request that gets exactly one response, in order."""
+    CALL = auto()
+    """A request that may get no response."""
+    RESPONSE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Piece:
+    """The next *length* bytes of a stream, which need not all have arrived.
+
+    A piece without a *label*, such as a handshake, is not traced, and neither is its response. The
+    label of a response is used only if its request is unknown. If the length *is_guess*, the piece
+    also ends with the sender's burst.
+    """
+
+    length: int
+    label: str | None = None
+    turn: Turn = Turn.ALONE
+    size: int = 0
+    is_opaque: bool = False
+    is_guess: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Origin:
+    """Who sent some bytes, and how many seconds after its previous ones.
+
+    *pause* is infinite if the other side has sent something in between.
+    """
+
+    is_caller: bool
+    pause: float
+
+    @property
+    def is_burst(self) -> bool:
+        """Whether the bytes came so soon that they probably continue the previous ones."""
+        return self.pause < 0.005
+
+
+class Reader(Protocol):
+    """Reads both directions of one connection."""
+
+    def read(self, data: bytes, origin: Origin) -> Piece | None:
+        """Return the first piece of *data*, or None to wait for more.
+
+        Raise ValueError if *data* does not follow the protocol.
+        """
+        ...
+
+
+def byte_class(count: int) -> int:
+    """Return the size class of *count* bytes. Each class is about 9 % wider than the last."""
+    return int(8 * math.log2(1 + count / 24))
+
+
+def value_class(count: int) -> int:
+    """Return the size class of *count* values, which is exact for small messages."""
+    return count if count <= 16 else int(4 * math.log2(count))
+
+
+def opaque(length: int, label: str) -> Piece:
+    """Return a message of which only the *length* is known."""
+    return Piece(length, label, size=byte_class(length), is_opaque=True)
