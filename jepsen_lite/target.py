@@ -33,6 +33,8 @@ class Role:
     """Whether these nodes get clients and final reads."""
     failover: bool = True
     """Whether the system should accept writes while one of these nodes is down."""
+    after: str | Sequence[str] = field(default=(), hash=False)
+    """The role, or the roles, whose nodes must be up before these nodes start."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -40,6 +40,7 @@ BUILT_IN: Final = FaultTable(
         least_nodes=1,
         needs=(),
         works_on=Nodes.ANY,
+        for_elections=True,
     ),
     Row(
         name="pause-one",
@@ -101,6 +102,7 @@ BUILT_IN: Final = FaultTable(
         least_nodes=2,
         needs=(Need.CUTS,),
         works_on=Nodes.ANY,
+        for_elections=True,
     ),
     Row(
         name="bridge",
@@ -111,6 +113,7 @@ BUILT_IN: Final = FaultTable(
         least_nodes=3,
         needs=(Need.CUTS,),
         works_on=Nodes.ANY,
+        for_elections=True,
     ),
     Row(
         name="one-way-in",
@@ -181,6 +184,7 @@ BUILT_IN: Final = FaultTable(
         least_nodes=3,
         needs=(Need.CUTS,),
         works_on=Nodes.ANY,
+        for_elections=True,
     ),
     Row(
         name="churn",
@@ -191,6 +195,7 @@ BUILT_IN: Final = FaultTable(
         least_nodes=3,
         needs=(Need.CUTS,),
         works_on=Nodes.ANY,
+        for_elections=True,
     ),
     Row(
         name="lost-response",
@@ -231,6 +236,17 @@ BUILT_IN: Final = FaultTable(
         least_nodes=1,
         needs=(),
         works_on=Nodes.ANY,
+    ),
+    Row(
+        name="graceful-restart",
+        source="jepsen_lite.nemeses.graceful:GRACEFUL_RESTART",
+        description="Each node in turn gets SIGTERM, and is restarted once it has exited.",
+        groups=(),
+        in_all=False,
+        least_nodes=1,
+        needs=(),
+        works_on=Nodes.REAL,
+        for_roles=True,
     ),
     Row(
         name="power-loss-one",

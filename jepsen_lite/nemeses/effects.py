@@ -22,6 +22,7 @@ from jepsen_lite.nemeses.faults import (
     Loss,
     Pause,
     PowerLoss,
+    Terminate,
 )
 from jepsen_lite.nemeses.journal import FaultEffect
 
@@ -51,6 +52,8 @@ def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
     if effect.kept_answering:
         return False
     match fault:
+        case Terminate(nodes):
+            return bool(nodes) and set(effect.gone or ()) == set(nodes)
         case Kill(nodes):
             return bool(nodes) and effect.gone == dict.fromkeys(nodes, -SIGKILL)
         case PowerLoss():  # A careful system may have nothing to lose, but it must use its disk.

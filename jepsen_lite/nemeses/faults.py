@@ -14,11 +14,20 @@ from jepsen_lite.machine.proxy.links import CLIENTS, Disturbance, Fate, Link
 DELAY_SECONDS: Final = (0.01, 0.05)
 """The minimum and maximum delay of a slow link. Both are well below any election timeout."""
 
+GRACE_SECONDS: Final = 10.0
+"""How long a node may take to exit in a graceful restart. Docker and supervisord allow as much."""
+
 
 class Kill(msgspec.Struct, frozen=True, tag=True):
     """Send SIGKILL to all *nodes* at once. They are restarted when the fault ends."""
 
     nodes: tuple[str, ...]
+
+
+class Terminate(Kill, frozen=True, tag=True):
+    """Send SIGTERM to *nodes*, and kill those that have not exited after *grace* seconds."""
+
+    grace: float = GRACE_SECONDS
 
 
 class Pause(msgspec.Struct, frozen=True, tag=True):

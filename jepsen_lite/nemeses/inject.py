@@ -36,6 +36,7 @@ from jepsen_lite.nemeses.faults import (
     LinkFault,
     Loss,
     Pause,
+    Terminate,
     cut_by,
     describe_undo,
     draw_fates,
@@ -141,6 +142,8 @@ class Injector:
     async def _apply(self, active: ActiveFault) -> None:
         network = self.cluster.proxy
         match self.fault:
+            case Terminate(nodes, grace):
+                active.gone = await self.cluster.terminate(nodes, grace)
             case Kill(nodes):
                 active.gone = await self.cluster.kill(nodes)
                 active.gone |= {

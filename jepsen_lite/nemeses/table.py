@@ -53,6 +53,8 @@ class Row:
     - *groups* are the other names that select it, and *in_all* says whether `all` does.
     - *least_nodes*, *needs* and *works_on* say which runs can inject it.
     - *without_leader* replaces *source* for a target that does not define `leader()`.
+    - *for_roles* puts it into `all` for a target that has roles.
+    - *for_elections* takes it out of `all` if those roles hold no elections.
     - *variant_of* names a kind that covers about the same ground. If *is_synonym* is true, the two
       are identical, so `everything` leaves this one out.
     """
@@ -66,6 +68,8 @@ class Row:
     needs: tuple[Need, ...]
     works_on: Nodes
     without_leader: str | None = None
+    for_roles: bool = False
+    for_elections: bool = False
     variant_of: str | None = None
     is_synonym: bool = False
 

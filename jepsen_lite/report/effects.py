@@ -7,8 +7,9 @@ from typing import Final
 
 import msgspec
 
+from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
 from jepsen_lite.machine.disks.values import Trouble
-from jepsen_lite.nemeses.faults import ClockJump, DiskTrouble
+from jepsen_lite.nemeses.faults import ClockJump, DiskTrouble, Terminate
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.wording import count, describe_amount, describe_exit, file_name
 
@@ -75,7 +76,13 @@ def _effects(fault: FaultRecord) -> Iterator[str]:
     for name, value in msgspec.structs.asdict(effect).items():
         if value in (None, (), {}) or name in _PARTS_OF_OTHERS | _DISKS_AND_CLOCKS:
             continue
-        if name == "gone":
+        if name == "gone" and isinstance(fault.fault, Terminate):
+            late = f"was killed, because it had not exited after {fault.fault.grace:g} s"
+            for node, status in value.items():
+                yield f"{node} " + (
+                    late if status == -SIGKILL else f"exited with {exit_code(status)}"
+                )
+        elif name == "gone":
             exits = {node: one for node, one in value.items() if node not in (effect.losses or ())}
             yield from (f"{node} {describe_exit(status)}" for node, status in exits.items())
         elif name == "new_leader":

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.supervisor import STABLE_SECONDS
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.readiness import Readiness
@@ -61,6 +62,17 @@ class Aftermath:
             self.missing = tuple(sorted(set(self.readiness.missing) - self.cluster.damaged))
         else:
             self.settled_ns = self.cluster.now() - healed_ns
+            await self._rule_out_crash_loops()
+
+    async def _rule_out_crash_loops(self) -> None:
+        """Wait until the restarted nodes stay up. Otherwise, the cluster has not recovered."""
+        if not self.unready and (loops := await self.cluster.supervisor.crash_loops(self.within)):
+            self.settled_ns = None
+            self.unready = "; ".join(
+                f"{node} is in a crash loop: it exited {crashes} times without staying up "
+                f"for {STABLE_SECONDS:g} s"
+                for node, crashes in loops.items()
+            )
 
     async def read(self, recorder: Recorder, new_watch: Callable[[], LagWatch | None]) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress.
@@ -89,9 +101,13 @@ class Aftermath:
     ) -> tuple[str, ...]:
         """Send the final requests, note what *watch* saw, and return the standbys."""
         if watch is None:
-            return await self.load.read_finally(recorder, within)
+            standbys = await self.load.read_finally(recorder, within)
+            await self._rule_out_crash_loops()
+            return standbys
         standbys = await self.load.read_finally(recorder, within, watch.is_behind)
         down = set(self.cluster.nodes).difference(self.cluster.running())
+        down.update(self.cluster.supervisor.unstable())
+        await self._rule_out_crash_loops()
         nodes = sorted({*down, *self.missing, *self.load.errors})
         self.catch_up = watch.summary(nodes or (["some node"] if self.unready else []))
         return standbys

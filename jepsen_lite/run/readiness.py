@@ -101,13 +101,15 @@ class Readiness:
             return ""
 
         def exited() -> bool:
+            if set_up and cluster.supervisor.is_active:
+                return False
             return len(cluster.unexpected_ends) + len(cluster.excused_ends) > ends
 
         if why := await _unless(exited, wait()):
             raise_if_loop_is_blocked()
         if why is None or (why and exited()):
             self.missing = [node for node in cluster.nodes if node not in cluster.running()]
-            return "; ".join(self._exits() + refusals(cluster))
+            return "; ".join(dict.fromkeys(self._exits() + refusals(cluster)))
         return why
 
     async def _await_ports(self, within: float) -> str:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections import UserList
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Final
+from graphlib import CycleError, TopologicalSorter
+from typing import Final, cast
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan
@@ -42,7 +43,31 @@ def node_roles(target: Target) -> tuple[Role, ...]:
             raise TargetError(f"{where}: clients and failover of {name} must be True or False")
     if not any(role.clients for role in roles):
         raise TargetError(f"{where} has no role with clients; set clients=True for at least one")
+    _check_order(roles, where)
     return tuple(role for role in roles for _ in range(role.nodes))
+
+
+def awaited_roles(role: Role) -> tuple[str, ...]:
+    """Return the names of the roles that *role* starts after."""
+    return tuple(role.after) if isinstance(role.after, tuple | list) else (cast("str", role.after),)
+
+
+def _check_order(roles: Sequence[Role], where: str) -> None:
+    order = {role.name: awaited_roles(role) for role in roles}
+    for name, awaited in order.items():
+        for other in awaited:
+            if other not in tuple(order):  # It may not be hashable.
+                raise TargetError(
+                    f"{where}: {name} starts after {other!a}, which is not the name of a role; "
+                    f"choose from {', '.join(order)}"
+                )
+    try:
+        TopologicalSorter(order).prepare()
+    except CycleError as error:
+        cycle = " after ".join(reversed(error.args[1]))
+        raise TargetError(
+            f"{where} has a cycle, {cycle}, so none of these can start; remove one after"
+        ) from None
 
 
 def node_count(target: Target, wanted: int | None) -> int:

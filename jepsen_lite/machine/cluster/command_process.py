@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+from jepsen_lite.machine.cluster.family import signal_processes
 from jepsen_lite.machine.cluster.process import BaseProcess, State
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, exit_code
 from jepsen_lite.machine.cluster.process_state import birth_of
@@ -28,6 +29,7 @@ class CommandProcess(BaseProcess):
     processes: Sequence[asyncio.subprocess.Process] = ()
     """The process of each command, since the latest start."""
     _stopping = False
+    _has_grace = False
 
     async def start(
         self, commands: Sequence[Sequence[str]], environment: Mapping[str, str], **options: Any
@@ -38,7 +40,8 @@ class CommandProcess(BaseProcess):
         redirect it. Raise `OSError` if a program cannot be executed.
         """
         assert self.state is State.DOWN, f"{self.node} is already running"
-        self._exit_requested = self._stopping = False
+        self._exit_requested = self._stopping = self._has_grace = False
+        self.started_ns = self._now()
         self.data_dir.mkdir(exist_ok=True)
         started: list[asyncio.subprocess.Process] = []
         try:
@@ -90,6 +93,17 @@ class CommandProcess(BaseProcess):
             self.signal_kill()
         await self.gone()
 
+    def signal_kill(self) -> None:
+        """Send SIGKILL without waiting. Use `gone` to wait for the exit."""
+        self._has_grace = False
+        super().signal_kill()
+
+    def _ask_to_exit(self) -> None:
+        """Signal only the commands. A pool's children would die in the middle of their work."""
+        self._stopping = self._has_grace = True
+        living = [one.pid for one in self.processes if one.returncode is None]
+        signal_processes(living, signal.SIGTERM)
+
     async def _monitor(self) -> None:
         """Wait for the first command to exit, kill what remains of the node, and record it."""
         exits = [asyncio.create_task(process.wait()) for process in self.processes]
@@ -97,6 +111,9 @@ class CommandProcess(BaseProcess):
         expected = self._exit_requested
         if self._stopping:
             await asyncio.wait(exits)  # `stop` kills the commands that take too long
+            if any(one.result() == -signal.SIGTERM for one in exits):
+                # A shell dies of the signal without passing it on to the server.
+                await self._family.terminate_orphans(lambda: self._has_grace)
         self._exit_requested = True
         has_forked = not expected and self._family.has_orphans()
         await self._family.kill()

@@ -12,6 +12,11 @@ from typing import Any, Final, Self
 
 from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.machine.clocks.node_clocks import Clocks
+from jepsen_lite.machine.cluster.command_lines import (
+    check_program,
+    checked_commands,
+    checked_environment,
+)
 from jepsen_lite.machine.cluster.command_process import CommandProcess
 from jepsen_lite.machine.cluster.forming import form_cluster
 from jepsen_lite.machine.cluster.interface import BaseCluster, ClusterNotReady
@@ -22,12 +27,15 @@ from jepsen_lite.machine.cluster.operator import Operator
 from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.machine.cluster.process_events import UnexpectedEnd, exit_code
 from jepsen_lite.machine.cluster.short_paths import data_directories
+from jepsen_lite.machine.cluster.start_order import await_up, awaited_nodes
+from jepsen_lite.machine.cluster.supervisor import Supervisor
 from jepsen_lite.machine.disks.client import open_disks, watching_syncs
 from jepsen_lite.machine.networks import NodeNetwork, open_network
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.target import Node, Target, defines
 from jepsen_lite.user_code.added_names import (
+    added,
     defines_added,
 )
 from jepsen_lite.user_code.hooks import call_hook, describe, name_of, try_hook
@@ -60,6 +68,8 @@ class CommandCluster(BaseCluster):
         super().__init__(run_folder, network, clock)
         self.target = target
         self.operator = Operator(self, target)
+        if "crash" in added(target).expected_failures:
+            self.supervisor = Supervisor(self._start_now)
         self._starting = {name: asyncio.Lock() for name in names}
         self.names_leader = defines(target, "leader")
         self.can_replace = defines(target, "add_member") and defines(target, "remove_member")
@@ -88,6 +98,9 @@ class CommandCluster(BaseCluster):
             )
             for index, name in enumerate(names)
         )
+        self._has_started = False
+        self._queued: dict[str, asyncio.Event] = {}
+        """The nodes that are about to start. Each event is set once its node has."""
         self._withdrawals: list[asyncio.Task[None]] = []
         self._unattached: set[str] = set()
         self._poller: LeaderPoller | None = None
@@ -131,6 +144,7 @@ class CommandCluster(BaseCluster):
             cluster.clocks = clocks
             await _together(map(cluster._prepare, names))
             await _together(map(cluster._start_node, names))
+            cluster._has_started = True
             if defines_added(target, "form_cluster"):
                 await cluster._form()
             if cluster.names_leader:
@@ -166,6 +180,8 @@ class CommandCluster(BaseCluster):
     async def kill(self, nodes: Iterable[str]) -> dict[str, int]:
         """Kill *nodes* at the same moment, so that none has time to flush a buffer."""
         chosen = self._present(nodes)
+        await self.supervisor.hold(chosen)
+        self.supervisor.note_stop(chosen)
         for node in chosen:
             if self.nodes[node].state is not State.DOWN:
                 self.nodes[node].prepare_kill()
@@ -215,21 +231,48 @@ class CommandCluster(BaseCluster):
         self._unattached.add(name)
 
     async def _start_node(self, node: str) -> None:
-        async with self._starting[node]:  # The operator and a fault may both restart it.
+        """Start *node* after those of its awaited nodes that are being started together with it."""
+        started = self._queued.setdefault(node, asyncio.Event())
+        try:
+            if awaited := awaited_nodes(self, node):
+                await asyncio.sleep(0)  # Let the other nodes join the queue.
+                # A part of a role may not become ready while a fault keeps the rest down.
+                if all(one in self._queued or self.nodes[one].is_running for one in awaited):
+                    await _together(
+                        self._wait_for(one, node) for one in awaited if one in self._queued
+                    )
+            await self._start_now(node)
+        finally:
+            self._queued.pop(node, None)
+            started.set()
+
+    async def _wait_for(self, awaited: str, node: str) -> None:
+        """Wait until *awaited* is up. After a fault, a failure is left to the run's checks."""
+        if started := self._queued.get(awaited):
+            await started.wait()
+        if (why := await await_up(self, self.target, awaited)) and not self._has_started:
+            raise StartFailed(
+                f"the cluster did not start: {self.roles[node].name} waits for "
+                f"{self.roles[awaited].name} ({awaited}), but {why}\n"
+                f"{describe_start(self, [awaited])}"
+            )
+
+    async def _start_now(self, node: str) -> None:
+        async with self._starting[node]:  # The supervisor and a fault may both restart it.
             if self.nodes[node].state is State.DOWN:
-                self.operator.crashed.discard(node)
+                self.supervisor.note_start(node)
                 await self._spawn(node)
 
     async def _spawn(self, node: str) -> None:
         target, member, process = self.target, self.members[node], self.nodes[node]
-        commands = _checked_commands(
+        commands = checked_commands(
             await self._call(target.commands, member, tuple(self.members.values()))
         )
-        environment = _checked_environment(await self._call(target.environment, member))
+        environment = checked_environment(await self._call(target.environment, member))
         if self.clocks is not None:
             environment = self.clocks.environment(node, environment)
         for command in commands:
-            _check_program(command[0], member, environment)
+            check_program(command[0], member, environment)
         commands = [self.proxy.wrap(node, one) for one in commands]
         if self.disks is not None:
             if node in self._unattached:  # Files that `commands` has just written are durable too.
@@ -247,7 +290,7 @@ class CommandCluster(BaseCluster):
 
     async def _form(self) -> None:
         """Call the target's `form_cluster`, and raise `TargetError` unless it succeeds."""
-        ends = self.unexpected_ends
+        ends = [] if self.supervisor.is_active else self.unexpected_ends
         with tagging_children(self.run_folder):
             why = await form_cluster(self.target, tuple(self.members.values()), lambda: bool(ends))
         if why:
@@ -257,14 +300,17 @@ class CommandCluster(BaseCluster):
     async def _readiness(self, name: str, within: float) -> str | None:
         """Wait for a node to be ready. Return None if it is, and otherwise the reason."""
         process, problem = self.nodes[name], None
+        may_return = self.supervisor.is_active
         if defines(self.target, "ready"):
             problem = await _retry(
                 self.target.ready,
                 (self.members[name],),
                 within,
                 must_be_true=True,
-                give_up=lambda: process.state is State.DOWN,
+                give_up=lambda: process.state is State.DOWN and not may_return,
             )
+        if may_return and not problem:
+            await self.until(lambda: process.state is not State.DOWN, within)
         if process.state is State.DOWN:
             lines = process.last_lines() or "(none)"
             code = exit_code(process.returncode)
@@ -279,15 +325,18 @@ class CommandCluster(BaseCluster):
 
     def _on_unexpected_end(self, end: UnexpectedEnd) -> None:
         self._note_end(end)
-        self.operator.crashed.add(end.node)
+        self.supervisor.note_crash(end.node)
         self._withdrawals.append(asyncio.create_task(self.proxy.withdraw(end.node)))
 
     def _raise_mistake(self) -> None:
+        if self.supervisor.failure is not None:
+            raise self.supervisor.failure
         if self._poller is not None and self._poller.mistake is not None:
             raise self._poller.mistake
 
     async def _stop(self) -> None:
         try:
+            await self.supervisor.stop()
             if self._poller is not None:
                 await self._poller.stop()
             await asyncio.gather(*self._withdrawals)
@@ -330,37 +379,3 @@ async def _retry(
         if now() >= deadline or give_up():
             return f"after {within:g} s, {name_of(hook)} still {problem}"
         await asyncio.sleep(RETRY_SECONDS)
-
-
-def _checked_commands(commands: object) -> list[list[str]]:
-    """Return the result of `Target.commands` as lists of strings. Paths and numbers are allowed."""
-
-    def is_list(value: object) -> bool:
-        return isinstance(value, list | tuple) and bool(value)
-
-    lines: Any = commands
-    if not is_list(lines) or not all(
-        is_list(line) and all(isinstance(word, str | int | float | os.PathLike) for word in line)
-        for line in lines
-    ):
-        raise TargetError(
-            "commands() must return a list of command lines, each a list of strings, such as "
-            f'[["server", "--port", "1234"]], but it returned {commands!r}'
-        )
-    return [[str(word) for word in line] for line in lines]
-
-
-def _checked_environment(environment: object) -> dict[str, str]:
-    if not isinstance(environment, Mapping):
-        raise TargetError(f"environment() must return a dict, but it returned {environment!r}")
-    return {str(name): str(value) for name, value in environment.items()}
-
-
-def _check_program(program: str, node: Node, environment: Mapping[str, str]) -> None:
-    """Raise `TargetError` if *program* cannot be executed. A wrapper would only log the error."""
-    if os.sep not in program:
-        if shutil.which(program, path=environment.get("PATH")) is None:
-            raise TargetError(f"cannot start {node.name}: {program!r} is not on the PATH")
-    elif shutil.which(node.dir / program) is None:
-        hint = "" if Path(program).is_absolute() else f" in the node's directory, {node.dir}"
-        raise TargetError(f"cannot start {node.name}: {program!r} is not an executable file{hint}")

@@ -92,6 +92,15 @@ class Family:
         parents = {os.getpid(), *(one.pid for one in members)}
         return any(one.parent not in parents for one in members)
 
+    async def terminate_orphans(self, may_wait: Callable[[], bool]) -> None:
+        """Send SIGTERM to each process once its parent has exited, while *may_wait* is true."""
+        asked: set[int] = set()
+        while may_wait() and (parents := {one.pid: one.parent for one in self.members()}):
+            orphans = {pid for pid, parent in parents.items() if parent not in parents} - asked
+            signal_processes(sorted(orphans), signal.SIGTERM)
+            asked |= orphans
+            await asyncio.sleep(10 * POLL_SECONDS)
+
     def signal(self, number: signal.Signals) -> None:
         """Send a signal to every process of the family, once."""
         others = [one.pid for one in self.members() if one.group not in self._groups]

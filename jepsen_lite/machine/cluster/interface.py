@@ -15,6 +15,7 @@ from jepsen_lite.machine.clocks.node_clocks import Clocks
 from jepsen_lite.machine.cluster.operator import Operator
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, UnexpectedEnd
+from jepsen_lite.machine.cluster.supervisor import Supervisor
 from jepsen_lite.machine.disks.client import Disks
 from jepsen_lite.machine.disks.values import LOSE_ALL, Losses
 from jepsen_lite.machine.proxy.network import Network
@@ -66,6 +67,8 @@ class BaseCluster(ABC):
         """The nodes whose disks have misbehaved. They may stop, or refuse to start."""
         self.excused_ends: list[UnexpectedEnd] = []
         """The exits of `damaged` nodes, which do not count against the system."""
+        self.supervisor = Supervisor()
+        """Restarts the nodes that crash. By default, it does nothing."""
         self.operator = Operator(self, Target())
         """Helps the cluster to recover. By default, it does nothing."""
         self._process_events = Lines(run_folder / PROCESSES_FILE)
@@ -141,6 +144,22 @@ class BaseCluster(ABC):
         await asyncio.gather(*(self.nodes[node].gone() for node in ran))
         return {node: exit_code(self.nodes[node]) for node in ran}
 
+    async def terminate(self, nodes: Iterable[str], grace: float) -> dict[str, int]:
+        """Like `kill`, but send SIGTERM first, and give *nodes* *grace* seconds to exit.
+
+        They stay connected meanwhile, so that they can finish their work.
+        """
+        chosen = self._present(nodes)
+        await self.supervisor.hold(chosen)
+        ran = [self.nodes[node] for node in chosen if self.nodes[node].state is not State.DOWN]
+        try:
+            await asyncio.gather(*(process.terminate(grace) for process in ran))
+        finally:
+            await self.kill(chosen)  # A subclass may have more to do for a node that is down.
+            for process in ran:
+                await self.proxy.withdraw(process.node)
+        return {process.node: exit_code(process) for process in ran}
+
     async def lose_power(
         self, nodes: Iterable[str], seed: int, image: str
     ) -> tuple[int, dict[str, Losses]]:
@@ -155,6 +174,7 @@ class BaseCluster(ABC):
             return seed if seed == LOSE_ALL else derive_rng(seed, node).getrandbits(32)
 
         async def cut() -> tuple[int, dict[str, Losses]]:
+            await self.supervisor.hold(chosen)
             await disks.freeze(chosen)
             off_ns = self.now()
             up = [self.nodes[node] for node in chosen if self.nodes[node].state is not State.DOWN]
@@ -202,6 +222,7 @@ class BaseCluster(ABC):
     async def pause(self, nodes: Iterable[str]) -> dict[str, bool]:
         """Send SIGSTOP to all *nodes*. Return a dict that says whether each node really stopped."""
         chosen = self._present(nodes)
+        await self.supervisor.hold(chosen)
         stopped = await asyncio.gather(*(self.nodes[node].pause() for node in chosen))
         return dict(zip(chosen, stopped, strict=True))
 
@@ -209,6 +230,7 @@ class BaseCluster(ABC):
         """Send SIGCONT to those of *nodes* that are paused."""
         for node in self._present(nodes):
             self.nodes[node].resume()
+            self.supervisor.release(node)
 
     async def replace(self, node: str) -> str | None:
         """Remove the killed *node* from the cluster, and add it again without its data.

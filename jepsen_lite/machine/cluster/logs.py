@@ -24,10 +24,13 @@ LINE_CHARACTERS: Final = 1_000
 def describe_start(cluster: BaseCluster, failing: Iterable[str] = ()) -> str:
     """Quote the log that best explains why *cluster* did not start.
 
-    That is the log of a node that has exited, or else of one of the *failing* nodes.
+    That is the log of a node that has exited, or else of one of the *failing* nodes. These
+    come first if the target expects crashes.
     """
     ends = cluster.unexpected_ends
-    node = next(iter([*(end.node for end in ends), *failing, *cluster.nodes]))
+    exited = [end.node for end in ends]
+    suspects = [*failing, *exited] if cluster.supervisor.is_active else [*exited, *failing]
+    node = next(iter([*suspects, *cluster.nodes]))
     log = describe_log(node, cluster.run_folder / "nodes" / node / "log")
     # A command such as `docker run -d` starts a server that is not among its descendants.
     if any(end.returncode == 0 for end in ends) and not any(FOREGROUND in end.why for end in ends):

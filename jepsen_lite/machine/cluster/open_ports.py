@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing, suppress
+from pathlib import Path
 
+from jepsen_lite.machine.cluster.process_state import ProcessStat
 from jepsen_lite.machine.proxy.listeners import find_listener
 from jepsen_lite.machine.proxy.sock_diag import SocketTable
 from jepsen_lite.target import Node
@@ -23,6 +25,18 @@ def open_ports(nodes: Iterable[Node]) -> set[tuple[str, str]]:
             for name, port in node.listen.items()
             if port != node.public[name] and find_listener(port, sockets)
         }
+
+
+def listens_in_namespace(node: Node, processes: Callable[[], Sequence[ProcessStat]]) -> bool:
+    """Return whether the *processes* of *node* have bound a port that is not behind the proxy."""
+    ports = {f"{port:04X}" for name, port in node.listen.items() if port == node.public[name]}
+    for process in processes()[:1] if ports else ():
+        for table, bound in (("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")):
+            with suppress(OSError):
+                lines = Path(f"/proc/{process.pid}/net/{table}").read_text("ascii").splitlines()
+                if any(row[1][-4:] in ports and row[3] == bound for row in map(str.split, lines)):
+                    return True
+    return False
 
 
 def closed_ports(before: set[tuple[str, str]], after: set[tuple[str, str]]) -> set[tuple[str, str]]:

@@ -11,6 +11,7 @@ from typing import Final, Protocol
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster.leftovers import tagging_children
+from jepsen_lite.machine.cluster.supervisor import Supervisor
 from jepsen_lite.target import Node, Target
 from jepsen_lite.user_code.added_names import (
     added,
@@ -18,11 +19,12 @@ from jepsen_lite.user_code.added_names import (
 )
 from jepsen_lite.user_code.hooks import describe, name_of, try_hook
 
-RESTART_SECONDS: Final = 0.5
+RETRY_SECONDS: Final = 0.5
 
 
 class _Cluster(Protocol):
     run_folder: Path
+    supervisor: Supervisor
 
     @property
     def members(self) -> Mapping[str, Node]: ...
@@ -33,14 +35,12 @@ class _Cluster(Protocol):
 
 
 class Operator:
-    """Calls the `intervene` of *target*, and restarts the nodes whose crashes it expects."""
+    """Calls the `intervene` of *target* if a wait for the cluster takes too long."""
 
     def __init__(self, cluster: _Cluster, target: Target) -> None:
         self._cluster = cluster
         self._target = target
         self._busy = asyncio.Lock()
-        self.crashed: set[str] = set()
-        """The nodes that have exited by themselves, and have not been started since."""
         self.calls = 0
         self.error = ""
         """What the latest call of the hook raised, if anything."""
@@ -56,8 +56,8 @@ class Operator:
         The operator acts only while *is_healed* returns true. The last wait has the full length.
         """
         target = self._target
-        if "crash" in added(target).expected_failures:
-            wait = partial(self._supervise, wait, is_healed)
+        if self._cluster.supervisor.is_active:
+            wait = partial(_despite_crashes, wait)
         if defines_added(target, "intervene"):
             calls = self.calls
             if not await wait(min(added(target).intervene_seconds, within)):
@@ -66,28 +66,6 @@ class Operator:
                 if is_healed() and self.calls == calls:
                     await self._intervene()
         return await wait(within)
-
-    async def _supervise(
-        self, wait: Callable[[float], Awaitable[str]], is_healed: Callable[[], bool], within: float
-    ) -> str:
-        """Return `wait(within)`, and meanwhile restart crashed nodes, as a service manager does."""
-        now = asyncio.get_running_loop().time
-        deadline = now() + within
-        waiting: asyncio.Future[str] | None = None
-        try:
-            while True:
-                if is_healed():
-                    await self._cluster.restart(sorted(self.crashed))
-                if waiting is None or waiting.done():  # A crash may end a wait early.
-                    waiting = asyncio.ensure_future(wait(round(deadline - now(), 1)))
-                await asyncio.wait([waiting], timeout=RESTART_SECONDS)
-                if waiting.done() and not (waiting.result() and now() < deadline - RESTART_SECONDS):
-                    return waiting.result()
-                if waiting.done():
-                    await asyncio.sleep(RESTART_SECONDS)
-        finally:
-            if waiting is not None:
-                waiting.cancel()
 
     async def _intervene(self) -> None:
         cluster, target = self._cluster, self._target
@@ -110,3 +88,13 @@ class Operator:
             )
         await cluster.kill(one.name for one in chosen)
         await cluster.restart(one.name for one in chosen)
+
+
+async def _despite_crashes(wait: Callable[[float], Awaitable[str]], within: float) -> str:
+    """Return `wait(within)`, but repeat a wait that a crash has ended early."""
+    now = asyncio.get_running_loop().time
+    deadline = now() + within
+    while (problem := await wait(within)) and now() < deadline - 2 * RETRY_SECONDS:
+        await asyncio.sleep(RETRY_SECONDS)
+        within = round(deadline - now(), 1)
+    return problem

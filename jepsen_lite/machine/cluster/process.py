@@ -63,6 +63,8 @@ class BaseProcess(ABC):
         self.data_dir = folder / "data"
         self.state = State.DOWN
         self.returncode: int | None = None
+        self.started_ns = 0
+        """When the commands of a target's node were last started."""
         self._log_start = 0  # the size of the log at the latest start
         self._now = now
         self._on_event = tell
@@ -109,6 +111,23 @@ class BaseProcess(ABC):
         self.signal_kill()
         await self.gone()
         return self.returncode
+
+    async def terminate(self, grace: float) -> None:
+        """Send SIGTERM, and SIGKILL if the node is still there after *grace* seconds."""
+        if self.state is State.DOWN:
+            return
+        self.resume()
+        self._exit_requested = True
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(grace):
+                    self._ask_to_exit()
+                    await self.gone()
+        finally:
+            await self.kill()
+
+    def _ask_to_exit(self) -> None:
+        self._signal(signal.SIGTERM)
 
     def signal_kill(self) -> None:
         """Send SIGKILL without waiting. Use `gone` to wait for the exit."""

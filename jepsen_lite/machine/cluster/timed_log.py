@@ -32,6 +32,17 @@ _ALARMS: Final = (
 )
 """The words that mark a line as a likely cause, the rarer ones first."""
 
+_STACK_FRAME: Final = re.compile(
+    rb"""
+    file\ "[^"\n]{1,500}",\ line\ \d+.*(?:\n(?:[ ]+\|[ ])?[ ]{4}(?![ ]*\|).*)*  # Python
+    | ^[ \t]+at\ .*  # Java, JavaScript and Rust
+    | ^.*\)\n\t.*\.go:\d+.*  # Go: a call, and its place
+    | during\ handling\ of\ the\ above\ exception.* | the\ above\ exception\ was.*
+    """,
+    re.VERBOSE | re.MULTILINE,
+)
+"""The parts of a stack trace, in lower case, whose words are about code and not about an event."""
+
 
 class Mark(msgspec.Struct, frozen=True, gc=False):
     """At *time_ns* on the run's clock, the log had *size* bytes."""
@@ -103,7 +114,7 @@ class TimedLog:
     def alarming(self, start: int, end: int, count: int) -> list[Line]:
         """Return up to *count* lines soon after *start* that mention trouble, without repeats."""
         data = self._read(start, min(end, start + _SEARCHED_BYTES))
-        lower = data.lower() + b"\n"
+        lower = _STACK_FRAME.sub(lambda frame: b"\n" * len(frame[0]), data.lower()) + b"\n"
         found: dict[bytes, Line] = {}
         for words in _ALARMS:
             stop = 0

@@ -23,7 +23,15 @@ BYTES_MAX: Final = 4 << 20
 JOINING_MAX: Final = 2
 """By how many nodes a cluster can exceed its initial size while its members change."""
 
-_MOMENTARY: Final = ("kill", "power-loss", "bit-flip", "custom", "transfer-leader", *MEMBER_CHANGES)
+_MOMENTARY: Final = (
+    "kill",
+    "graceful-restart",
+    "power-loss",
+    "bit-flip",
+    "custom",
+    "transfer-leader",
+    *MEMBER_CHANGES,
+)
 """The faults that test something even if they end at once."""
 
 

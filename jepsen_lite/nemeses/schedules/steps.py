@@ -43,6 +43,7 @@ _SENT_TO_LEADER: Final = ("transfer-leader", "join", "remove-leader")
 """The faults whose lines name no target."""
 OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "kill": ("keep",),
+    "graceful-restart": ("grace", "keep"),
     "pause": (),
     **ON_LINKS,
     **ON_DISKS,
@@ -141,6 +142,10 @@ class Step:
         match self.verb:
             case "kill":
                 return faults.Kill(nodes)
+            case "graceful-restart":
+                return faults.Terminate(
+                    nodes, self._positive("grace", faults.GRACE_SECONDS, SECONDS_MAX)
+                )
             case "pause":
                 return faults.Pause(nodes)
             case "power-loss":

@@ -116,6 +116,8 @@ def _on_links(fault: faults.LinkFault, target: tuple[str, ...], names: Names) ->
 
 def _on_nodes(record: FaultRecord, names: Names) -> Iterator[str]:
     match record.fault:
+        case faults.Terminate(nodes, grace):
+            yield f"graceful-restart {names.of_nodes(nodes)} grace={grace:g}"
         case faults.Kill(nodes):
             yield f"kill {names.of_nodes(nodes)}"
         case faults.Pause(nodes):

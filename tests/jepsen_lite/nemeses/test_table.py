@@ -103,8 +103,11 @@ def test_a_built_in_kind_that_the_target_replaces_is_reported():
 @pytest.mark.parametrize(
     "faults, expected",
     [
-        ("all", ["power-loss", "disk", "clock-jump"]),
-        ("all,power-loss,slow-disk,bit-flip,clock-jump", ["disk-full", "fsync-error"]),
+        ("all", ["graceful-restart", "power-loss", "disk", "clock-jump"]),
+        (
+            "all,power-loss,slow-disk,bit-flip,clock-jump",
+            ["graceful-restart", "disk-full", "fsync-error"],
+        ),
         ("everything", []),
     ],
 )

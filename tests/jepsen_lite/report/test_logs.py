@@ -6,7 +6,7 @@ from random import Random
 import msgspec
 import pytest
 
-from jepsen_lite.machine.cluster.timed_log import TIMES_FILE, LogTimer
+from jepsen_lite.machine.cluster.timed_log import TIMES_FILE, LogTimer, TimedLog
 from jepsen_lite.nemeses import FaultRecord
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.plan import write_settings
@@ -138,3 +138,29 @@ def test_a_log_that_was_emptied_gets_new_times(run):
     run.prints("n1", 21, b"again\n")
 
     assert "21.000 s n1 | again" in run.excerpts(LOST)[0]
+
+
+TRACES = """\
+Traceback (most recent call last):
+  File "/app/errors.py", line 3, in connect
+    raise error
+ConnectionError: refused
+During handling of the above exception, another exception occurred:
+    |   File "/app/main.py", line 9, in run
+    |     assert ready
+    | AssertionError: not ready
+\tat org.example.ErrorHandler.handle(ErrorHandler.java:7)
+main.fatal(0x1)
+\t/app/panic.go:12 +0x1d
+    the index is corrupt
+"""
+
+
+def test_the_frames_of_a_stack_trace_are_not_taken_for_trouble(tmp_path):
+    (tmp_path / "log").write_bytes(TRACES.encode())
+    lines = TimedLog(tmp_path / "log").alarming(0, len(TRACES), 20)
+    assert [line.text.strip() for line in lines] == [
+        "ConnectionError: refused",
+        "| AssertionError: not ready",
+        "the index is corrupt",
+    ]

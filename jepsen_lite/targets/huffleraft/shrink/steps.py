@@ -22,6 +22,7 @@ from jepsen_lite.nemeses.faults import (
     DiskTrouble,
     Disturb,
     PowerLoss,
+    Terminate,
     stopped_nodes,
 )
 from jepsen_lite.nemeses.table import Nodes
@@ -135,7 +136,7 @@ def recorded_steps(folder: Path) -> Steps:
         begin, end = seconds(one.begin_ns), seconds(one.end_ns or one.begin_ns)
         lasted = round(end - begin, 3)
         fault = one.fault
-        if isinstance(fault, PowerLoss | BitFlip):
+        if isinstance(fault, PowerLoss | BitFlip | Terminate):
             fault = Kill(stopped_nodes(fault))
         kind = _simulated_kind(one.kind)
         late = following.nodes if following and following.kind == "late-return" else ()

@@ -19,7 +19,7 @@ from jepsen_lite.machine.cluster import (
     read_processes,
 )
 from jepsen_lite.nemeses import heal_all
-from jepsen_lite.target import Target
+from jepsen_lite.target import Role, Target
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, Forking, eventually, pids, states
 from tests.jepsen_lite.nemeses.fakes import FakeNetwork
 
@@ -201,3 +201,71 @@ def test_an_unfinished_replacement_is_completed_by_the_healing(run):
 
     add = ("add", "n2", ["n1", "n3"])
     assert calls == [("remove", "n2", True), add, add, ("prepare", "n2", [])]
+
+
+POOL = """
+import os, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+reader, writer = os.pipe()
+if not os.fork():
+    os.read(reader, 1)
+    open("interrupted" if signal.sigpending() else "finished", "w").close()
+    sys.exit()
+open("up", "w").close()
+signal.sigwait([signal.SIGTERM])
+os.write(writer, b".")
+os.wait()
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "command, grace, code, files",
+    [
+        ([sys.executable, "-ISc", POOL], 600, 0, {"finished"}),
+        (["sh", "-c", '"$0" -ISc "$1"; true', sys.executable, POOL], 600, -15, {"finished"}),
+        (["sh", "-c", "trap '' TERM; touch up; sleep 600"], 0.05, -9, set()),
+    ],
+    ids=["pool", "behind a shell", "deaf"],
+)
+def test_sigterm_goes_only_to_the_server_and_sigkill_follows(run, command, grace, code, files):
+    async def scenario(cluster):
+        folder = cluster.members["n1"].dir
+        assert await cluster.until((folder / "up").exists, 60)
+        assert await cluster.terminate(["n1"], grace) == {"n1": code}
+        assert {path.name for path in folder.iterdir()} == {"up", *files}
+        assert not cluster.unexpected_ends
+
+    run(Sleeping(commands=lambda *_: [command]), 1, scenario)
+
+
+CHAIN = (Role("web", after="api"), Role("api", after=["db"]), Role("db"))
+
+
+@pytest.mark.long
+def test_a_role_waits_for_another_unless_a_fault_keeps_that_one_down(run):
+    events = []
+
+    def commands(me, _nodes):
+        events.append(me.role)
+        return [["sleep", 600]]
+
+    def ready(node):
+        events.append(f"{node.role}?")
+        return events[-1] == events[-2]
+
+    async def scenario(cluster):
+        await cluster.kill(cluster.nodes)
+        await cluster.restart(cluster.nodes)
+        await cluster.kill(cluster.nodes)
+        await cluster.restart(["n2"])
+
+    run(Sleeping(roles=CHAIN, commands=commands, ready=ready), 3, scenario)
+    assert events == ["db", "db?", "db?", "api", "api?", "api?", "web"] * 2 + ["api"]
+
+
+@pytest.mark.long
+def test_a_role_that_waits_in_vain_names_the_one_that_failed(run):
+    target = Sleeping(roles=CHAIN, commands=lambda *_: [["false"]], ready=lambda _: False)
+    with pytest.raises(TargetError, match=r"api waits for db \(n3\), but it has exited"):
+        run(target, 3, become_ready)

@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from jepsen_lite import Refused, TargetError, Verdict, run_target
+from jepsen_lite import Refused, Role, TargetError, Verdict, run_target
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.run.toy.targets import Client, Toy
@@ -17,6 +17,7 @@ def run(tmp_path, monkeypatch):
     monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
     monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
     monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.machine.cluster.supervisor.STABLE_SECONDS", 0)
 
     def run(target, **arguments):
         return run_target(target, seed=1, runs=tmp_path, **({"time_limit": 0.1} | arguments))
@@ -99,6 +100,30 @@ def test_an_expected_crash_is_followed_by_a_restart(run):
     result = run(target, thorough=True)
     assert result.passed, result
     assert "code 3" in result.check("alive").message
+
+
+def test_an_expected_crash_at_the_start_is_followed_by_a_restart(run):
+    target = Fragile(CRASH)
+    target.expected_failures, target.starts = ("crash",), 1
+    result = run(target, faults="none")
+    assert result.passed, result
+    assert "code 3" in result.check("alive").message
+
+
+def test_a_crash_loop_does_not_pass_although_every_request_succeeds(run, monkeypatch):
+    class WithWorker(Toy):
+        roles = (Role("worker", clients=False), Role("db"))
+        expected_failures = ("crash",)
+        recovery_seconds = 2.0
+
+        def commands(self, me, nodes):
+            return super().commands(me, nodes) if me.index else [["sleep", "0.1"]]
+
+    monkeypatch.setattr("jepsen_lite.machine.cluster.supervisor.STABLE_SECONDS", 1000)
+    monkeypatch.setattr("jepsen_lite.machine.cluster.supervisor.BACKOFF_SECONDS", (0.2,))
+    result = run(WithWorker())
+    assert result.verdict is Verdict.UNKNOWN, result
+    assert result.check("recovery").valid is Verdict.UNKNOWN
 
 
 def test_an_operator_brings_a_cluster_back(run):

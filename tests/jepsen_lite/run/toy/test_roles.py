@@ -60,6 +60,11 @@ def test_a_node_that_served_no_final_read_is_not_credited(tmp_path):
         ([Role("n2")], "invalid name"),
         ([Role("db", 0)], "at least 1 node"),
         ([Role("db", clients=False)], "no role with clients"),
+        ([Role("db"), Role("app", after="bd")], "after 'bd', which .* choose from db, app"),
+        ([Role("db"), Role("app", after=Role("db"))], "not the name of a role"),
+        ([Role("db", after=[["db"]])], "not the name of a role"),
+        ([Role("db", after="db")], "a cycle, db after db,"),
+        ([Role("a", after="b"), Role("b", after=["c"]), Role("c", after="a")], "a after b after c"),
     ],
 )
 def test_invalid_roles_are_refused(roles, message):

@@ -1,0 +1,47 @@
+"""Check what a target's `commands` and `environment` return."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from jepsen_lite.errors import TargetError
+from jepsen_lite.target import Node
+
+
+def checked_commands(commands: object) -> list[list[str]]:
+    """Return the result of `Target.commands` as lists of strings. Paths and numbers are allowed."""
+
+    def is_list(value: object) -> bool:
+        return isinstance(value, list | tuple) and bool(value)
+
+    lines: Any = commands
+    if not is_list(lines) or not all(
+        is_list(line) and all(isinstance(word, str | int | float | os.PathLike) for word in line)
+        for line in lines
+    ):
+        raise TargetError(
+            "commands() must return a list of command lines, each a list of strings, such as "
+            f'[["server", "--port", "1234"]], but it returned {commands!r}'
+        )
+    return [[str(word) for word in line] for line in lines]
+
+
+def checked_environment(environment: object) -> dict[str, str]:
+    """Return the result of `Target.environment` as strings."""
+    if not isinstance(environment, Mapping):
+        raise TargetError(f"environment() must return a dict, but it returned {environment!r}")
+    return {str(name): str(value) for name, value in environment.items()}
+
+
+def check_program(program: str, node: Node, environment: Mapping[str, str]) -> None:
+    """Raise `TargetError` if *program* cannot be executed. A wrapper would only log the error."""
+    if os.sep not in program:
+        if shutil.which(program, path=environment.get("PATH")) is None:
+            raise TargetError(f"cannot start {node.name}: {program!r} is not on the PATH")
+    elif shutil.which(node.dir / program) is None:
+        hint = "" if Path(program).is_absolute() else f" in the node's directory, {node.dir}"
+        raise TargetError(f"cannot start {node.name}: {program!r} is not an executable file{hint}")
