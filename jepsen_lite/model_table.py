@@ -20,6 +20,25 @@ class Losses(Enum):
     """Every read is up to date, so a count that is too low shows when they were lost."""
 
 
+@dataclass(frozen=True, slots=True)
+class Lag:
+    """The words for *who* can be late, for *what* is then missing, and for the *remedy*."""
+
+    who: str
+    what: str
+    remedy: str
+
+
+_REPLICAS: Final = Lag(
+    "replicas",
+    "writes",
+    "if the replicas can lag for longer, raise the target's recovery_seconds or settle_seconds",
+)
+_WORKERS: Final = Lag(
+    "workers", "jobs", "if a job or its retry can take longer, raise the target's recovery_seconds"
+)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Checker:
     """A model, the *function* that checks it, and its properties."""
@@ -38,12 +57,13 @@ class Checker:
     """The model's names in other tools."""
     variants: Mapping[str, str] = field(default_factory=dict)
     """The options that turn this model into another one, each with the name of that model."""
+    lag: Lag = _REPLICAS
     no_lag_with: str = ""
     """The option that requires every read to be up to date."""
     has_levels: bool = False
     """Whether the option `consistency` names isolation levels, which may forbid lag."""
     redelivers: bool = False
-    """Whether a value must come back after a dequeue with an unknown outcome."""
+    """Whether a value must come back after a delivery with an unknown outcome."""
     losses: Losses = Losses.IN_FINDINGS
     is_step_function: bool = False
 
@@ -54,6 +74,8 @@ class Checker:
 
 
 _QUEUE: Final = ("enqueue", "dequeue", "drain", "receive", "acknowledge")
+_JOBS: Final = ("submit", "poll", "read")
+_UNFINISHED: Final = ("lost", "stuck", "unfinished")
 
 CHECKERS: Final = (
     Checker(
@@ -197,6 +219,33 @@ CHECKERS: Final = (
         lag_explains=(),
         operations=_QUEUE,
         signs=("enqueue",),
+    ),
+    Checker(
+        name="jobs",
+        function="jepsen_lite.checkers.jobs.check:check_at_least_once",
+        planter="jepsen_lite.checkers.sensitivity.jobs:AtLeastOnce",
+        lag_explains=_UNFINISHED,
+        operations=_JOBS,
+        signs=("submit",),
+        redelivers=True,
+        lag=_WORKERS,
+    ),
+    Checker(
+        name="jobs-at-most-once",
+        function="jepsen_lite.checkers.jobs.check:check_at_most_once",
+        planter="jepsen_lite.checkers.sensitivity.jobs:AtMostOnce",
+        lag_explains=(),
+        operations=_JOBS,
+        signs=("submit",),
+    ),
+    Checker(
+        name="jobs-exactly-once",
+        function="jepsen_lite.checkers.jobs.check:check_exactly_once",
+        planter="jepsen_lite.checkers.sensitivity.jobs:ExactlyOnce",
+        lag_explains=_UNFINISHED,
+        operations=_JOBS,
+        signs=("submit",),
+        lag=_WORKERS,
     ),
     Checker(
         name="kafka",

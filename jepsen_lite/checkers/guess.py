@@ -1,11 +1,12 @@
 """Guess which models fit a history file, to advise a user who chose none or the wrong one."""
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from jepsen_lite.history.records import Records
 from jepsen_lite.history.text import open_text
-from jepsen_lite.model_table import CHECKERS
+from jepsen_lite.model_table import CHECKERS, Checker
 
 _RECORDS_READ: Final = 200
 
@@ -24,8 +25,13 @@ def likely_models(path: Path) -> tuple[str, ...]:
     except (OSError, ValueError):
         return ()
     names = {name for record in records for name in _operations(record)}
+    fitting = [one for one in CHECKERS if not one.operations or names <= {*one.operations}]
+    return _suggested(fitting, names) or _suggested(CHECKERS, names)
+
+
+def _suggested(checkers: Sequence[Checker], names: set[str]) -> tuple[str, ...]:
     suggestions = [
-        tuple(checker.name for checker in CHECKERS if name in checker.signs)
+        tuple(checker.name for checker in checkers if name in checker.signs)
         for name in sorted(names)
     ]
     return min(filter(None, suggestions), key=len, default=())  # The most specific sign decides.

@@ -210,7 +210,7 @@ def category(operation: Operation) -> str:
     result = outcome(operation)
     if result != "ok":
         return result
-    return "read" if operation.f in {"read", "get"} else "write"
+    return "read" if operation.f in {"read", "get", "poll"} else "write"
 
 
 def node_of(operation: Operation) -> str:

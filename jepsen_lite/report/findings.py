@@ -25,6 +25,7 @@ _MEANINGS: Final = {
     "lost": "A write is lost if it was acknowledged, but its effect was missing at the end.",
     "stale": "A read is stale if it misses a write that was acknowledged before the read began. "
     "That alone does not mean that the write was lost.",
+    "stuck": "A job is stuck if the queue still holds it, but no worker finishes it.",
     "no-recovery": "The system worked before the power loss, and did not work after it.",
     "not-linearizable": "No order of these operations agrees with both their results and their "
     "timing.",

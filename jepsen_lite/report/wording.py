@@ -68,8 +68,11 @@ def figure(value: object) -> str:
 
 def brief(value: object) -> str:
     """Format *value* as JSON. Of a long list, show only both ends and the length."""
+    if isinstance(value, dict):
+        items = (f"{json.dumps(str(key))}: {brief(one)}" for key, one in value.items())
+        return clip(f"{{{', '.join(items)}}}", 160)
     if not isinstance(value, list | tuple):
-        return clip(json.dumps(value, default=str), 160 if isinstance(value, dict) else 60)
+        return clip(json.dumps(value, default=str))
     if len(value) <= _ITEMS_MAX:
         return clip(f"[{', '.join(map(brief, value))}]", 200)
     first, last = (

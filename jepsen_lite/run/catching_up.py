@@ -4,22 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from itertools import pairwise
 from pathlib import Path
-from typing import Final
 
 from jepsen_lite.checkers.registry import check_history, load_history, resolve_model
+from jepsen_lite.checkers.stalls import is_advancing
 from jepsen_lite.history import MalformedHistory
 from jepsen_lite.model_table import Checker
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.run_checks.convergence import is_certain_violation
 from jepsen_lite.run_checks.record import CatchUp
-
-STALL_SHARE: Final = 1 / 3
-"""The replicas have stalled only if they made no progress in this last share of the wait."""
-
-STALL_FACTOR: Final = 1.5
-"""A stall must also be this much longer than any earlier pause, as progress may come in bursts."""
 
 
 class LagWatch:
@@ -73,13 +66,10 @@ class LagWatch:
 
     def summary(self, not_working: Iterable[str] = ()) -> CatchUp:
         """Return what the rounds so far have shown."""
-        times = (0.0, *self._progress, self._waited)
-        *pauses, quiet = (later - earlier for earlier, later in pairwise(times))
-        stall = max(STALL_SHARE * self._waited, STALL_FACTOR * max(pauses, default=0))
         return CatchUp(
             waited_seconds=self._waited,
             missing=tuple(self._missing),
             progress_seconds=tuple(self._progress),
-            is_shrinking=bool(self._progress) and quiet <= stall,
+            is_shrinking=is_advancing(self._progress, self._waited),
             not_working=tuple(not_working),
         )

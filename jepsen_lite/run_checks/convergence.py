@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from jepsen_lite.model_table import Checker
+from jepsen_lite.model_table import Checker, Lag
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, doubted
 from jepsen_lite.run_checks.record import CatchUp
@@ -28,32 +28,32 @@ def allow_for_lag(
     """Return *check* as unknown if late replicas may explain it. Otherwise, name the wait."""
     late = [found for found in check.findings if may_be_lag(found, model)]
     certain = [found for found in check.findings if not may_be_lag(found, model)]
-    if late and not certain and (gap := _doubt(catch_up, was_aborted=was_aborted)):
+    if late and not certain and (gap := _doubt(model.lag, catch_up, was_aborted=was_aborted)):
         return doubted(check, gap)
     if not late or catch_up is None:
         return check
     if certain:
-        note = "The missing writes may only be late: another violation ended the wait for them."
+        what = model.lag.what
+        note = f"The missing {what} may only be late: another violation ended the wait for them."
     else:
-        note = (
-            f"The final reads were repeated for {_duration(catch_up)}; if the replicas can lag for "
-            "longer, raise the target's recovery_seconds or settle_seconds."
-        )
+        note = f"The final reads were repeated for {_duration(catch_up)}; {model.lag.remedy}."
     late = [replace(found, explanation=(*found.explanation, note)) for found in late]
     return replace(check, message=f"{check.message} {note}", findings=(*certain, *late))
 
 
-def _doubt(catch_up: CatchUp | None, *, was_aborted: bool) -> Gap | None:
+def _doubt(lag: Lag, catch_up: CatchUp | None, *, was_aborted: bool) -> Gap | None:
     """Return the reason why the missing writes may still arrive, if there is one."""
     if was_aborted:
-        reason = "the run was aborted, and the replicas may still have been catching up"
+        reason = f"the run was aborted, and the {lag.who} may still have been catching up"
         remedy = GapCode.STOPPED.remedy
     elif catch_up and catch_up.not_working:
         nodes = join_names(catch_up.not_working, "and")
-        reason = f"writes were missing, but {nodes} did not work at the end and may still have them"
+        reason = (
+            f"{lag.what} were missing, but {nodes} did not work at the end and may still have them"
+        )
         remedy = GapCode.NO_RECOVERY.remedy
     elif catch_up and catch_up.is_shrinking:
-        reason = f"the replicas were still catching up after {_duration(catch_up)} of final reads"
+        reason = f"the {lag.who} were still catching up after {_duration(catch_up)} of final reads"
         remedy = GapCode.STILL_CONVERGING.remedy
     else:
         return None

@@ -11,7 +11,7 @@ from jepsen_lite.plan import InvalidPlan, RunPlan, is_setting
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.loading import class_named
-from jepsen_lite.workload.catalogue import WORKLOADS, Workload
+from jepsen_lite.workload.catalogue import WORKLOADS, Jobs, Workload
 
 
 def workload_named(name: str, target: Target) -> type[Workload]:
@@ -29,6 +29,7 @@ def workloads_for(
 
     Workloads with the same methods differ in what they promise. One from the catalogue is
     therefore left out if *besides*, one of the target's own or an earlier one has its methods.
+    Those for jobs are always left out, because none of their promises is the weakest.
     """
     own = target.extra_workloads()
     covered = [] if besides is None else [set(added(besides).methods_for(offered))]
@@ -36,7 +37,8 @@ def workloads_for(
     for name in {**own, **WORKLOADS}:
         kind = checked(workload_named(name, target))
         methods = set(added(kind).methods_for(offered))
-        is_new = kind is not besides if name in own else methods not in covered
+        is_implied = methods not in covered and not issubclass(kind, Jobs)
+        is_new = kind is not besides if name in own else is_implied
         if is_new and methods.issubset(offered):
             covered.append(methods)
             names.append(name)

@@ -20,7 +20,7 @@ from jepsen_lite.user_code.added_names import (
 from jepsen_lite.user_code.hooks import describe, reporting_mistakes
 from jepsen_lite.user_code.spelling import misspelled_client_methods
 from jepsen_lite.workload.catalogue import Workload
-from jepsen_lite.workload.catalogue.base import Call, Repeat
+from jepsen_lite.workload.catalogue.base import Call, Paced, Repeat
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.clients.request import REFUSED
 from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, TargetClient
@@ -190,7 +190,8 @@ class TargetWorkload:
         def place(node: str, generator: Generator, share: float) -> None:
             rolls = derive_rng(seed, "read back", str(len(placed)))
             reading = ReadingBack(generator, suspects, node, rolls, share)
-            placed.append(PlacedProcess(_Source(self.client(node)), reading))
+            take_turn = generator.take_turn if isinstance(generator, Paced) else None
+            placed.append(PlacedProcess(_Source(self.client(node)), reading, take_turn))
 
         for node in self._members:
             reader = self.workload.reader(derive_rng(seed, "reader", node))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Final, Protocol
@@ -19,6 +19,9 @@ RATE_MAX: Final = 300.0
 
 VACANT_SECONDS: Final = 0.1
 """How long a client process without a node waits before it checks for a node again."""
+
+IDLE_SECONDS: Final = 0.02
+"""How long a client process that did not get a turn waits before it tries again."""
 
 
 class ClientSource(Protocol):
@@ -36,6 +39,8 @@ class PlacedProcess:
 
     where: ClientSource
     generator: Generator
+    take_turn: Callable[[], bool] | None = None
+    """Returns whether the process may send a request now, if it may not always."""
 
     diet = former_attribute("generator")
 
@@ -158,6 +163,9 @@ class ClientProcesses:
                     await asyncio.sleep(VACANT_SECONDS)
                     continue
                 process = process or Process(number, client, placed.generator, self._recorder)
+                if placed.take_turn and not placed.take_turn():
+                    await asyncio.sleep(IDLE_SECONDS)
+                    continue
                 await self._rate_limit.turn()
                 if not stop.is_set():
                     outcome = await process.once()

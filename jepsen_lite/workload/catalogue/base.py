@@ -153,6 +153,19 @@ class Repeat:
             self._notify(request, outcome)
 
 
+class Paced(Repeat):
+    """A `Repeat` whose client process stays idle until *take_turn* returns true."""
+
+    def __init__(
+        self,
+        choose: Callable[[], Request],
+        take_turn: Callable[[], bool],
+        notify: Callable[[Request, Outcome], None] | None = None,
+    ) -> None:
+        super().__init__(choose, notify)
+        self.take_turn = take_turn
+
+
 class Cautious:
     """Wraps *generator*. After an unknown outcome, *fallback* chooses until there is a response.
 

@@ -10,7 +10,7 @@ from jepsen_lite.machine.cluster import CommandCluster
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 from jepsen_lite.workload import Process, Recorder
-from jepsen_lite.workload.catalogue import WORKLOADS
+from jepsen_lite.workload.catalogue import WORKLOADS, Jobs
 from jepsen_lite.workload.on_target import TargetWorkload
 
 
@@ -23,6 +23,8 @@ async def test_every_workload_passes_on_one_node(tmp_path):
         for name, kind in WORKLOADS.items():
             if name == "set":
                 continue  # set-full has the same requests, and needs an empty set
+            if issubclass(kind, Jobs):
+                continue  # a store has no workers
             load = TargetWorkload(kind, target, cluster.members)
             await load.set_up()
             await load.probe()

@@ -20,7 +20,7 @@ class State:
         self.keys, self.accounts, self.queue, self.offsets = {}, {}, {}, {}
         self.lists, self.set = defaultdict(list), set()
         self.total = self.ids = self.now = 0
-        self.owner = None
+        self.owner, self.jobs = None, []
 
     def read(self, key):
         return self.keys.get(key)
@@ -77,6 +77,12 @@ class State:
     def acknowledge(self, receipt):
         self.queue.pop(receipt, None)
 
+    def submit(self, job):
+        self.jobs.append(job)
+
+    def finished(self):
+        return list(self.jobs)
+
     def acquire(self, owner):
         self.owner = self.owner or owner
         return self.owner == owner
@@ -115,6 +121,7 @@ class State:
 
 METHODS = {name for name in vars(State) if not name.startswith("_")}
 READS = {"read", "elements", "balances", "count", "echo", "poll", "list_committed_offsets"}
+READS |= {"finished"}
 
 
 async def maelstrom_request(call, body, result=None):

@@ -64,6 +64,11 @@ ALLOWED = {
     "at-least-once": NO_READS,
     "at-least-once-in-two-steps": NO_READS
     | dict.fromkeys((AppliesTwice, MixesUpResults), "a value may be delivered again"),
+    "jobs": EVENTUAL | {AppliesTwice: "a job may run again"},
+    "jobs-at-most-once": dict.fromkeys(
+        set(BROKEN) - {AppliesTwice, AppliesRefused}, "a job may be lost"
+    ),
+    "jobs-exactly-once": EVENTUAL,
     "lock": NO_READS,
     "list-append": TRANSACTIONS,
     "maelstrom-echo": dict.fromkeys(set(BROKEN) - {MixesUpResults}, "an echo has no state"),
