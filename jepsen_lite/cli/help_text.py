@@ -26,7 +26,8 @@ Examples:
 _GROUPS: Final = {
     "What to test": "--target --option --nodes --workload --consistency --rate --thorough",
     "Faults": "--faults --replay --network --crash-model --time-limit --keep-going --seed",
-    "The campaign": "--for --seeds --jobs --scheduler",
+    "The campaign": "--for --seeds",
+    "In parallel": "--jobs --scheduler",
     "Results": "--fail-on-gaps --runs --keep --folder",
     "Only for huffleraft": "--simulated --values --twice --plant --machine --tls --trace",
     "Only for Maelstrom nodes": "--bin --availability",

@@ -8,7 +8,7 @@ import signal
 import sys
 import traceback
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from jepsen_lite.run import Run
+    from jepsen_lite.run.progress import Display
     from jepsen_lite.run.result import RunResult
 
 
@@ -62,10 +63,19 @@ def run(
         bool,
         typer.Option(
             "--thorough",
-            help="Run every workload that the client supports, also under power loss and clock "
-            "jumps, for one verdict. A node that crashes or never rejoins is then a finding.",
+            help="Run every workload that the client supports, also with faults at single "
+            "messages, power loss and clock jumps, for one verdict. A node that crashes or never "
+            "rejoins is then a finding.",
         ),
     ] = False,
+    jobs: Annotated[
+        int,
+        typer.Option(
+            metavar="N",
+            help="With --thorough: how many parts run at once. The target must not use fixed "
+            "ports or paths.",
+        ),
+    ] = 1,
     keep_going: run_options.KeepGoing = False,
     fail_on_gaps: run_options.FailOnGaps = False,
     plant: run_options.Plant = None,
@@ -108,8 +118,7 @@ def run(
 
     from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
     from jepsen_lite.plan import REPLAY_ONCE, InvalidPlan  # noqa: PLC0415
-    from jepsen_lite.run.launch import load_target, new_run  # noqa: PLC0415
-    from jepsen_lite.run.thorough import Thorough  # noqa: PLC0415
+    from jepsen_lite.run.launch import check_jobs, new_run  # noqa: PLC0415
 
     if twice and not simulated:
         raise UsageError("--twice requires --simulated: only simulated runs are deterministic")
@@ -131,11 +140,11 @@ def run(
     )
     console = Console(highlight=False, markup=False, emoji=False, soft_wrap=True)
     try:
+        check_jobs(jobs, thorough=thorough)
         chosen = create()
         if thorough and replay is None:
-            perform = partial(_test_part, runs=runs, console=console, keep=keep)
-            test = Thorough(load_target(target, options)[1], create, perform)
-            return _print_result(partial(test.run, chosen))
+            test = partial(_test_thoroughly, create, chosen, runs, console, jobs=jobs, keep=keep)
+            return _print_result(test)
     except InvalidPlan as error:
         raise UsageError(str(error)) from None
     if not simulated:
@@ -159,16 +168,21 @@ def run(
     return code if is_confirmed else Verdict.UNKNOWN.exit_code
 
 
-def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
+def _create_folder(runs: Path, seed: int) -> Path:
     """Kill the processes that earlier runs left behind, and create the folder of this run."""
     from jepsen_lite.machine.cleanup import kill_leftovers  # noqa: PLC0415
     from jepsen_lite.support.folders import new_run_folder  # noqa: PLC0415
 
     kill_leftovers(runs)
     try:
-        folder = new_run_folder(runs, chosen.seed)
+        return new_run_folder(runs, seed)
     except OSError as error:
         raise UsageError(f"cannot create a run folder in {str(runs)!a}: {error.strerror}") from None
+
+
+def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
+    """Create the folder of the run, and announce it."""
+    folder = _create_folder(runs, chosen.seed)
     console.print(f"{chosen.heading}, in {folder}")
     for warning in chosen.warnings:
         console.print(f"warning: {warning}")
@@ -179,12 +193,48 @@ def _test(
     chosen: "Run[Any]", folder: Path, performing: Coroutine[Any, Any, None], *, keep: bool
 ) -> int:
     """Run *performing* and print the results. Return the exit code."""
-    return _print_result(partial(_result_of, chosen, folder, performing, keep=keep))
+    from jepsen_lite.run_checks.record import HISTORY  # noqa: PLC0415
+
+    try:
+        return _print_result(partial(_result_of, chosen, folder, performing, keep=keep))
+    except KeyboardInterrupt:
+        if (folder / HISTORY).exists():
+            command = shlex.join(["jepsen-lite", "check", str(folder)])
+            print(f"to check what was recorded, run: {command}", file=sys.stderr)
+        raise
 
 
-def _test_part(part: "Run[Any]", *, runs: Path, console: "Console", keep: bool) -> "RunResult":
-    folder = _new_folder(part, runs, console)
-    return _result_of(part, folder, _perform_with_status(part, folder, console), keep=keep)
+def _test_thoroughly(
+    create: "partial[Run[Any]]",
+    usual: "Run[Any]",
+    runs: Path,
+    console: "Console",
+    *,
+    jobs: int,
+    keep: bool,
+) -> "RunResult":
+    from jepsen_lite.cli.thorough import live_display, passing_signals_on  # noqa: PLC0415
+    from jepsen_lite.run.launch import load_target  # noqa: PLC0415
+    from jepsen_lite.run.thorough import Thorough  # noqa: PLC0415
+
+    def perform(part: "Run[Any]", folder: Path, display: "Display") -> "RunResult":
+        return _result_of(part, folder, _perform_on(display, part, folder), keep=keep)
+
+    _, target = load_target(create.args[0], create.keywords["options"])
+    new_folder = partial(_create_folder, runs)
+    console.print(f"a thorough test of {usual.heading}")
+    with live_display(console) as display:
+        test = Thorough(
+            target,
+            create,
+            usual,
+            new_folder=new_folder,
+            perform=perform,
+            display=display,
+            jobs=jobs,
+        )
+        with passing_signals_on(test) if jobs > 1 else nullcontext():
+            return test.run()
 
 
 def _print_result(test: "Callable[[], RunResult]") -> int:
@@ -205,18 +255,11 @@ def _result_of(
     chosen: "Run[Any]", folder: Path, performing: Coroutine[Any, Any, None], *, keep: bool
 ) -> "RunResult":
     from jepsen_lite.run.launch import conclude  # noqa: PLC0415
-    from jepsen_lite.run_checks.record import HISTORY  # noqa: PLC0415
     from jepsen_lite.support.folders import in_use  # noqa: PLC0415
 
-    try:
-        with in_use(folder):
-            _perform(performing, folder)
-            return conclude(chosen, folder, keep=keep)
-    except KeyboardInterrupt:
-        if (folder / HISTORY).exists():
-            command = shlex.join(["jepsen-lite", "check", str(folder)])
-            print(f"to check what was recorded, run: {command}", file=sys.stderr)
-        raise
+    with in_use(folder):
+        _perform(performing, folder)
+        return conclude(chosen, folder, keep=keep)
 
 
 def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
@@ -255,6 +298,13 @@ def _perform(performing: Coroutine[Any, Any, None], folder: Path) -> None:
 
 
 async def _perform_with_status(chosen: "Run[Any]", folder: Path, console: "Console") -> None:
+    from jepsen_lite.run.progress import Display  # noqa: PLC0415
+
+    with console.status("starting") as status:
+        await _perform_on(Display(console.print, status.update), chosen, folder)
+
+
+async def _perform_on(display: "Display", chosen: "Run[Any]", folder: Path) -> None:
     """Execute the run while showing a live status line and handling signals.
 
     The first Ctrl-C stops the faults early, so that the history so far can be checked. These
@@ -266,7 +316,7 @@ async def _perform_with_status(chosen: "Run[Any]", folder: Path, console: "Conso
     """
     from jepsen_lite.run.progress import Progress  # noqa: PLC0415
 
-    progress = Progress(say=console.print)
+    progress = Progress(say=display.say)
     running = asyncio.current_task()
     assert running is not None, "a coroutine always runs in a task"
 
@@ -284,15 +334,14 @@ async def _perform_with_status(chosen: "Run[Any]", folder: Path, console: "Conso
     for signum in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(signum) is not signal.SIG_IGN:  # nohup ignores SIGHUP; respect that
             loop.add_signal_handler(signum, running.cancel)
-    with console.status("starting") as status:
 
-        async def refresh_status() -> None:
-            while True:
-                status.update(progress.line())
-                await asyncio.sleep(0.25)
+    async def refresh_status() -> None:
+        while True:
+            display.show(progress.line())
+            await asyncio.sleep(0.25)
 
-        refresher = asyncio.create_task(refresh_status())
-        try:
-            await chosen.perform(folder, progress)
-        finally:
-            refresher.cancel()
+    refresher = asyncio.create_task(refresh_status())
+    try:
+        await chosen.perform(folder, progress)
+    finally:
+        refresher.cancel()

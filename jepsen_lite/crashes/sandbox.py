@@ -14,7 +14,6 @@ import signal
 import sys
 import time
 import traceback
-import warnings
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import cache
@@ -29,8 +28,8 @@ from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.support.descriptors import close_all_but, open_directories
+from jepsen_lite.support.forks import STOP_SIGNALS, fork
 
-_STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 _LOG_BYTES: Final = 8192
 _PR_SET_PDEATHSIG: Final = 1
 _PR_SET_CHILD_SUBREAPER: Final = 36
@@ -242,30 +241,20 @@ def read_available(pipe: int) -> bytes:
 
 
 def _fork(main: Callable[[], object]) -> multiprocessing.process.BaseProcess:
-    """Start a process in which `_STOP_SIGNALS` are blocked. Python can drop them during a fork."""
+    """Start a process that does not inherit our `_cleanups`."""
 
     def start() -> None:
-        # Only the parent should see a daemon, which it stops when it exits. We may have children.
-        multiprocessing.current_process().daemon = False
         _cleanups.clear()
         main()
 
-    process = multiprocessing.get_context("fork").Process(target=start, daemon=True)
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
-    try:
-        # Python warns if there are threads, such as pytest-xdist's. The manual states this limit.
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-            process.start()
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-    return process
+    return fork(start)
 
 
 def _redirect(stdin: bytes, stdout: int, stderr: int) -> None:
     """Give this process its own standard streams, process group and signal handlers."""
     os.setpgid(0, 0)  # A shell's `kill 0` must not reach the sandbox.
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
     # Some builds of Python, such as conda's, lack `os.memfd_create`.
     with os.fdopen(call_libc("memfd_create", b"stdin", 0), "w+b") as file:
         file.write(stdin)
@@ -296,7 +285,7 @@ def _perform(action: Action, directory: Path) -> None:
 
 def _abandon(*_: object) -> NoReturn:
     """Kill all descendants of this process, clean up, and exit."""
-    signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+    signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     signal.set_wakeup_fd(-1)
     # A process that waits for the disk cannot die until the connection is closed.
     # Directories stay open, because a lock on one keeps other tests out until we have cleaned up.

@@ -142,7 +142,7 @@ class ChaosRun(Run[ClusterT]):
         """Do the part of the healing that needs the clients, if there is one."""
 
     async def _inject_until_stopped(self, nemesis: Nemesis, early: EarlyStop) -> None:
-        early.deadline_ns = self.cluster.now() + self.look_seconds * 1e9
+        early.deadline_ns = self.cluster.now() + self.faults_seconds_max * 1e9
         early.is_simulated = self.is_simulated
         injecting = self.inject(nemesis)
         if not self._keep_going:

@@ -28,7 +28,9 @@ FIRST_CHECK_SECONDS: Final = 4.0
 AFTER_CRASH_SECONDS: Final = 20.0
 """How long the faults continue after a crash that is not a finding, in case it leads to one."""
 
-_FIRST_LOOK: Final = "this run was only a first look, as part of a thorough test"
+_TOO_LONG: Final = (
+    "the faults were cut off because they took too long (--keep-going continues them)"
+)
 _STOPPED: Final = "the faults were stopped after {} (--keep-going continues them)"
 
 
@@ -75,7 +77,7 @@ class EarlyStop:
             if any(seconds(one.begin_ns - crash.time_ns) > self.after_crash for one in latest):
                 return _STOPPED.format(f"the crash of {crash.node}")
         self.has_only_timed_out = any(fault.begin_ns > self.deadline_ns for fault in latest)
-        return _FIRST_LOOK if self.has_only_timed_out else ""
+        return _TOO_LONG if self.has_only_timed_out else ""
 
 
 @contextmanager

@@ -36,7 +36,7 @@ from jepsen_lite.plan import (
 from jepsen_lite.report.summary import summarize_run
 from jepsen_lite.run import Run
 from jepsen_lite.run.chaos_run import ChaosRun
-from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.progress import Display, Progress
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.target_run import TargetRun
 from jepsen_lite.run.thorough import Thorough
@@ -80,6 +80,7 @@ def run_target(
     keep_going: bool = False,
     replay: str | os.PathLike[str] | None = None,
     fail_on_gaps: bool = False,
+    jobs: int = 1,
 ) -> RunResult:
     """Test *target* as `jepsen-lite run` does, and return the result. This prints nothing.
 
@@ -89,6 +90,7 @@ def run_target(
     Raise `ValueError` for an invalid argument. Raise `TargetError` if the target has a mistake or
     its cluster does not start.
     """
+    check_jobs(jobs, thorough=thorough)
     create = partial(
         new_run,
         target,
@@ -107,16 +109,37 @@ def run_target(
         replay=replay,
         fail_on_gaps=fail_on_gaps,
     )
-    first, perform = create(), partial(_test, runs=Path(runs), keep=keep)
+    run, new_folder = create(), partial(_new_folder, Path(runs))
     if not thorough or replay is not None:
-        return perform(first)
-    return Thorough(load_target(target, options or {})[1], create, perform).run(first)
+        return _test(run, new_folder(run.seed), keep=keep)
+    return Thorough(
+        load_target(target, options or {})[1],
+        create,
+        run,
+        new_folder=new_folder,
+        perform=lambda part, folder, _: _test(part, folder, keep=keep),
+        display=Display(),
+        jobs=jobs,
+    ).run()
 
 
-def _test(run: Run[Any], *, runs: Path, keep: bool) -> RunResult:
+def check_jobs(jobs: object, *, thorough: bool) -> None:
+    """Raise `InvalidPlan` unless a test can run *jobs* parts at once."""
+    if type(jobs) is not int or jobs < 1:
+        raise InvalidPlan(f"the number of jobs must be an integer of at least 1, not {jobs!r}")
+    if jobs > 1 and not thorough:
+        raise InvalidPlan(
+            "--jobs requires --thorough; to run several seeds at once, use a campaign"
+        )
+
+
+def _new_folder(runs: Path, seed: int) -> Path:
     for left in clean_all([*folders.run_folders(runs), *folders.temporary_folders()]):
         folders.remove_data(left)
-    folder = folders.new_run_folder(runs.absolute(), run.seed)
+    return folders.new_run_folder(runs.absolute(), seed)
+
+
+def _test(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
     with folders.in_use(folder):
         try:
             with supervised(folder):

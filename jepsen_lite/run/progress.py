@@ -11,6 +11,16 @@ from jepsen_lite.nemeses import Journal
 from jepsen_lite.workload import Recorder
 
 
+@dataclass(frozen=True, slots=True)
+class Display:
+    """Where a test shows its progress. By default, that is nowhere."""
+
+    say: Callable[[str], None] = field(default=lambda _message: None)
+    """Prints a line."""
+    show: Callable[[str], None] = field(default=lambda _status: None)
+    """Replaces the live status."""
+
+
 @dataclass(slots=True)
 class Progress:
     """The progress of a run, for display in a live status line."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine
+from collections.abc import Collection, Coroutine
 from contextlib import AbstractAsyncContextManager, ExitStack
 from math import inf
 from pathlib import Path
@@ -44,8 +44,8 @@ class Run(ABC, Generic[ClusterT]):
     recorder: Recorder
     journal: Journal
     invariants: tuple[Invariant, ...] = ()
-    look_seconds = inf
-    """If this is finite, the run is only a first look, and its faults are cut off after that."""
+    faults_seconds_max = inf
+    """The faults are cut off after this time, which voids the run."""
     is_optional = False
     """Whether the user did not ask for these faults, so that they may be left out."""
     is_simulated = False
@@ -137,6 +137,13 @@ class Run(ABC, Generic[ClusterT]):
     def was_stopped(self) -> bool:
         """Return whether the user stopped the run."""
         return self.has_started() and self.progress.stop.is_set()
+
+    def kind_names(self) -> frozenset[str]:
+        """Return the names of the kinds of fault, if `reduce_faults` can choose among them."""
+        return frozenset()
+
+    def reduce_faults(self, names: Collection[str]) -> None:  # optional
+        """Before the run, reduce each group of faults that has some of *names* to those."""
 
     def other_workloads(self) -> tuple[str, ...]:
         """After the run, return the names of the other workloads that its client supports."""

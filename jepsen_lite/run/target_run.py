@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import (
     AbstractAsyncContextManager,
     AsyncExitStack,
@@ -484,6 +484,20 @@ class TargetRun(ChaosRun[CommandCluster]):
     def may_converge_late(self) -> bool:
         """Return whether the workload's model allows the replicas to differ for a while."""
         return resolve_model(self.kind.model, self.model_options).may_lag
+
+    def kind_names(self) -> frozenset[str]:
+        """Return the names of the kinds of fault that the run will inject."""
+        return frozenset(kind.name for kind in self.faults)
+
+    def reduce_faults(self, names: Collection[str]) -> None:
+        """Reduce each group that has some of *names* to those, and to the target's own faults."""
+        kept = {*names, *self.target.extra_faults()}
+        for group in self.plan.faults:
+            members = {kind.name for kind in kinds_named([group], self.target)}
+            if members.isdisjoint(names):
+                kept |= members
+        self.faults = tuple(kind for kind in self.faults if kind.name in kept)
+        self._jumps_clocks = CLOCK_JUMP in self.faults
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the names of the other workloads that the client supports."""

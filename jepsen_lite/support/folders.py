@@ -58,16 +58,21 @@ def new_run_folder(runs: Path, seed: int) -> Path:
             folder.mkdir()
             break
         folder = runs / f"{name}.{next(numbers)}"
-    link, made = runs / LATEST, folder / LATEST
+    mark_latest(folder)
+    for path in run_folders(runs)[:-KEPT]:
+        with suppress(OSError), in_use(path, alone=True):
+            shutil.rmtree(path)
+    return folder
+
+
+def mark_latest(folder: Path) -> None:
+    """Point the `latest` symlink beside *folder* at it, if possible."""
+    link, made = folder.parent / LATEST, folder / LATEST
     if allows_symlinks(folder):
         made.symlink_to(folder.name)
         made.replace(link)  # atomic, because another run may be starting at the same time
     elif link.is_symlink():
         link.unlink(missing_ok=True)  # it would pass an older run off as this one
-    for path in run_folders(runs)[:-KEPT]:
-        with suppress(OSError), in_use(path, alone=True):
-            shutil.rmtree(path)
-    return folder
 
 
 def allows_symlinks(folder: Path) -> bool:

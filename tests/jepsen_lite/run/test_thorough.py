@@ -1,69 +1,106 @@
 """The parts of a thorough test, and the verdict that they add up to. No node is started."""
 
+import os
+import signal
+import threading
 from functools import partial
-from itertools import product
-from types import SimpleNamespace
+from itertools import count, product
 
 import pytest
 
-from jepsen_lite import RunResult, Target, TargetError, Verdict
-from jepsen_lite.errors import FaultUnavailable
+from jepsen_lite import RunResult, Target, TargetError, Verdict, run_target
+from jepsen_lite.errors import FaultUnavailable, StartFailed
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.outcome.verdict import Check
+from jepsen_lite.outcome.verdict import Check, Finding
+from jepsen_lite.run.launch import new_run
+from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
 from jepsen_lite.workload.catalogue import Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
+from tests.jepsen_lite.run.toy.targets import Toy
+
+
+class FakeRun:
+    """A run that ends as its *words* say."""
+
+    seed, gaps, warnings = 1, (), ()
+
+    def __init__(self, name, words, others, kinds):
+        self.name, self.words = name, words
+        self.other_workloads = lambda: others
+        self.kind_names = lambda: frozenset(kinds)
+        self.obstacle = lambda: Gap(GapCode.DATA_ELSEWHERE, "") if "obstacle" in words else None
+        self.has_started = lambda: "unstarted" not in words
+        self.was_stopped = lambda: "stopped" in words
+
+    def reduce_faults(self, names):
+        self.name += " reduced"
+
+    def result(self, folder, display):
+        words = self.words
+        if words[0] in ERRORS:
+            raise ERRORS[words[0]](words[0])
+        if words[0] == "killed":
+            os.kill(os.getpid(), signal.SIGKILL)
+        while words[0] == "endless":
+            threading.Event().wait(0.01)
+        verdict = Verdict(words[0])
+        gaps = [word.split(":") for word in words if ":" in word]
+        return RunResult(
+            gaps=tuple(Gap(GapCode(code), subject) for code, subject in gaps),
+            verdict=verdict,
+            checks=(Check("recovery" if "stuck" in words else "faults", verdict, ""),),
+            findings=(Finding("no-recovery", "", ()),) * ("down" in words),
+            seed=1,
+            folder=folder,
+            headline=self.name,
+            summary=self.name,
+            repeat=f"at most {self.faults_seconds_max:.0f} s",
+        )
+
+
+ERRORS = {
+    "mistake": TargetError,
+    "unavailable": FaultUnavailable,
+    "busy": StartFailed,
+    "unpicklable": type("Local", (Exception,), {}),
+}
 
 
 @pytest.fixture
 def thorough(tmp_path, monkeypatch):
-    """Return a function that performs a test whose parts end as the given words say."""
-    monkeypatch.setattr("jepsen_lite.run.thorough.beyond_the_machine", lambda *_: {})
+    """Return a function that performs a test whose parts end as the given words say.
 
-    def thorough(endings, others=(), *, keep_going=False, **more):
-        remaining = iter(endings)
+    Each part takes 100 seconds.
+    """
+    monkeypatch.setattr("jepsen_lite.run.thorough.tally.beyond_the_machine", lambda *_: {})
+    numbers = count()
+
+    def thorough(endings, others=(), *, kinds=(), jobs=1, say=lambda _: None, **more):
+        remaining, runs = list(endings), []
+        for module in ("coordinator", "status"):
+            clock = f"jepsen_lite.run.thorough.{module}.monotonic"
+            monkeypatch.setattr(clock, lambda: -100 * len(remaining))
 
         def new_run(workload, faults, **_):
-            words = next(remaining).split()
-            if words == ["unavailable"]:
-                raise FaultUnavailable("no FUSE")
-            return SimpleNamespace(
-                name=f"{workload} {faults}",
-                words=words,
-                seed=1,
-                heading="",
-                gaps=[],
-                workload="register",
-                fault_names=("all",),
-                other_workloads=lambda: others,
-                obstacle=lambda: Gap(GapCode.DATA_ELSEWHERE, "") if "obstacle" in words else None,
-                has_started=lambda: "unstarted" not in words,
-                was_stopped=lambda: "stopped" in words,
-            )
+            runs.append(FakeRun(f"{workload or 'register'} {faults or 'usual'}", [], others, kinds))
+            return runs[-1]
 
-        def perform(run):
-            if run.words[0] == "mistake":
-                raise TargetError("a mistake")
-            verdict = Verdict(run.words[0])
-            checks = (Check("recovery" if "stuck" in run.words else "faults", verdict, ""),)
-            texts = dict.fromkeys(("headline", "repeat", "summary"), run.name)
-            gaps = [word.split(":") for word in run.words if ":" in word]
-            return RunResult(
-                gaps=tuple(Gap(GapCode(code), subject) for code, subject in gaps),
-                verdict=verdict,
-                checks=checks,
-                findings=(),
-                seed=1,
-                folder=tmp_path,
-                **texts,
-            )
+        def new_folder(seed):
+            runs[-1].words += remaining.pop(0).split()
+            (folder := tmp_path / str(next(numbers))).mkdir()
+            return folder
 
-        create = partial(
-            new_run, workload=None, faults=None, time_limit=60, keep_going=keep_going, **more
-        )
-        return Thorough(Target(), create, perform).run(create())
+        given = {"workload": None, "faults": None, "time_limit": 20}
+        create = partial(new_run, **given | {"keep_going": False, "fail_on_gaps": False} | more)
+        hooks = {"new_folder": new_folder, "perform": FakeRun.result, "display": Display(say)}
+        return Thorough(Target(), create, create(), jobs=jobs, **hooks).run()
 
     return thorough
+
+
+def names(result):
+    return [one.headline for one in result.parts]
 
 
 def test_the_worst_part_decides_and_a_false_one_is_the_last(thorough):
@@ -75,12 +112,32 @@ def test_the_worst_part_decides_and_a_false_one_is_the_last(thorough):
         assert len(result.parts) == (endings.index("false") + 1 if ends_early else 3)
 
 
-def test_every_workload_meets_every_fault(thorough):
-    names = [one.headline for one in thorough(["true"] * 6, ["set"]).parts]
-    assert names[1::2] == ["set None", "set power-loss", "set clock-jump"]
+def test_further_workloads_get_the_main_faults_of_each_group(thorough):
+    result = thorough(["true"] * 6, ["set"], fail_on_gaps=True)
+    assert result.passed
+    assert [name for name in names(result) if "reduced" in name] == [
+        f"set {faults} reduced" for faults in ("usual", "power-loss", "clock-jump")
+    ]
+    assert [(gap.code, gap.subject) for gap in result.gaps] == [("sampled", "set")]
 
 
-@pytest.mark.parametrize("ending", ["unavailable", "unknown obstacle", "mistake unstarted"])
+def test_every_workload_gets_all_faults_that_the_user_named(thorough):
+    assert names(thorough(["true"] * 6, ["set"], faults="all"))[:2] == ["register all", "set all"]
+
+
+def test_no_group_of_faults_is_reduced_to_nothing_and_own_faults_stay():
+    class Jamming(Toy):
+        def extra_faults(self):
+            return {"jam": print}
+
+    run = new_run(Jamming, faults="all,one-way")
+    run.reduce_faults({"crash"})
+    assert run.kind_names() == {"crash", "jam", "one-way-in", "one-way-out"}
+
+
+@pytest.mark.parametrize(
+    "ending", ["unavailable unstarted", "unknown obstacle", "mistake unstarted"]
+)
 def test_a_fault_that_is_not_possible_is_named(thorough, ending):
     result = thorough(["true", ending, "true"])
     assert result.passed
@@ -123,9 +180,67 @@ def test_nothing_else_is_excused(thorough, endings):
         (["false"], "false"),
     ],
 )
-def test_a_first_look_counts_only_against_the_system(thorough, monkeypatch, endings, verdict):
-    monkeypatch.setattr("jepsen_lite.run.thorough.ChaosRun", SimpleNamespace)
-    assert thorough(endings).verdict.value == verdict
+def test_a_first_look_counts_only_against_the_system(thorough, endings, verdict):
+    assert thorough(endings, kinds=("crash", "churn"), time_limit=60).verdict.value == verdict
+
+
+def test_a_test_that_cannot_pass_looks_for_a_violation_for_a_bounded_time(thorough):
+    endings = ["unknown no-recovery:n1", *["true"] * 5]
+    result = thorough(endings, ["set"])
+    assert result.verdict is Verdict.UNKNOWN
+    assert [one.repeat for one in result.parts] == [f"at most {n} s" for n in (600, 240, 140, 40)]
+    assert result.gaps[1].subject == "the remaining parts"
+    assert len(thorough(endings, ["set"], keep_going=True).parts) == 6
+
+
+@pytest.mark.parametrize("last, worst", [("true", "register power"), ("false", "set clock")])
+def test_a_refusal_to_start_after_a_power_loss_ends_only_the_power_losses(thorough, last, worst):
+    result = thorough(["true", "true", "false down", "true", last], ["set"])
+    assert result.verdict is Verdict.FALSE
+    assert names(result)[3:] == ["register clock-jump", "set clock-jump reduced"]
+    assert result.headline.startswith(worst)
+    assert (result.folder.parent / "latest").resolve() == result.folder
+
+
+def test_each_part_ends_with_how_much_is_left(thorough):
+    lines = []
+    thorough(["true"] * 6, ["set"], say=lines.append)
+    assert len(lines) == 12
+    assert lines[1].endswith("(1 of 6 parts done, about 2 min left)")
+    assert lines[9].endswith("(5 of 6 parts done, about 1 min left)")
+
+
+@pytest.mark.slow
+def test_jobs_do_not_change_the_result(thorough):
+    alone, forked = (thorough(["true sampled:x"] * 6, ["set"], jobs=jobs) for jobs in (1, 4))
+    assert (names(forked), forked.gaps, forked.verdict) == (names(alone), alone.gaps, alone.verdict)
+
+
+@pytest.mark.slow
+def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
+    result = thorough(["endless", "false"], jobs=2)
+    assert (result.verdict, names(result)) == (Verdict.FALSE, ["register power-loss"])
+    assert {path.name for path in tmp_path.iterdir()} == {"1", "latest"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "ending, error, message",
+    [
+        ("killed", TargetError, "killed by signal 9"),
+        ("busy unstarted", StartFailed, "fixed ports"),
+        ("unpicklable", RuntimeError, "Local: unpicklable"),
+    ],
+)
+def test_a_forked_part_without_a_verdict_ends_the_test(thorough, ending, error, message):
+    with pytest.raises(error, match=message):
+        thorough([ending, "endless"], jobs=2)
+
+
+@pytest.mark.parametrize("jobs, is_thorough", [(0, True), (1.5, True), (True, True), (2, False)])
+def test_a_wrong_number_of_jobs_is_refused(jobs, is_thorough):
+    with pytest.raises(ValueError, match="jobs"):
+        run_target(Toy, jobs=jobs, thorough=is_thorough)
 
 
 def test_a_mistake_in_a_later_part_is_raised(thorough):

@@ -1,0 +1,161 @@
+"""Start the parts of a thorough test, and stop once the verdict is settled."""
+
+from __future__ import annotations
+
+import shutil
+import signal
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
+from math import inf
+from pathlib import Path
+from time import monotonic
+from typing import Any, Final
+
+from jepsen_lite.errors import FaultUnavailable, StartFailed
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import TIME_LIMIT, InvalidPlan
+from jepsen_lite.run import Run
+from jepsen_lite.run.progress import Display
+from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.thorough.execution import Ending, Forked, Perform, abort, await_news, execute
+from jepsen_lite.run.thorough.parts import Agenda, Part
+from jepsen_lite.run.thorough.status import Status
+from jepsen_lite.run.thorough.tally import Tally
+from jepsen_lite.support import folders
+from jepsen_lite.target import Target
+
+PART_FACTOR_MAX: Final = 10
+"""The faults of a part are cut off after this many time limits, of at least `TIME_LIMIT` each."""
+
+AFTER_FAILURE_FACTOR: Final = 4
+"""A test that can no longer pass looks for a violation for this many more time limits."""
+
+_SKIPPED: Final = Gap(
+    GapCode.NOT_SELECTED,
+    "the remaining parts",
+    "they were skipped, because the test could no longer pass",
+    "use --keep-going to run them",
+)
+_STOPPED: Final = Gap(GapCode.STOPPED, "later parts", "it was stopped before its last part")
+
+
+class Thorough:
+    """A thorough test of *target*, which runs up to *jobs* parts at once.
+
+    *new_run* has the user's arguments, and has returned *usual*. *new_folder* takes a seed.
+    """
+
+    def __init__(
+        self,
+        target: Target,
+        new_run: partial[Run[Any]],
+        usual: Run[Any],
+        *,
+        new_folder: Callable[[int], Path],
+        perform: Perform,
+        display: Display,
+        jobs: int,
+    ) -> None:
+        given = new_run.keywords
+        self._new_folder, self._perform, self._jobs = new_folder, perform, jobs
+        self._keep_going = given["keep_going"]
+        self._limit = max(given["time_limit"], TIME_LIMIT)
+        self._agenda = Agenda(target, new_run, usual)
+        self._tally = Tally(target, usual.gaps, fail_on_gaps=given["fail_on_gaps"])
+        self._parts = self._agenda.parts()
+        self._status = Status(display, self._parts, jobs)
+        self._others: tuple[str, ...] | None = None
+        self._running: dict[Part, Forked] = {}
+        self._folders: dict[Part, Path] = {}
+        self._deadline = inf
+        self.is_stopped = False
+        """Set this to stop forked parts as Ctrl-C stops a run. A signal handler may do so."""
+
+    def run(self) -> RunResult:
+        """Perform the parts. Return the worst result, with a joint summary."""
+        with ExitStack() as kept:  # A later part must not prune the folder of an earlier one.
+            kept.callback(self._abort)
+            while not (self.is_stopped or self._is_settled()):
+                if len(self._running) < self._jobs and (waiting := self._waiting()):
+                    self._start(waiting[0], kept)
+                elif self._running:
+                    self._collect()
+                else:
+                    break
+            if self.is_stopped:
+                for process in self._running.values():
+                    process.send_signal(signal.SIGINT)
+                while self._running:
+                    self._collect()
+        gaps = list(self._agenda.gaps(self._others or ()))
+        if self.is_stopped:
+            gaps.append(_STOPPED)
+        elif any(part not in self._tally.outcomes for part in self._parts):
+            gaps.append(_SKIPPED)
+        if (result := self._tally.combined(self._parts, gaps)) is None:
+            raise KeyboardInterrupt  # It was stopped before a part had anything to check.
+        folders.mark_latest(result.folder)
+        return result
+
+    def _is_settled(self) -> bool:
+        return self._tally.has_violation() and not self._keep_going
+
+    def _waiting(self) -> list[Part]:
+        """Return the parts that are still worth starting."""
+        if self.is_stopped or monotonic() >= self._deadline:
+            return []
+        fatal = set() if self._keep_going else self._tally.fatal_faults()
+        started = {*self._running, *self._tally.outcomes}
+        return [one for one in self._parts if not (one in started or one.added_fault in fatal)]
+
+    def _start(self, part: Part, kept: ExitStack) -> None:
+        try:
+            run = self._agenda.run_of(part)
+        except (FaultUnavailable, InvalidPlan) as error:
+            self._finish(part, Ending(error=error, has_started=False))
+            return
+        run.faults_seconds_max = min(PART_FACTOR_MAX * self._limit, self._deadline - monotonic())
+        folder = self._folders[part] = self._new_folder(run.seed)
+        kept.enter_context(folders.in_use(folder))
+        work = partial(execute, self._perform, run, folder)
+        display = self._status.begin(part, run, folder)
+        if self._jobs == 1:
+            self._finish(part, work(display))
+        else:
+            self._running[part] = Forked(work, folder, display)
+
+    def _collect(self) -> None:
+        await_news(self._running.values())
+        for part, process in list(self._running.items()):
+            if (ending := process.poll()) is not None:
+                del self._running[part]
+                process.close()
+                self._finish(part, _with_advice(ending))
+
+    def _finish(self, part: Part, ending: Ending) -> None:
+        self._tally.add(part, ending)
+        self.is_stopped |= ending.was_stopped
+        if self._others is None and ending.result is not None and not part.added_fault:
+            self._others = ending.other_workloads
+            self._parts = self._status.parts = self._agenda.parts(self._others)
+        if self._tally.has_failed() and not self._keep_going:
+            self._deadline = min(self._deadline, monotonic() + AFTER_FAILURE_FACTOR * self._limit)
+        is_last = self.is_stopped or self._is_settled() or not (self._running or self._waiting())
+        self._status.end(part, self._tally.outcomes[part], is_last=is_last)
+
+    def _abort(self) -> None:
+        """Abort the running parts. After a violation, nobody needs their folders."""
+        abort(self._running.values())
+        if self._is_settled():
+            for part in self._running:
+                shutil.rmtree(self._folders[part], ignore_errors=True)
+
+
+def _with_advice(ending: Ending) -> Ending:
+    """Name the other parts as a possible reason why the cluster of this one did not start."""
+    if not isinstance(ending.error, StartFailed):
+        return ending
+    advice = "Other parts were running. If the target has fixed ports or paths, leave out --jobs."
+    return replace(ending, error=StartFailed(f"{ending.error}\n{advice}"))

@@ -1,0 +1,184 @@
+"""Perform one part, in this process or in a forked one.
+
+A forked process needs no importable target, and shares no state of the target with other parts.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import pickle
+import signal
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from dataclasses import dataclass
+from multiprocessing.connection import Connection, wait
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+from jepsen_lite.errors import TargetError
+from jepsen_lite.machine.cluster import clean_all
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.run import Run
+from jepsen_lite.run.progress import Display
+from jepsen_lite.run.result import RunResult
+from jepsen_lite.support.forks import STOP_SIGNALS, fork
+
+Perform = Callable[[Run[Any], Path, Display], RunResult]
+"""Executes a run in a folder, and checks it."""
+
+POLL_SECONDS: Final = 0.25
+
+ABORT_SECONDS: Final = 15.0
+"""How long an aborted part may take to stop its nodes, before it is killed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    """How a part ended. One that was aborted has neither a result nor an error."""
+
+    result: RunResult | None = None
+    error: Exception | None = None
+    has_started: bool = True
+    was_stopped: bool = False
+    obstacle: Gap | None = None
+    other_workloads: tuple[str, ...] = ()
+
+
+def execute(perform: Perform, run: Run[Any], folder: Path, display: Display) -> Ending:
+    """Perform *run* in this process."""
+    try:
+        return Ending(
+            perform(run, folder, display),
+            was_stopped=run.was_stopped(),
+            obstacle=run.obstacle(),
+            other_workloads=run.other_workloads(),
+        )
+    except Exception as error:  # noqa: BLE001  # the tally raises it, or reports a gap
+        return Ending(error=error, has_started=run.has_started())
+
+
+class Forked:
+    """A process that calls *work*, which performs a run in *folder*."""
+
+    def __init__(self, work: Callable[[Display], Ending], folder: Path, display: Display) -> None:
+        self._folder, self._display = folder, display
+        self.pipe, theirs = multiprocessing.Pipe(duplex=False)
+        parent = os.getpid()
+
+        def main() -> None:
+            self.pipe.close()
+            _serve(work, theirs, parent)
+
+        self._process = fork(main)
+        self._was_signalled = False
+        self._ending: Ending | None = None
+        theirs.close()
+
+    def poll(self) -> Ending | None:
+        """Display what the process has sent. Once it has exited, return how the part ended."""
+        code = self._process.exitcode
+        with suppress(EOFError, OSError):
+            while self.pipe.poll():
+                match self.pipe.recv():
+                    case "say", text:
+                        self._display.say(text)
+                    case "show", text:
+                        self._display.show(text)
+                    case ending:
+                        self._ending = ending
+        if code is None:
+            return None
+        if self._ending or self._was_signalled:
+            return self._ending or Ending(was_stopped=True)
+        how = f"was killed by signal {-code}" if code < 0 else f"exited with code {code}"
+        message = f"the process of the part in {self._folder} {how}; try again without --jobs"
+        return Ending(error=TargetError(message))
+
+    def send_signal(self, number: signal.Signals) -> None:
+        """Send SIGINT to stop the part as Ctrl-C would, or SIGTERM to abort it."""
+        self._was_signalled = True
+        if self._process.exitcode is None and self._process.pid:
+            os.kill(self._process.pid, number)
+
+    def close(self) -> None:
+        """Kill the process, and any that it has left behind."""
+        self._process.kill()
+        self._process.join()
+        self.pipe.close()
+        clean_all([self._folder])
+
+
+def await_news(processes: Collection[Forked]) -> None:
+    """Wait a moment, or until one of *processes* has sent something."""
+    wait([one.pipe for one in processes], POLL_SECONDS)
+
+
+def abort(processes: Collection[Forked]) -> None:
+    """Stop *processes* and their nodes, without waiting for a verdict."""
+    deadline = time.monotonic() + ABORT_SECONDS
+    try:
+        for one in processes:
+            one.send_signal(signal.SIGTERM)
+        while time.monotonic() < deadline:
+            if not (alive := [one for one in processes if one.poll() is None]):
+                break
+            await_news(alive)
+    finally:
+        for one in processes:
+            one.close()
+
+
+def _serve(work: Callable[[Display], Ending], pipe: Connection, parent: int) -> NoReturn:
+    """Send the output and the ending of *work* through *pipe*."""
+
+    def send(message: object) -> None:
+        with suppress(OSError):  # The parent is gone, and `_follow` will notice.
+            pipe.send(message)
+
+    display = Display(lambda text: send(("say", text)), lambda text: send(("show", text)))
+    try:
+        os.setsid()  # The parent passes Ctrl-C on, and it must not arrive twice.
+        threading.Thread(target=_follow, args=(parent,), daemon=True).start()
+        signal.set_wakeup_fd(-1)
+        for number in STOP_SIGNALS:
+            signal.signal(number, signal.default_int_handler)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
+        send(_portable(work(display)))
+        for stream in (sys.stdout, sys.stderr):
+            stream.flush()
+    except KeyboardInterrupt:
+        send(Ending(was_stopped=True))
+    except BaseException as error:  # noqa: BLE001  # such as a `pytest.fail` in an invariant
+        send(Ending(error=_described(error)))
+    finally:
+        os._exit(0)  # An ordinary exit would wait for the threads of the target's clients.
+
+
+def _follow(parent: int) -> None:
+    """Abort this process once *parent* has died."""
+    while os.getppid() == parent:
+        time.sleep(POLL_SECONDS)
+    os.kill(os.getpid(), signal.SIGTERM)
+    time.sleep(ABORT_SECONDS)
+    os._exit(1)
+
+
+def _portable(ending: Ending) -> Ending:
+    """Return *ending*, with a description in place of an error that the parent could not load."""
+    if ending.error is not None:
+        try:
+            pickle.loads(pickle.dumps(ending.error))  # noqa: S301
+        except Exception:  # noqa: BLE001  # a class may raise anything
+            return Ending(error=_described(ending.error))
+    return ending
+
+
+def _described(error: BaseException) -> Exception:
+    described = RuntimeError(f"{type(error).__name__}: {error}")
+    described.add_note("".join(traceback.format_exception(error)))
+    return described

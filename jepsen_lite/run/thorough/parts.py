@@ -1,0 +1,140 @@
+"""The parts of a thorough test, with those first that find the most in `benchmarks/detection`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import fault_names
+from jepsen_lite.run import Run
+from jepsen_lite.run.chaos_run import ChaosRun
+from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import added
+
+SHORT_SHARE: Final = 1 / 3
+"""The share of the time limit that most parts get."""
+
+ROUND_SECONDS: Final = 10.0
+"""The time limit of a part that should try each of its faults about once."""
+
+FULL_SECONDS: Final = 30.0
+"""Below this time limit, a test has no first look, and no fault at every message."""
+
+MESSAGES: Final = "every-message"
+
+BEFORE_MESSAGES: Final = frozenset({"lost-response", "kill-mid-request"})
+"""A system that does not promise to survive these would be accused wrongly by `MESSAGES`."""
+
+LOOK_KINDS: Final = frozenset(
+    {"lost-response", "crash", "isolate-leader", "late-request", "isolate-one", "power-loss-all"}
+)
+"""The faults of the first look. It ends soon, because many bugs show only in the final reads."""
+
+MAIN_KINDS: Final = LOOK_KINDS | {"kill-mid-request", "pause-one"}
+"""The faults for further workloads, which share their elections and recovery with the first."""
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """One run of a thorough test."""
+
+    workload: Any
+    label: str
+    time_limit: float
+    added_fault: str = ""
+    """The fault that takes the place of the usual ones. It may turn out to be impossible."""
+    kinds: frozenset[str] = frozenset()
+    """If there are any, each group of faults is reduced to these."""
+    is_look: bool = False
+    """Whether a later part repeats this one, which therefore counts only against the system."""
+
+    @property
+    def workload_name(self) -> str:
+        """The name of `workload`, which may be a class."""
+        return str(getattr(self.workload, "name", self.workload))
+
+    @property
+    def name(self) -> str:
+        """The name in the output, such as "set, power-loss"."""
+        return f"{self.workload_name}, {self.label}"
+
+
+class Agenda:
+    """Plans the test of *target*. *new_run* has the user's arguments, and has returned *usual*."""
+
+    def __init__(self, target: Target, new_run: partial[Run[Any]], usual: Run[Any]) -> None:
+        self._new_run, self._usual, given = new_run, usual, new_run.keywords
+        self._limit: float = given["time_limit"]
+        self._short = max(SHORT_SHARE * self._limit, min(1, self._limit))
+        self._workload = given["workload"] or target.workload
+        self._faults = fault_names(target.faults if given["faults"] is None else given["faults"])
+        # A default fault that was skipped for lack of FUSE is traced in a part of its own.
+        skipped = {gap.subject for gap in usual.gaps if gap.code is GapCode.MACHINE_CANNOT}
+        covered = set(self._faults) - skipped
+        self._added = [name for name in added(target).thorough_faults if name not in covered]
+        if isinstance(usual, ChaosRun):  # The target may have chosen others for these arguments.
+            self._faults = usual.fault_names
+            self._workload = usual.workload if isinstance(self._workload, str) else self._workload
+        self._is_full = self._limit >= FULL_SECONDS
+
+    def parts(self, others: Sequence[str] = ()) -> list[Part]:
+        """Return the parts in order, for a client that also supports the workloads *others*."""
+        others = () if self._new_run.keywords["workload"] else others
+        first, short = self._workload, self._short
+        usual = Part(first, f"faults {','.join(self._faults)}", self._limit)
+        further = [self._further(workload, usual) for workload in others]
+        extra = [Part(first, fault, short, fault) for fault in self._added]
+        late = [
+            Part(workload, fault, min(short, ROUND_SECONDS), fault, MAIN_KINDS)
+            for fault in self._added
+            for workload in others
+        ]
+        if not self._is_full:
+            return [usual, *further, *extra, *late]
+        messages = [Part(one, MESSAGES, short, MESSAGES) for one in self._swept((first, *others))]
+        early = [*self._look(), *messages[:1], *further, *extra[:1], *messages[1:]]
+        return [*early, usual, *extra[1:], *late]
+
+    def run_of(self, part: Part) -> Run[Any]:
+        """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""
+        changes: dict[str, object] = {"seed": self._usual.seed, "time_limit": part.time_limit}
+        if part.added_fault:
+            changes["faults"] = part.added_fault
+        if part.added_fault or part.workload != self._workload:
+            changes["workload"] = part.workload
+        run = self._new_run(**changes)
+        run.is_optional = bool(part.added_fault)
+        if part.workload != self._workload:
+            run.invariants = ()  # They were written for the operations of the first workload.
+        if part.kinds:
+            run.reduce_faults(part.kinds)
+        return run
+
+    def gaps(self, others: Sequence[str]) -> Iterator[Gap]:
+        """Yield what the parts for the workloads *others* leave out on purpose."""
+        for part in self.parts(others):
+            if part.kinds and not part.is_look:
+                reason = "only the first workload gets every kind of fault"
+                yield Gap(GapCode.SAMPLED, part.workload_name, reason, "choose it with --workload")
+
+    def _look(self) -> Iterator[Part]:
+        kinds = self._usual.kind_names()
+        if kinds & LOOK_KINDS and kinds - MAIN_KINDS and not self._new_run.keywords["keep_going"]:
+            yield Part(self._workload, "first look", ROUND_SECONDS, kinds=LOOK_KINDS, is_look=True)
+
+    def _further(self, workload: str, usual: Part) -> Part:
+        if self._new_run.keywords["faults"] is not None:
+            return Part(workload, usual.label, usual.time_limit)
+        return Part(workload, "main faults", self._short, kinds=MAIN_KINDS)
+
+    def _swept(self, workloads: Sequence[Any]) -> Iterator[Any]:
+        """Yield those of *workloads* that get a fault at every message."""
+        for workload in workloads:
+            is_first = workload == self._workload
+            kinds = (self._usual if is_first else self._new_run(workload=workload)).kind_names()
+            if kinds >= BEFORE_MESSAGES and MESSAGES not in kinds and MESSAGES in BUILT_IN.names():
+                yield workload

@@ -1,0 +1,172 @@
+"""Combine the results of the parts of a thorough test into one verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from jepsen_lite.errors import FaultUnavailable, TargetError
+from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome.verdict import Verdict
+from jepsen_lite.outcome.wording import closing, headline_of, untested_sentences
+from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.report.page import FILE
+from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.thorough.execution import Ending
+from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.support import folders
+from jepsen_lite.support.values import printable
+from jepsen_lite.target import Target
+
+
+class Tally:
+    """The results of a test of *target* so far. *gaps* were known before it began."""
+
+    def __init__(self, target: Target, gaps: Iterable[Gap], *, fail_on_gaps: bool) -> None:
+        self._target, self._initial_gaps, self._fail_on_gaps = target, tuple(gaps), fail_on_gaps
+        self.outcomes: dict[Part, str] = {}
+        """A word or two for each part that has ended."""
+        self._results: dict[Part, RunResult] = {}
+        self._left_out: dict[str, Gap] = {}
+
+    def add(self, part: Part, ending: Ending) -> None:
+        """Record how *part* ended. Raise its error, unless only an added fault can be to blame."""
+        result, error, fault = ending.result, ending.error, part.added_fault
+        must_count = result is not None and (ending.was_stopped or _shows_harm(result))
+        outcome = "left out"
+        if error is not None:
+            if ending.has_started or not (fault and isinstance(error, TargetError | InvalidPlan)):
+                raise error
+            self._leave_out(fault, self._why_refused(fault, error))
+        elif result is None:
+            outcome = "stopped"
+        elif part.is_look and not must_count:
+            folders.remove_data(result.folder)
+            outcome = "nothing found"
+        elif fault and ending.obstacle and not (must_count or result.passed):
+            self._leave_out(fault, ending.obstacle)
+        else:
+            self._results[part], outcome = result, result.verdict.value
+        self.outcomes[part] = outcome
+
+    def has_failed(self) -> bool:
+        """Return whether a part is false or void, so that the test can no longer pass."""
+        return any(one.verdict is Verdict.FALSE or _is_void(one) for one in self._results.values())
+
+    def has_violation(self) -> bool:
+        """Return whether a part is false, and not only because of one of the `fatal_faults`."""
+        return any(_is_violation(*item) for item in self._results.items())
+
+    def fatal_faults(self) -> set[str]:
+        """Return the added faults after which the system did not come back.
+
+        That is a finding, but often one about a database that asks for a repair. The application
+        on top of it still deserves the other parts.
+        """
+        return {part.added_fault for part, one in self._results.items() if _is_fatal(part, one)}
+
+    def combined(self, order: Sequence[Part], more_gaps: Iterable[Gap]) -> RunResult | None:
+        """Return the worst result with a joint summary, or None if there are no results."""
+        results = {part: self._results[part] for part in order if part in self._results}
+        if not results:
+            return None
+        _, worst = max(results.items(), key=lambda item: _gravity(*item))
+        gaps = in_order((*self._gaps(order), *more_gaps))
+        if worst.verdict is Verdict.FALSE:
+            gaps = tuple(gap for gap in gaps if gap.code is not GapCode.PLANT_MISSED)
+        verdict = worst.verdict.with_gaps(gaps, fail_on_gaps=self._fail_on_gaps)
+        headline = worst.headline
+        details = [worst.summary.removesuffix(closing(worst.verdict, worst.gaps)).rstrip()]
+        if worst.passed:
+            headline = headline_of(verdict, gaps, passed="Every part passed.", test="The test")
+            details = [printable(headline), *_evidence(results)]
+        details += (
+            f"If the system need not survive {fault}, remove it from the target's thorough_faults."
+            for fault in sorted(self.fatal_faults())
+        )
+        rows = self._rows([part for part in order if part in self.outcomes])
+        return replace(
+            worst,
+            verdict=verdict,
+            headline=headline,
+            findings=tuple(finding for one in results.values() for finding in one.findings),
+            gaps=gaps,
+            untested=untested_sentences(gaps),
+            summary="\n".join((*details, "", "parts:", *rows, "", closing(verdict, gaps))),
+            parts=tuple(results.values()),
+        )
+
+    def _rows(self, parts: Sequence[Part]) -> Iterator[str]:
+        width = max(len(part.name) for part in parts)
+        for part in parts:
+            report = self._results[part].folder / FILE if part in self._results else ""
+            yield printable(f"  {part.name:{width}}  {self.outcomes[part]:8} {report}").rstrip()
+
+    def _why_refused(self, fault: str, error: Exception) -> Gap:
+        """Return the gap for an added *fault* with which a part could not even start."""
+        kinds = kinds_named([fault], self._target)
+        for gap in beyond_the_machine(kinds, kinds, kinds).values():
+            return gap
+        is_machine = isinstance(error, FaultUnavailable)
+        return Gap(
+            GapCode.MACHINE_CANNOT if is_machine else GapCode.OUT_OF_REACH, fault, str(error)
+        )
+
+    def _leave_out(self, fault: str, why: Gap) -> None:
+        """Leave out an added *fault*. What has voided its own part only narrows the whole test."""
+        code = GapCode.OUT_OF_REACH if why.effect is GapEffect.VOIDS else why.code
+        gap = replace(why, code=code, subject=fault)
+        self._left_out[fault] = in_order((self._left_out.get(fault, gap), gap))[0]
+
+    def _gaps(self, planned: Sequence[Part]) -> Iterator[Gap]:
+        """Yield the gaps of the parts, as if they were one run.
+
+        A part with an added fault lacks the usual ones, and the other parts lack the added fault.
+        """
+        added = {part.added_fault for part in planned}
+
+        def still_holds(gap: Gap) -> bool:
+            return not (gap.code is GapCode.MACHINE_CANNOT and gap.subject in added)
+
+        yield from filter(still_holds, self._initial_gaps)
+        for part, result in self._results.items():
+            for gap in filter(still_holds, result.gaps):
+                is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
+                is_partial = part.added_fault or (part.kinds and not part.is_look)
+                if not (is_about_choice and (is_partial or gap.subject in added)):
+                    yield gap
+        yield from self._left_out.values()
+
+
+def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:
+    for part, result in results.items():
+        yield from ("", printable(f"{part.name}:"))
+        shown = (result.checks[0], *(one for one in result.checks if one.name == "sensitivity"))
+        yield from (printable(f"  {one}") for one in shown)
+
+
+def _is_fatal(part: Part, result: RunResult) -> bool:
+    kinds = {finding.kind for finding in result.findings}
+    return bool(part.added_fault) and kinds - {"crash"} == {"no-recovery"}
+
+
+def _is_violation(part: Part, result: RunResult) -> bool:
+    return result.verdict is Verdict.FALSE and not _is_fatal(part, result)
+
+
+def _is_void(result: RunResult) -> bool:
+    """Return whether *result* is unknown for another reason than `--fail-on-gaps`."""
+    return result.verdict is Verdict.UNKNOWN and bool(with_effect(result.gaps, GapEffect.VOIDS))
+
+
+def _gravity(part: Part, result: RunResult) -> tuple[int, bool, bool]:
+    return result.verdict.gravity, _is_violation(part, result), _is_void(result)
+
+
+def _shows_harm(result: RunResult) -> bool:
+    """Return whether the system failed in a run, which is more than a lack of evidence."""
+    failed = {one.name for one in result.checks if one.valid is not Verdict.TRUE}
+    is_down = bool(failed & {"alive", "recovery", "final"}) and "disks" not in failed
+    return is_down or result.verdict is Verdict.FALSE
