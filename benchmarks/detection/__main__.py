@@ -1,4 +1,4 @@
-"""Measure how often jepsen-lite catches each bug of six small services.
+"""Measure how often jepsen-lite catches each bug of seven small services.
 
 The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See benchmarks/detection/README.md.
 """

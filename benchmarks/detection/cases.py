@@ -90,6 +90,13 @@ _ORDINARY: dict[str, dict[host.Bug, str]] = {
         "clock-goes-back": "The timestamp in an ID follows the clock backwards.",
         "last-time-not-stored": "A restart forgets the latest timestamp.",
     },
+    "shop": {
+        "write-after-lease": "The store accepts a write from a former holder of the lock.",
+        "retry-skips-step": "A retry finds the order's row, and skips its index entry.",
+        "insert-not-synced": "The store syncs updates, but not inserts.",
+        "swap-assumed-won": "After an error, a server takes another's equal update for its own.",
+        "period-reopened": "The numbering starts over whenever the second differs.",
+    },
 }
 
 RAFT_CASES = (

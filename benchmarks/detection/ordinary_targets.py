@@ -18,7 +18,15 @@ from benchmarks.detection.target import Connection
 from jepsen_lite import Node, Role, Target, TargetError
 
 
-class _LedgerClient(Connection):
+class _CounterClient(Connection):
+    def increment(self, amount: int) -> None:
+        self.call("increment", amount)
+
+    def count(self) -> Any:
+        return self.call("count")
+
+
+class _LedgerClient(_CounterClient):
     def open_accounts(self, balances: dict[int, int]) -> None:
         self.call("open_accounts", balances)
 
@@ -27,12 +35,6 @@ class _LedgerClient(Connection):
 
     def balances(self) -> dict[int, int]:
         return {int(account): balance for account, balance in self.call("balances").items()}
-
-    def increment(self, amount: int) -> None:
-        self.call("increment", amount)
-
-    def count(self) -> Any:
-        return self.call("count")
 
 
 class _CacheClient(Connection):
@@ -66,6 +68,10 @@ class _PairClient(Connection):
 class _IdsClient(Connection):
     def generate_id(self) -> Any:
         return self.call("generate_id")
+
+
+class _ShopClient(_CounterClient, _PairClient, _IdsClient):
+    pass
 
 
 class _Ordinary(Target):
@@ -146,3 +152,11 @@ class Ids(_Ordinary):
     workload = "unique-ids"
     faults = ("kill", "pause", "kill-all", "crash", "lost-response", "late-request")
     roles = (Role("generator", nodes=2),)
+
+
+class Shop(_Ordinary):
+    """Two application servers and a store. The client supports three workloads."""
+
+    _service, _client = "shop", _ShopClient
+    workload = "counter"
+    roles = (Role("app", nodes=2), Role("store", clients=False, failover=False))

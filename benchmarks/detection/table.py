@@ -7,6 +7,7 @@ from benchmarks.detection.cases import CASES, CONTROLS, Case
 from benchmarks.detection.runner import Result
 
 AIM_PERCENT = 90
+THOROUGH_AIM_PERCENT = 95
 AIM_SECONDS = 45
 
 _TRUE, _FALSE, _UNKNOWN = 0, 1, 2
@@ -29,7 +30,8 @@ def meets_aim(results: Sequence[Result]) -> bool:
     passes = all(one.exit_code == _TRUE for one in results if one.case.bug is None)
     times = _times_to_finding([one for one in results if one.case.thorough])
     is_quick = not times or median(times) < AIM_SECONDS
-    return passes and is_quick and special == needed and 100 * caught >= AIM_PERCENT * counted
+    aim = THOROUGH_AIM_PERCENT if any(one.case.thorough for one in results) else AIM_PERCENT
+    return passes and is_quick and special == needed and 100 * caught >= aim * counted
 
 
 def report(results: Sequence[Result]) -> str:

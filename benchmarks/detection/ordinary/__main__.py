@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import get_args
 
-from benchmarks.detection.ordinary import cache, ids, jobs, ledger, pair
+from benchmarks.detection.ordinary import cache, ids, jobs, ledger, pair, shop
 from benchmarks.detection.ordinary.host import Bug, Host
 from benchmarks.detection.ordinary.rpc import Server
 from benchmarks.detection.service.journal import Journal
@@ -19,6 +19,7 @@ SERVERS: dict[str, dict[str, type[Server]]] = {
     "jobs": {"gateway": jobs.Gateway, "broker": jobs.Broker},
     "pair": {"replica": pair.Replica, "monitor": pair.Monitor},
     "ids": {"generator": ids.Generator},
+    "shop": {"app": shop.App, "store": shop.Store},
 }
 """The class of each role of each service."""
 

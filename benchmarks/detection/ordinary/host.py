@@ -15,17 +15,22 @@ Bug = Literal[
     "error-cached",
     "fill-race",
     "insert-keeps-miss",
+    "insert-not-synced",
     "invalidation-missed",
     "lagging-backup-promoted",
     "last-time-not-stored",
+    "period-reopened",
     "pooled-after-timeout",
     "receipt-reused",
     "reconnect-in-transaction",
     "rejoin-by-offset",
     "restart-ignores-snapshot",
+    "retry-skips-step",
     "retry-without-key",
     "sequence-reset",
+    "swap-assumed-won",
     "unlocked-balance",
+    "write-after-lease",
 ]
 
 

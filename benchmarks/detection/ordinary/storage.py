@@ -24,10 +24,10 @@ class Table:
             if not (kind == "snapshot" and host.bug == "restart-ignores-snapshot"):
                 self._apply(changes)
 
-    def update(self, changes: Mapping[str, Any]) -> None:
+    def update(self, changes: Mapping[str, Any], *, sync: bool = True) -> None:
         """Store *changes* atomically. None deletes a row."""
         now = get_running_loop().time()
-        sync = self._host.bug != "deferred-fsync" or now > self._synced_at + _DEFERRED_SECONDS
+        sync &= self._host.bug != "deferred-fsync" or now > self._synced_at + _DEFERRED_SECONDS
         self._write("update", changes, sync=sync)
         if sync:
             self._synced_at = now

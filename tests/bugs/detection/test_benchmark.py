@@ -85,6 +85,12 @@ def test_a_thorough_run_must_be_false_and_quick(name, exit_code, seconds, is_met
     assert meets_aim([Result(BY_NAME[name].thoroughly(), 1, exit_code, seconds, Path())]) == is_met
 
 
+@pytest.mark.parametrize("missed, is_met", [(1, True), (2, False)])
+def test_thorough_runs_may_miss_one_bug_in_twenty(missed, is_met):
+    runs = [Result(CASES[n].thoroughly(), 1, int(n >= missed), 10, Path()) for n in range(20)]
+    assert meets_aim(runs) == is_met
+
+
 def test_misses_and_false_alarms_do_not_count_towards_the_time_to_a_finding():
     found = Result(BY_NAME["fill-race"], 1, 1, 10, Path())
     text = report([found, *results(BY_NAME["buffered-log"], 0), *results(CORRECT, 1, 2, 2)])

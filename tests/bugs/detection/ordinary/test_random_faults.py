@@ -150,13 +150,29 @@ async def ids(rolls, world):
     await storm(world, rolls, step)
 
 
+async def shop(rolls, world):
+    increments, orders, invoices = {}, {}, set()
+
+    async def step(node, n):
+        increments[n] = await world.call(node, "increment", 4**n)
+        orders[n] = await world.call(node, "add", n)
+        invoice = await world.call(node, "generate_id")
+        promise(invoice in FAILED or invoice not in invoices)
+        invoices.add(invoice)
+
+    await storm(world, rolls, step)
+    stock = await finally_call(world, "count")
+    check_set({bit / 2 for bit in range(stock.bit_length()) if stock >> bit & 1}, increments)
+    check_set(await finally_call(world, "elements"), orders)
+
+
 def search(check, bug, seeds):
     for seed in seeds:
         play(check.__name__, bug, partial(check, Random(seed)))
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids])
+@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop])
 @pytest.mark.parametrize("seed", range(10))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
@@ -171,6 +187,7 @@ def test_the_correct_service_keeps_its_promise(check, seed):
         (cache, "invalidation-missed"),
         (jobs, "deferred-fsync"),
         (pair, "async-fallback"),
+        (shop, "write-after-lease"),
         (ids, "clock-goes-back"),
     ],
 )

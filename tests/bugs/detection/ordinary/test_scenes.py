@@ -201,6 +201,41 @@ async def last_time_not_stored(world):
     return await distinct_ids(world, restart=True)
 
 
+@scene("shop", correct=2, harmed=1)
+async def write_after_lease(world):
+    world.trap("n1", "n3", "put", delay=1)
+    assert await world.call("n1", "increment", 1) == "unknown"
+    assert await world.call("n2", "increment", 2) is None
+    await sleep(1)
+    return await world.call("n2", "count")
+
+
+@scene("shop", correct=[1], harmed=[])
+async def retry_skips_step(world):
+    world.trap("n3", "n1")
+    assert await world.call("n1", "add", 1) is None
+    return await world.call("n2", "elements")
+
+
+@scene("shop", correct=[1], harmed=[])
+async def insert_not_synced(world):
+    assert await world.call("n1", "add", 1) is None
+    world.restart("n3", power=True)
+    return await world.call("n2", "elements")
+
+
+@scene("shop", correct=2, harmed=1)
+async def swap_assumed_won(world):
+    world.trap("n1", "n3", "swap")
+    return len({*await gather(world.call("n1", "generate_id"), world.call("n2", "generate_id"))})
+
+
+@scene("shop", correct=3, harmed=2)
+async def period_reopened(world):
+    world.clocks["n2"] -= 5
+    return len({await world.call(node, "generate_id") for node in ("n1", "n2", "n1")})
+
+
 @pytest.mark.parametrize("bug", get_args(Bug))
 def test_only_the_service_with_the_bug_is_harmed(bug):
     service, script, correct, harmed = SCENES[bug]
