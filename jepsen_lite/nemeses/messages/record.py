@@ -8,6 +8,8 @@ from typing import Final
 
 import msgspec
 
+from jepsen_lite.machine.proxy.messages.keys import MessageKey
+
 FILE: Final = "messages.json"
 
 EVERY_MESSAGE: Final = "every-message"
@@ -28,18 +30,29 @@ class Action(StrEnum):
     """The message is lost, and its receiver stays down for a while."""
 
 
-class Point(msgspec.Struct, frozen=True, order=True):
-    """The *nth* message with *label* from the part *sender* to the part *receiver*.
+class Point(msgspec.Struct, frozen=True):
+    """The message *key* of an *operation*, such as `write`, that a client of *entry* sends.
 
-    It belongs to an *operation*, such as `write`, of a client of a node that has the part *entry*.
+    *key* names nodes by their parts, so it may fit a message to each of several nodes. The point is
+    the first of those, unless it *is_later*.
     """
 
     operation: str
     entry: str
-    sender: str
-    receiver: str
-    label: str
-    nth: int = 1
+    key: MessageKey
+    is_later: bool = False
+
+
+class Aim(msgspec.Struct, frozen=True):
+    """The plan of a trial. Its fault lasts for *seconds*.
+
+    If it *is_alone*, no other client works meanwhile, so none can overwrite the damage.
+    """
+
+    point: Point
+    action: Action
+    seconds: float
+    is_alone: bool = False
 
 
 class Arrow(msgspec.Struct, frozen=True):
