@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 from random import Random
 
+import msgspec
 import pytest
 
 from jepsen_lite import Target
@@ -77,6 +78,7 @@ def test_a_fault_without_an_effect_is_named_and_no_node_stays_down(tmp_path):
     "fault, line",
     [
         (faults.Kill(("n1", "n3")), "kill db,app.2"),
+        (faults.Terminate(("n3",), 2.5), "graceful-restart app.2 grace=2.5"),
         (faults.Cut((Link("n2", CLIENTS),), ()), "cut app.1>clients"),
         (faults.Loss(faults.outbound_links("n1", NODES), 0.25), "loss db>all share=0.25"),
         (faults.PowerLoss(NODES, 2**32 - 1, 0), "power-loss all seed=4294967295 syncs=0"),
@@ -143,3 +145,11 @@ def test_a_file_from_another_editor_is_read(tmp_path, encoding):
 def test_a_mistake_is_explained(tmp_path, line, message):
     with pytest.raises(InvalidPlan, match=re.escape(message)):
         read(tmp_path, f"# mine\n{line}", has_leader=False)
+
+
+def test_a_stored_graceful_restart_is_read():
+    line = """{"id": 1, "kind": "graceful-restart", "track": "processes", "target": ["n1"],
+        "nodes": ["n1"], "links": [], "begin_ns": 0, "undo": "restart n1",
+        "fault": {"type": "Terminate", "nodes": ["n1"], "grace": 3.0}}"""
+
+    assert msgspec.json.decode(line, type=FaultRecord).fault == faults.Terminate(("n1",), 3)
