@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.catalogue import kinds_named, table_for
 from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -25,13 +26,10 @@ async def may_elect(cluster: BaseCluster, writers: int) -> bool:
     if not roles or cluster.names_leader or writers < len(cluster.with_clients()):
         return True
     used = [one.link for one in (await cluster.proxy.report()).links if one.bytes_passed]
-    pairs = [
-        (roles[one.source], roles[one.target])
-        for one in used
-        if one.source != one.target and {one.source, one.target} <= roles.keys()
-    ]
-    if not pairs:  # The clients may form the quorum, or the network may not see who is calling.
-        return True
+    links = [(one.source, one.target) for one in used if CLIENTS not in {one.source, one.target}]
+    if {node for link in links for node in link} != roles.keys():
+        return True  # The clients may form the quorum, or a voter may not have spoken yet.
+    pairs = ((roles[source], roles[target]) for source, target in links if source != target)
     return any(one == other or (one.failover and other.failover) for one, other in pairs)
 
 

@@ -13,6 +13,7 @@ from jepsen_lite.machine.cluster.process_events import ProcessEvent
 from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.results import RunResults
 
@@ -86,6 +87,11 @@ class ReportData:
     """The log of each node, if the run recorded the times of any output."""
 
     @cached_property
+    def labels(self) -> NodeLabels:
+        """The labels of the nodes. `read_run` has already put them into the fields."""
+        return NodeLabels.of_settings(self.settings)
+
+    @cached_property
     def operations(self) -> Sequence[Operation]:
         """All operations, in order of invocation."""
         if not self.additions.operations:
@@ -121,7 +127,7 @@ class ReportData:
 
     def image(self, node: str, fault: FaultRecord) -> str | None:
         """Return the folder with the disk of *node* right after *fault*, if it was kept."""
-        path = f"nodes/{node}/images/fault-{fault.id}"
+        path = f"nodes/{self.labels.stored_name(node)}/images/fault-{fault.id}"
         return path if path in self.images else None
 
     @property

@@ -28,6 +28,7 @@ from jepsen_lite.report.data import (
     node_of,
 )
 from jepsen_lite.report.results import RunResults
+from jepsen_lite.report.roles import with_roles
 from jepsen_lite.report.wording import describe_exit
 from jepsen_lite.shipped import REPORT_ADDITIONS
 from jepsen_lite.support.jsonl import read_lines
@@ -85,7 +86,7 @@ def read_run(folder: Path) -> ReportData:
     # The images of a run that passed are deleted once its report is written.
     kept = () if data.results.verdict is Verdict.TRUE else folder.glob("nodes/*/images/*/")
     images = frozenset(path.relative_to(folder).as_posix() for path in kept)
-    return replace(data, additions=merged, images=images)
+    return with_roles(replace(data, additions=merged, images=images))
 
 
 def _read_logs(folder: Path) -> dict[str, TimedLog]:

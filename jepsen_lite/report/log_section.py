@@ -62,7 +62,8 @@ class LogSections:
 
     def _block(self, excerpt: Excerpt) -> Element:
         rows: list[Element] = []
-        for row in map(_row, excerpt.rows):
+        width = max([3, *(len(row.node) for row in excerpt.rows)])
+        for row in (_row(one, width) for one in excerpt.rows):
             self._room -= len(to_text(row).encode(errors="backslashreplace"))
             if self._room < 0:
                 rest = count(len(excerpt.rows) - len(rows), "more line")
@@ -73,7 +74,9 @@ class LogSections:
         return el("details", el("summary", excerpt.title), text, open="")
 
 
-def _row(row: Row) -> Element:
+def _row(row: Row, width: int) -> Element:
     time = "" if row.kind == "gap" else seconds(row.time_ns, 3)
     bar = "|" if row.kind in {"output", "gap"} else "*"
-    return el("span", f"{time:>10} {row.node:>3} {bar} {row.text}\n", class_=f"log-{row.kind}")
+    return el(
+        "span", f"{time:>10} {row.node:>{width}} {bar} {row.text}\n", class_=f"log-{row.kind}"
+    )

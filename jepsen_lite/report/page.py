@@ -195,4 +195,5 @@ def _whole_run(data: ReportData) -> Iterator[Element]:
 def _footer(data: ReportData) -> Iterator[Element]:
     if data.is_run:
         links = (el("a", name, href=quote(name, errors="replace")) for name in data.files)
-        yield el("footer", el("span", f"Files of the run {data.name}:"), *links)
+        legend = f" ({data.labels.legend()})" if data.labels.by_node else ""
+        yield el("footer", el("span", f"Files of the run {data.name}{legend}:"), *links)

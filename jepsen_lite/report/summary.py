@@ -80,6 +80,8 @@ def _summary(data: ReportData, folder: Path, warnings: Sequence[str]) -> Iterato
         yield from (f"{'':25}{label}: {figure(value)}" for label, value in check.figures.items())
     yield ""
     yield f"tested: {', '.join(describe_subject(data))}"
+    if legend := data.labels.legend():
+        yield f"in the run's files: {legend}"
     yield from _disks(data)
     yield from (f"warning: {sentence}" for sentence in warnings)
     if data.repeat:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal
+from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.workload import Recorder
 
 
@@ -34,6 +35,7 @@ class Progress:
     """Called with each message that should be shown to the user."""
     stop: asyncio.Event = field(default_factory=asyncio.Event)
     """Set this event to stop early. The faults are undone, and the run can still be checked."""
+    labels: NodeLabels = field(default_factory=NodeLabels)
 
     def line(self) -> str:
         """Return the status line: the phase, operation counts, active faults and current leader."""
@@ -46,4 +48,4 @@ class Progress:
             parts.append("; ".join(faults) or "no active fault")
         if self.leader is not None:
             parts.append(f"leader {self.leader() or 'none'}")
-        return " | ".join(parts)
+        return self.labels.in_text(" | ".join(parts))

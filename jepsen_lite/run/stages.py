@@ -26,6 +26,7 @@ from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.nemeses import Journal, heal_all
 from jepsen_lite.outcome.gaps import Gap, GapCode, in_order
+from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.wording import gap_rows, untested_sentences
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run_checks.record import ENDING, FAULTS, HISTORY, RunEnd
@@ -76,6 +77,7 @@ class Run(ABC, Generic[ClusterT]):
         async with self.start() as self.cluster:
             if self.cluster.is_traced:
                 progress.say("this machine cannot mount a FUSE disk, so the nodes are traced")
+            progress.labels = NodeLabels([role.name for role in self.cluster.roles.values()])
             if self.cluster.names_leader:
                 progress.leader = self.cluster.leader
             with ExitStack() as files:

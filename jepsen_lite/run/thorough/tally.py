@@ -9,6 +9,7 @@ from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
+from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import closing, headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan
@@ -19,6 +20,7 @@ from jepsen_lite.run.thorough.parts import Part
 from jepsen_lite.support import folders
 from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.roles import node_roles
 
 
 class Tally:
@@ -78,10 +80,12 @@ class Tally:
             gaps = tuple(gap for gap in gaps if gap.code is not GapCode.PLANT_MISSED)
         verdict = worst.verdict.with_gaps(gaps, fail_on_gaps=self._fail_on_gaps)
         headline = worst.headline
-        details = [worst.summary.removesuffix(closing(worst.verdict, worst.gaps)).rstrip()]
+        labels = NodeLabels([role.name for role in node_roles(self._target)])
+        own_closing = closing(worst.verdict, labels.in_gaps(worst.gaps))
+        details = [worst.summary.removesuffix(own_closing).rstrip()]
         if worst.passed:
             headline = headline_of(verdict, gaps, passed="Every part passed.", test="The test")
-            details = [printable(headline), *_evidence(results)]
+            details = list(map(labels.in_text, (printable(headline), *_evidence(results))))
         details += (
             f"If the system need not survive {fault}, remove it from the target's thorough_faults."
             for fault in sorted(self.fatal_faults())
@@ -94,7 +98,9 @@ class Tally:
             findings=tuple(finding for one in results.values() for finding in one.findings),
             gaps=gaps,
             untested=untested_sentences(gaps),
-            summary="\n".join((*details, "", "parts:", *rows, "", closing(verdict, gaps))),
+            summary="\n".join(
+                (*details, "", "parts:", *rows, "", closing(verdict, labels.in_gaps(gaps)))
+            ),
             parts=tuple(results.values()),
         )
 

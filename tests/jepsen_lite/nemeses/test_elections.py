@@ -23,6 +23,7 @@ DB, APP, ARBITER = Role("db", failover=False), Role("app"), Role("arbiter")
         pytest.param((DB, DB, DB), "12", False, 0, True, id="voters without a promise"),
         pytest.param((APP, APP, ARBITER), "13 23", False, 0, True, id="an arbiter"),
         pytest.param((APP, APP, APP), "", False, 0, True, id="no traffic"),
+        pytest.param((DB, APP, APP), "21", False, 0, True, id="a silent node"),
         pytest.param((), "12", False, 0, True, id="no roles"),
     ],
 )
