@@ -5,7 +5,7 @@ import re
 import pytest
 
 from jepsen_lite.outcome.node_labels import NodeLabels
-from jepsen_lite.report import report_run
+from jepsen_lite.report.summary import report_run
 from tests.jepsen_lite.report.runs import make_run, stale_read
 
 LABELS = NodeLabels(["db", "app", "app"])
