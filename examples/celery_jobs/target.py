@@ -1,0 +1,67 @@
+"""Runs two Celery workers on Redis. See docs/jepsen-lite/background-jobs.md."""
+
+import json
+import os
+import sys
+from pathlib import Path
+
+import celery
+import redis
+
+from jepsen_lite import Role, Target
+
+HERE = Path(__file__).resolve().parent
+
+
+def url_of(broker):
+    return f"redis://{broker.host}:{broker.public['client']}"
+
+
+class Client:
+    def __init__(self, broker):
+        self.app = celery.Celery(broker=url_of(broker), set_as_current=False)
+        self.redis = redis.Redis.from_url(url_of(broker), socket_timeout=5)
+        self.files = {worker.name: worker.dir / "finished" for worker in broker.peers}
+
+    def submit(self, job):
+        self.app.send_task("tasks.work", [job], task_id=str(job), retry=False)
+
+    def finished(self):
+        return {name: map(int, file.read_text().split()) for name, file in self.files.items()}
+
+    def pending(self):
+        queued, taken = self.redis.pipeline().lrange("celery", 0, -1).hvals("unacked").execute()
+        messages = [*map(json.loads, queued), *(json.loads(one)[0] for one in taken)]
+        return [int(message["headers"]["id"]) for message in messages]
+
+    def close(self):
+        self.app.close()
+        self.redis.close()
+
+
+class CeleryJobs(Target):
+    workload = "jobs"
+    roles = (
+        Role("broker", failover=False),
+        Role("worker", nodes=2, clients=False, after="broker"),
+    )
+    expected_failures = ("crash",)
+
+    def prepare(self, me, nodes):
+        (me.dir / "finished").touch()
+
+    def commands(self, me, nodes):
+        if me.role == "broker":
+            address = ["--bind", me.host, "--port", str(me.listen["client"])]
+            return [["redis-server", *address, "--appendonly", "yes", "--appendfsync", "always"]]
+        app = [sys.executable, "-m", "celery", "--app", "tasks", "--broker", url_of(nodes[0])]
+        return [[*app, "worker", "--hostname", me.name, "--concurrency", "1", "--loglevel", "info"]]
+
+    def environment(self, me):
+        return {"PYTHONPATH": os.pathsep.join([str(HERE), *sys.path])}
+
+    def client(self, node):
+        return Client(node)
+
+    def version(self):
+        return celery.__version__

@@ -1,0 +1,68 @@
+"""Runs two workers on a queue in PostgreSQL. See docs/jepsen-lite/background-jobs.md."""
+
+import sys
+from pathlib import Path
+
+import psycopg
+
+from jepsen_lite import Role, Target
+from jepsen_lite.targets.postgres import Postgres
+
+WORKER = Path(__file__).resolve().with_name("worker.py")
+SERVER = Postgres()
+
+
+def password_of(database):
+    return (database.dir / "password").read_text()
+
+
+def url_of(database):
+    return f"postgresql://jepsen@{database.host}:{database.public['client']}/postgres"
+
+
+class Client:
+    def __init__(self, node):
+        self.database = psycopg.connect(url_of(node), password=password_of(node), autocommit=True)
+
+    def setup(self, workload):
+        self.database.execute("CREATE TABLE IF NOT EXISTS queue (job int PRIMARY KEY)")
+        self.database.execute("CREATE TABLE IF NOT EXISTS results (job int, worker text)")
+
+    def submit(self, job):
+        self.database.execute("INSERT INTO queue VALUES (%s)", [job])
+
+    def finished(self):
+        query = "SELECT worker, array_agg(job) FROM results GROUP BY worker"
+        return dict(self.database.execute(query).fetchall())
+
+    def pending(self):
+        return [job for (job,) in self.database.execute("SELECT job FROM queue")]
+
+    def close(self):
+        self.database.close()
+
+
+class PostgresJobs(Target):
+    workload = "jobs-exactly-once"
+    roles = (
+        Role("database", failover=False),
+        Role("worker", nodes=2, clients=False, after="database"),
+    )
+
+    def prepare(self, me, nodes):
+        if me.role == "database":
+            SERVER.prepare(me, [me])
+
+    def commands(self, me, nodes):
+        if me.role == "database":
+            return SERVER.commands(me, [me])
+        return [[sys.executable, str(WORKER), url_of(nodes[0]), me.name]]
+
+    def environment(self, me):
+        return {"PGPASSWORD": password_of(me.peers[0])} if me.role == "worker" else {}
+
+    def client(self, node):
+        return Client(node)
+
+    def version(self):
+        return SERVER.version()

@@ -1,0 +1,36 @@
+"""A worker that takes a job and stores its result in one transaction: `worker.py URL NAME`.
+
+If anything fails before the commit, the job is back in the queue.
+"""
+
+import sys
+import time
+
+import psycopg
+
+TAKE = """
+DELETE FROM queue WHERE job = (SELECT job FROM queue ORDER BY job FOR UPDATE SKIP LOCKED LIMIT 1)
+RETURNING job
+"""
+
+
+def work(url, name):
+    with psycopg.connect(url, autocommit=True, connect_timeout=2) as database:
+        # A worker that is frozen or cut off must not keep its job locked.
+        database.execute("SET idle_in_transaction_session_timeout = '5s'")
+        while True:
+            with database.transaction():
+                if taken := database.execute(TAKE).fetchone():
+                    time.sleep(0.02)  # The job's own statements belong here.
+                    database.execute("INSERT INTO results VALUES (%s, %s)", [*taken, name])
+            if not taken:
+                time.sleep(0.2)
+
+
+if __name__ == "__main__":
+    while True:
+        try:
+            work(*sys.argv[1:])
+        except psycopg.Error as error:
+            print(f"connecting again after: {error}", flush=True)
+            time.sleep(0.2)
