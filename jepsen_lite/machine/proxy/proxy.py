@@ -155,8 +155,8 @@ class ProxyProcess:
     async def trap(self, keys: Iterable[MessageKey], silence: Party | None = None) -> None:
         """Begin an empty trace, and hold the first message that has one of *keys*.
 
-        From then on, also hold all that the node *silence* sends. To the other nodes, a kill that
-        follows then happens exactly at that message. Release the trap before the node restarts.
+        From then on, also hold all that the node *silence* sends to its peers. To them, a kill that
+        follows happens exactly at that message. Release the trap before the node restarts.
         """
         chosen = tuple(keys)
         await self._command(lambda number: Trace(number, chosen, silence))

@@ -35,4 +35,4 @@ class Tap:
         if stop is not None:
             state.messages_hit += 1
             return stop
-        return 0 if self._tracer.silences(state.link.source) else None
+        return 0 if self._tracer.silences(state.link) else None

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+import math
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Final
@@ -10,34 +11,35 @@ from typing import Final
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.machine.proxy.messages.keys import STEPS_MAX, Message, MessageKey
 
-REPLY_SECONDS: Final = 0.25
-"""A node's next message to a peer counts as its reply if it comes this soon. It may sync first."""
+REACTION_SECONDS: Final = 0.03
+"""Once the client has its response, a message must come this soon to count as a reaction."""
 
-FORWARD_SECONDS: Final = 0.02
-"""The same limit for a message to a third node, which is more often a coincidence."""
+CAUSES_MAX: Final = 100
+"""How many of the operation's latest messages are considered as the cause of another."""
 
 
 def operation_keys(idle: Iterable[Message], traced: Sequence[Message]) -> dict[MessageKey, Message]:
     """Return the messages in *traced* that belong to an operation, in order and by their keys.
 
-    A message belongs to it if no *idle* message has its link, label and size. It also does if it
-    follows directly from one that belongs: a follower acknowledges an entry just as it does a
-    heartbeat, and a worker commits a job just as it does an empty poll.
+    A message belongs to it if its link, label and size distinguish it from the *idle* ones. It also
+    does if it is a reaction to one that belongs: etcd's entries can be as large as its heartbeats,
+    and a worker commits a job just as it commits an empty poll.
     """
-    distinct = _distinct(idle, traced)
-    busy = {key.link for key in distinct.values()}
+    trace = _Trace(idle, traced)
     found: dict[MessageKey, Message] = {}
-    last_sent: dict[Link, int] = {}
+    causes: deque[MessageKey] = deque(maxlen=CAUSES_MAX)
+    used: set[Link] = set()
     for message in traced:
-        key = distinct.get(message.number)
-        if key is None:
-            since, is_busy = last_sent.get(message.link, -1), message.link in busy
-            causes = (one for one in reversed(found) if len(one.steps) < STEPS_MAX)
-            cause = next((c for c in causes if _follows(message, found[c], since, is_busy)), None)
-            key = None if cause is None else MessageKey(message.link, message.label, after=cause)
-        if key is not None:
-            found.setdefault(key, message)
-        last_sent[message.link] = message.number
+        link = message.link
+        key = trace.distinct.get(message.number)
+        for cause in () if key else causes:
+            if trace.is_reaction(message, cause, found[cause], is_first=link not in used):
+                key = MessageKey(link, message.label, after=cause)
+                break
+        if key is not None and key not in found:
+            found[key] = message
+            causes.appendleft(key)
+            used.add(link)
     return found
 
 
@@ -46,40 +48,75 @@ def shape(keys: Iterable[MessageKey]) -> frozenset[tuple[Link, str]]:
     return frozenset((key.link, key.label) for key in keys if key.after is None)
 
 
-def _distinct(idle: Iterable[Message], traced: Sequence[Message]) -> dict[int, MessageKey]:
-    """Return the keys of the messages that look like no idle one, by message number.
+class _Trace:
+    """The messages around one operation. `distinct` has the keys of those that stand out."""
 
-    A key accepts every size between the nearest idle ones, so it does not depend on the arguments.
-    """
-    usual: defaultdict[tuple[Link, str], set[int]] = defaultdict(set)
-    for message in idle:
-        margin = int(message.is_opaque)  # The counters in a heartbeat gain a byte now and then.
-        sizes = range(message.size - margin, message.size + margin + 1)
-        usual[message.link, message.label].update(sizes)
-    counts: Counter[MessageKey] = Counter()
-    keys = {}
-    for message in traced:
-        if message.size not in (taken := usual[message.link, message.label]):
-            smallest = max((size + 1 for size in taken if size < message.size), default=0)
-            largest = min((size - 1 for size in taken if size > message.size), default=None)
-            first = MessageKey(message.link, message.label, 1, smallest, largest)
-            counts[first] += 1
-            keys[message.number] = replace(first, nth=counts[first])
-    return keys
+    def __init__(self, idle: Iterable[Message], traced: Sequence[Message]) -> None:
+        self._idle: defaultdict[tuple[Link, str], Counter[int]] = defaultdict(Counter)
+        for one in idle:
+            self._idle[one.link, one.label][one.size] += 1
+        times = [
+            one.seconds
+            for one in traced
+            if CLIENTS in {one.link.source, one.link.target}
+            and one.size not in self._idle[one.link, one.label]
+        ]
+        self._begin, self._end = min(times, default=math.inf), max(times, default=math.inf)
+        self.distinct: dict[int, MessageKey] = {}
+        self._previous: dict[int, int] = {}  # the last message with the same link and label
+        self._just_before_distinct: set[int] = set()
+        counts: Counter[MessageKey] = Counter()
+        last: dict[tuple[Link, str], int] = {}
+        for one in traced:
+            previous = self._previous[one.number] = last.get((one.link, one.label), -1)
+            last[one.link, one.label] = one.number
+            if first := self._first_key(one):
+                counts[first] += 1
+                self.distinct[one.number] = replace(first, nth=counts[first])
+                if last.get((Link(one.link.target, one.link.source), one.label), -1) < previous:
+                    self._just_before_distinct.add(previous)
 
+    def is_reaction(
+        self, message: Message, key: MessageKey, cause: Message, *, is_first: bool
+    ) -> bool:
+        """Return whether *message* is its sender's reaction to *cause*, which has *key*.
 
-def _follows(message: Message, cause: Message, since: int, is_busy: bool) -> bool:
-    """Return whether *message* is its sender's reaction to *cause*.
+        Only the first message of the operation on a link may react to a third node.
+        """
+        sender, depth = message.link.source, len(key.steps)
+        if depth >= STEPS_MAX or cause.link.target != sender:
+            return False
+        if message.request is not None:
+            return message.request == cause.number
+        if sender == CLIENTS or cause.number < self._previous[message.number]:
+            return False
+        is_prompt = message.seconds - cause.seconds <= REACTION_SECONDS
+        if message.link.target != cause.link.source:
+            is_due = self._is_awaited(message) or (is_prompt and cause.link.source == CLIENTS)
+            return is_first and is_due and message.number not in self._just_before_distinct
+        if message.is_opaque != cause.is_opaque:
+            return False
+        is_reply_to_reply = key.after is not None and key.after.link == message.link
+        return self._is_awaited(message) or (is_prompt and not is_reply_to_reply)
 
-    *since* is the number of the link's previous message. *is_busy* is whether the operation has
-    distinct messages on the link.
-    """
-    if message.request is not None:
-        return message.request == cause.number
-    sender = message.link.source
-    if sender == CLIENTS or cause.link.target != sender or cause.number < since:
-        return False
-    delay = message.seconds - cause.seconds
-    if message.link.target == cause.link.source:
-        return delay <= REPLY_SECONDS
-    return not is_busy and delay <= FORWARD_SECONDS
+    def _is_awaited(self, message: Message) -> bool:
+        """Return whether the client was waiting for its response when *message* was sent."""
+        return self._begin <= message.seconds <= self._end
+
+    def _first_key(self, message: Message) -> MessageKey | None:
+        """Return the key of the first message like *message*, or None if it looks idle.
+
+        A key accepts all sizes between the nearest idle ones, so that arguments do not change it.
+        """
+        idle, size = self._idle[message.link, message.label], message.size
+        taken, margin = set(idle), 0
+        if message.is_opaque:
+            if not self._is_awaited(message) and any(abs(size - one) <= 1 for one in idle):
+                return None
+            # Byte counts drift, so a key excludes only the frequent ones, and with a margin.
+            taken, margin = {one for one in idle if 5 * idle[one] >= idle.total()}, 1
+        if any(abs(size - one) <= 2 * margin for one in taken):
+            return None
+        smallest = max((one + margin + 1 for one in taken if one < size), default=0)
+        largest = min((one - margin - 1 for one in taken if one > size), default=None)
+        return MessageKey(message.link, message.label, 1, smallest, largest)

@@ -10,7 +10,7 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import Link
 
-STEPS_MAX: Final = 3
+STEPS_MAX: Final = 5
 """The longest chain of keys that `MessageKey.after` may form."""
 
 _STEP: Final = re.compile(

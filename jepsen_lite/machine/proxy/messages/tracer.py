@@ -56,11 +56,15 @@ class Tracer:
                 self.sprung.set()
         return stop
 
-    def silences(self, sender: str) -> bool:
-        """Return whether the trap stops everything from *sender*, which is about to be killed."""
+    def silences(self, link: Link) -> bool:
+        """Return whether the trap stops all of *link*, because its source is about to be killed.
+
+        The node can still respond to clients, so that a premature acknowledgement shows.
+        """
         if self.caught is None or self._silence is None:
             return False
-        return sender == self._silence.of(self.caught.link) != CLIENTS
+        victim = self._silence.of(self.caught.link)
+        return link.source == victim and CLIENTS not in {victim, link.target}
 
     def hold(self, resume: Callable[[bool], None]) -> None:
         """Call *resume* when the trap is released, with whether the data must be lost."""

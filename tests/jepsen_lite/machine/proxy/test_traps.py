@@ -61,9 +61,11 @@ async def test_a_lost_message_never_arrives_and_its_connection_is_reset(how: Rel
 
 
 @pytest.mark.long
-async def test_a_node_that_is_about_to_be_killed_reaches_nobody_after_the_message() -> None:
+async def test_a_node_that_is_about_to_be_killed_reaches_no_peer_after_the_message() -> None:
     async with network() as net:
-        await spring(net, Party.RECEIVER)
+        client, node = await spring(net, Party.RECEIVER)
+        await node.send(b"OK\n")
+        assert await client.receive(3) == b"OK\n"
         await (await net.dial("n3")).send(hello("n2"))
         peer = await net.n3.met()
         assert (await net.proxy.report()).of(Link("n2", "n3")).bytes_passed == 0

@@ -70,17 +70,23 @@ class Http:
         if status and status < b"200":
             return Piece(length)
         if status:
-            return Piece(length, "response", Turn.RESPONSE, byte_class(count), is_opaque=True)
+            # A few bytes may be all that tells a job from an empty poll.
+            return Piece(length, "response", Turn.RESPONSE, min(count, 32 + byte_class(count)))
         self._method, body = method, rest[:count] if is_examined else b""
-        words = (known(method) or "request", _route(path), json_command(body))
+        words = (known(method) or "request", _route(method, path), json_command(body))
         is_opaque = not is_examined or CONTROL.search(body) is not None
         size = byte_class(count) if is_opaque else size_of(body)
         return Piece(length, " ".join(filter(None, words)), Turn.REQUEST, size, is_opaque)
 
 
-def _route(path: bytes) -> str:
-    """Return the known words at the start of *path*."""
-    words = takewhile(bool, map(known, path.split(b"/")[1:4]))
+def _route(method: bytes, path: bytes) -> str:
+    """Return the known words at the start of *path*.
+
+    A POST may name a procedure, such as /v3/kv/put. Otherwise a key follows the first noun.
+    """
+    prefix = re.match(rb"(/api)?(/v\d)?/[^/]*", path)
+    route = prefix[0] if prefix and method != b"POST" else path
+    words = takewhile(bool, map(known, route.split(b"/")[1:4]))
     return "".join(f"/{word}" for word in words).lower()
 
 
