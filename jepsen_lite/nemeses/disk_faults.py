@@ -21,7 +21,7 @@ from jepsen_lite.nemeses.series import RECOVERY_FACTOR, Series
 @asynccontextmanager
 async def _victim(series: Series) -> AsyncIterator[str]:
     """Yield the leader or a random node of a healthy cluster. Bring it back after the block."""
-    if problem := await series.observer.readiness():
+    if problem := await series.gate.readiness():
         raise ClusterNotReady(f"the cluster was not ready before {series.kind}: {problem}")
     wants_leader, node = series.rng.choice((True, False)), series.rng.choice(series.nodes)
     node = await series.leader() if wants_leader else node
@@ -32,12 +32,12 @@ async def _victim(series: Series) -> AsyncIterator[str]:
 
 async def bring_back(series: Series, node: str) -> None:
     """Wait until the system works again. If it does not by itself, repair and restart *node*."""
-    observer, patience = series.observer, series.seconds * RECOVERY_FACTOR
+    gate, patience = series.gate, series.seconds * RECOVERY_FACTOR
     if node in series.cluster.damaged:
-        if not await observer.readiness(patience) and await observer.service(series.seconds):
+        if not await gate.readiness(patience) and await series.observer.service(series.seconds):
             return
         await series.cluster.repair([node])
-    if problem := await observer.readiness():
+    if problem := await gate.readiness():
         raise ClusterNotReady(
             f"{node} did not come back after {series.kind}, although its disk was repaired; check "
             f"whether it damaged its data itself: {problem}"
@@ -87,7 +87,7 @@ async def _flip(series: Series) -> None:
     """Flip a bit. If the node serves with it, the damage stays for the clients to find."""
     seed = series.rng.getrandbits(32)
     async with _victim(series) as node, series.fault(series.kind, BitFlip(node, seed)):
-        await series.observer.readiness(series.seconds * RECOVERY_FACTOR, restart=False)
+        await series.gate.readiness(series.seconds * RECOVERY_FACTOR, restart=False)
         await _while_running(series, node)
 
 

@@ -208,8 +208,11 @@ class Injector:
                 after = await network.lose(dict.fromkeys(links, 0.0))
             case Disturb(links, how) if isinstance(network, DisturbableNetwork):
                 after = await network.disturb(links, None)
-                hit = messages_hit(links, before or after, after)
-                return {"messages_lost" if how.resets else "messages_late": hit}
+                hits = {link: messages_hit([link], before or after, after) for link in links}
+                return {
+                    "messages_lost" if how.resets else "messages_late": sum(hits.values()),
+                    "links_hit": tuple(link for link, count in hits.items() if count),
+                }
             case _:
                 return {}
         if before is None:
@@ -221,7 +224,9 @@ class Injector:
             return {"packets_dropped": dropped, "bytes_held": held or None}
         return {"bytes_held": held}
 
-    def _had_effect(self, active: ActiveFault, effect: FaultEffect) -> bool:  # noqa: ARG002
+    def _had_effect(self, active: ActiveFault, effect: FaultEffect) -> bool:
+        if effect.unstarted and set(effect.unstarted) >= set(active.record.target):
+            return False
         if self.custom is not None:
             return self.custom.had_effect
         return had_direct_effect(self.fault, effect)

@@ -47,6 +47,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `messages_lost` and `messages_late` count the single messages that the network hit.
     - `kept_down` lists the killed nodes that were not restarted when the fault ended.
     - `interrupted` lists the nodes that were waiting for a held sync when the power went off.
+    - `unstarted` lists the targets that were still starting, on which the fault does not count.
+    - `links_hit` lists the links on which single messages were lost or late.
     - `gap` is the reason why no server was seen to notice a clock jump.
     """
 
@@ -80,6 +82,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     kept_down: tuple[str, ...] | None = None
     interrupted: tuple[str, ...] | None = None
     gap: Gap | None = None
+    unstarted: tuple[str, ...] | None = None
+    links_hit: tuple[Link, ...] | None = None
 
 
 class FaultRecord(msgspec.Struct, frozen=True):

@@ -22,6 +22,7 @@ from typing import Final
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, View
 from jepsen_lite.nemeses.observer import Expectations, Observer
@@ -60,6 +61,8 @@ class NemesisOutcome:
     unbitten: tuple[str, ...]
     untested: tuple[str, ...] = ()
     gaps: tuple[Gap, ...] = ()
+    steps: tuple[str, ...] = ()
+    """The kinds that were injected only as steps of other kinds."""
 
     @property
     def leader_changes(self) -> tuple[FaultRecord, ...]:
@@ -97,7 +100,9 @@ class Nemesis:
         self._cluster = cluster
         self._journal = journal
         activity = activity or Activity(cluster.now, lambda *_: False)
-        self._observer = Observer(cluster, journal, activity, expected or Expectations())
+        expected = expected or Expectations()
+        self._observer = Observer(cluster, activity, expected)
+        self.gate = Gate(cluster, journal, activity, expected)
         self._coverage = SyncCoverage(cluster, activity)
         fails_over = self._observer.expects_failover
         self._policy = policy or TargetPolicy(cluster, journal, kinds, fails_over=fails_over)
@@ -127,6 +132,8 @@ class Nemesis:
 
     async def run(self) -> NemesisOutcome:
         """Inject the faults, and return the outcome. If cancelled, undo the active faults."""
+        if self._kinds:
+            await self.gate.before_fault()  # A slow start must not use up the time limit.
         self._begin = self._cluster.now()
         try:
             async with asyncio.TaskGroup() as tracks:
@@ -146,11 +153,13 @@ class Nemesis:
         gaps = (*table.grouped(filter(None, self._gaps.values())), *self._coverage.gaps())
         excused = {kind.name for kind in self._kinds if kind.optional and self._gaps[kind.name]}
         faults = self._journal.closed[self._earlier_faults :]
+        injected = {fault.kind for fault in faults} & {row.name for row in BUILT_IN}
         return NemesisOutcome(
             faults=tuple(sorted(faults, key=lambda fault: fault.begin_ns)),
             unbitten=tuple(sorted(self._without_effect - excused)),
             untested=tuple(map(describe_gap, merged(gaps))),
             gaps=gaps,
+            steps=tuple(sorted(injected - {kind.name for kind in self._kinds})),
         )
 
     def first_round_seconds(self) -> float:
@@ -246,6 +255,7 @@ class Nemesis:
         self._attempts[kind.name] += 1
         if not await policy.prepare(kind):
             return False
+        await self.gate.before_fault()
         series = Series(
             kind.name,
             self._cluster,
@@ -256,6 +266,7 @@ class Nemesis:
             injector=policy.injector(kind),
             expects_health=policy.expects_health(kind),
             coverage=self._coverage,
+            gate=self.gate,
         )
         if kind.series is None:
             had_effect = await run_stages(kind, series, policy.view, planned.calm)
@@ -263,7 +274,7 @@ class Nemesis:
             await kind.series(series)
             had_effect = any(one.did_bite for one in series.records if one.kind == kind.name)
             if series.expects_health:
-                await asyncio.sleep(planned.calm)
+                await self.gate.rest(planned.calm)
         if had_effect and not series.gap:
             self._complete.add(kind.name)
             self._gaps[kind.name] = None

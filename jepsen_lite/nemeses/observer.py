@@ -6,17 +6,14 @@ import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
-from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
 import msgspec
 
-from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.open_ports import open_ports
-from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.machine.proxy import CLIENTS, Link
 from jepsen_lite.nemeses.inject import ActiveFault
-from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.workload.activity import Activity
 
 WRITES: Final = 5
@@ -24,6 +21,19 @@ WRITES: Final = 5
 
 FULL_WAITS: Final = 2
 """How often one kind of fault waits in vain for a failover, before it stops waiting that long."""
+
+
+class Health(Protocol):
+    """The evidence that every node works, which `gate.Gate` asks for."""
+
+    async def require(self, when: str) -> None:
+        """Wait for it, or raise `ClusterNotReady` with a message that starts with *when*."""
+
+    async def drain(self) -> str:
+        """Wait for the jobs that are outstanding now. Return the problem, or ""."""
+
+    async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
+        """Return those of *nodes* that are running, but have not finished starting."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,16 +47,14 @@ class Expectations:
     recovery_seconds: float = 30.0
     await_ready: Callable[[float], Awaitable[str]] | None = None
     operation_seconds: float = field(default=1.0, kw_only=True)
+    health: Health | None = field(default=None, kw_only=True)
 
 
 class Observer:
     """Combines the leader that the target names with the *activity* of the clients."""
 
-    def __init__(
-        self, cluster: BaseCluster, journal: Journal, activity: Activity, expected: Expectations
-    ) -> None:
+    def __init__(self, cluster: BaseCluster, activity: Activity, expected: Expectations) -> None:
         self._cluster = cluster
-        self._journal = journal
         self._activity = activity
         self._expected = expected
         self._timeouts: Counter[str] = Counter()
@@ -159,43 +167,6 @@ class Observer:
                 lambda: unless() or (activity.writes >= goal and has_written()), within
             )
         return has_written()
-
-    async def readiness(self, within: float | None = None, *, restart: bool = True) -> str:
-        """Wait until all nodes serve, by default as long as a recovery may take.
-
-        Return why they do not, or "". No fault may keep a node down. If *restart* is true, a node
-        that has exited gets one more chance, as it would under a service manager.
-        """
-        wait = partial(await_return, self._cluster, self._expected.await_ready, restart=restart)
-        if within is not None:
-            return await wait(within)
-        return await self._cluster.operator.attend(wait, self._expected.recovery_seconds)
-
-    async def recovery(self, kind: str, *, still_active: int = 0) -> bool:
-        """Wait until the system accepts writes again after a fault of *kind*.
-
-        Raise `ClusterNotReady` if it does not, although no fault is active. The next fault could
-        otherwise hide the problem, for example by restarting the node that is stuck. If the caller
-        itself keeps some faults *still_active*, they may be the cause, so return False instead.
-        """
-        cluster, activity, journal = self._cluster, self._activity, self._journal
-        since_ns, within = cluster.now(), self._expected.recovery_seconds
-
-        async def wait(seconds: float) -> str:
-            written = await cluster.until(lambda: bool(activity.writers_since(since_ns)), seconds)
-            return "" if written else f"no write succeeded in the {seconds:g} s"
-
-        while activity.writes:
-            faults = len(journal.closed)
-            problem = await cluster.operator.attend(wait, within, lambda: not journal.active)
-            if not problem:
-                break
-            if len(journal.active) <= still_active and len(journal.closed) == faults:
-                if still_active:
-                    return False
-                problem += f" after the fault {kind} was healed"
-                raise ClusterNotReady(activity.explain(problem))
-        return True
 
     async def acknowledgement(self, within: float) -> None:
         """Return right after a write has been acknowledged, or after *within* seconds."""

@@ -10,6 +10,7 @@ from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.process import LOG_LINES
 from jepsen_lite.machine.disks.values import LOSE_ALL
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
+from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.nemeses.kinds import Kind, kill_several
 from jepsen_lite.nemeses.obstacles import needs_of
 from jepsen_lite.nemeses.series import Series
@@ -49,7 +50,7 @@ async def outage(series: Series) -> AsyncIterator[None]:
     if not series.expects_health:
         yield
         return
-    if problem := await series.observer.readiness():
+    if problem := await series.gate.readiness():
         raise ClusterNotReady(f"the cluster was not ready before a power loss: {problem}")
     first = len(series.records)
     has_started = False
@@ -75,8 +76,10 @@ async def outage(series: Series) -> AsyncIterator[None]:
 async def _await_health(series: Series) -> str:
     """Wait until all nodes serve and a write succeeds. Return why they do not, or ""."""
     try:
-        if not (problem := await series.observer.readiness()):
+        if not (problem := await series.gate.readiness()):
             await series.recovery()
+    except WorkUnfinished:
+        raise  # The nodes are back, and the final reads will show what became of the jobs.
     except ClusterNotReady as failure:
         return str(failure)
     return problem

@@ -9,13 +9,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS, STALL_SECONDS_MAX, Disturbance, Link
 from jepsen_lite.nemeses.effects import messages_hit
 from jepsen_lite.nemeses.faults import DELAY_SECONDS, Cut, Delay, Disturb, Kill, links_between
+from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.reach import between_roles, carries_load
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -40,6 +43,7 @@ async def _lose_responses(series: Series) -> None:
     """Reset connections in place of a message: first those of clients, then those of nodes."""
     clients, peers = await _used_links(series)
     await _disturb(series, [link for link in clients if link.target == CLIENTS], LOST, 1 / 3)
+    peers = peers or (await _used_links(series))[1]  # They may have begun to talk by now.
     await _disturb(series, peers, LOST, 1 / 3)
 
 
@@ -53,8 +57,29 @@ async def _deliver_late(series: Series) -> None:
 
 
 async def _disturb(series: Series, links: Sequence[Link], how: Disturbance, share: float) -> None:
+    """Disturb *links*. If chance spares a pair of roles that talk, then hit its next message."""
     if not links:
         return
+    roles = series.cluster.roles
+    active = await _hit_messages(series, links, how, share)
+    hit = {
+        between_roles(link, roles)
+        for record in series.journal.closed
+        if record.kind == series.kind
+        for link in record.bit.links_hit or ()
+    }
+    spared: dict[Link, list[Link]] = {}
+    for link in links:
+        is_used = active.before and active.before.of(link).bytes_passed
+        if is_used and carries_load(link, roles) and between_roles(link, roles) not in hit:
+            spared.setdefault(between_roles(link, roles), []).append(link)
+    for alike in spared.values():
+        await _hit_messages(series, alike, replace(how, every=1), 0)
+
+
+async def _hit_messages(
+    series: Series, links: Sequence[Link], how: Disturbance, share: float
+) -> ActiveFault:
     cluster = series.cluster
     nodes = [
         node for node in series.nodes if any(node in {one.source, one.target} for one in links)
@@ -65,7 +90,10 @@ async def _disturb(series: Series, links: Sequence[Link], how: Disturbance, shar
             if messages_hit(links, active.before, await cluster.proxy.report()):
                 break
             await series.hold(1 / 12)
+        if not share:  # The end of the fault would cut the stall short.
+            await asyncio.sleep(how.seconds / 2)
     await series.recovery()
+    return active
 
 
 async def _cut_each(series: Series) -> None:
@@ -107,7 +135,7 @@ async def _restart(series: Series, nodes: tuple[str, ...], sender: str) -> None:
                 pass
             await series.hold(1 / 15)  # A retry should find the new process.
     await series.recovery()
-    await series.observer.readiness(series.seconds, restart=False)
+    await series.gate.readiness(series.seconds, restart=False)
 
 
 @asynccontextmanager

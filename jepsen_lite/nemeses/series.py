@@ -21,7 +21,9 @@ from jepsen_lite.nemeses.faults import (
     inbound_links,
     isolation,
     links_between,
+    stopped_nodes,
 )
+from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.inject import ActiveFault, Injector
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.observer import Observer, note
@@ -53,6 +55,7 @@ class Series:
     gap: Gap | None = None
     """Why this turn did not test what its kind is meant to test, although it had an effect."""
     coverage: SyncCoverage = field(kw_only=True)
+    gate: Gate = field(kw_only=True)
     _turns: int = 0
     _active: int = 0
 
@@ -74,7 +77,9 @@ class Series:
     ) -> AsyncIterator[ActiveFault]:
         """Keep *fault* active during the block. The keyword arguments are those of `Injector`."""
         injector = self.injector(fault, self.cluster, self.journal, still_down, keep_down, custom)
+        unstarted = await self.gate.unstarted(target or stopped_nodes(fault))
         async with injector.injected(name, self.rng, target) as active:
+            note(active, unstarted=unstarted or None)
             self.observer.probe_killed(active)
             self._active += 1
             try:
@@ -116,8 +121,8 @@ class Series:
         await self.observer.acknowledgement(self.seconds)
 
     async def recovery(self) -> bool:
-        """Wait until the system accepts writes again. See `Observer.recovery`."""
-        return await self.observer.recovery(self.kind, still_active=self._active)
+        """Wait until the system has shown that it works again. See `Gate.after_fault`."""
+        return await self.gate.after_fault(self.kind, still_active=self._active)
 
     async def failover(self, active: ActiveFault, *, must_serve: bool = False) -> bool | None:
         """Wait until another node takes over from the fault's target, and record whether one did.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Collection, Sequence
 from random import Random
 
@@ -39,14 +38,16 @@ async def run_stages(kind: Kind, series: Series, view: Callable[[], View], calm:
             if stage.fallback and any(effects):
                 effects.append(True)
                 continue
+            if not down:  # A fault on another track may have ended during the gap.
+                await series.gate.before_fault()
             if stage.deposes:
                 await series.await_leader()
             aimed = stage.aim(view(), series.rng)
             record = None if aimed is None else await _run_stage(stage, aimed, series, down)
             effects.append(record is not None and record.did_bite)
             if not (down := stage.keep_down) and series.expects_health:
-                await series.observer.recovery(stage.name)
-                await asyncio.sleep(calm * stage.length)
+                await series.gate.after_fault(stage.name)
+                await series.gate.rest(calm * stage.length)
     finally:
         await series.cluster.restart(sorted({node for one in stages for node in one.keep_down}))
     pairs = zip(stages, effects, strict=True)

@@ -132,8 +132,9 @@ class GapCode(StrEnum):
         _VOIDS,
         "no other node took over during a fault that waited for a failover",
         (
-            "raise the target's failover_seconds, or set failover = False if the system has no "
-            "failover, or in the Role of a node that it cannot do without"
+            "find out from the logs what blocked the other nodes; raise failover_seconds if they "
+            "are only slow, and set failover = False in the target or the Role only if this outage "
+            "is by design"
         ),
     )
     FINAL_STATE_UNREAD = (
@@ -220,6 +221,12 @@ class GapCode(StrEnum):
         _NARROWS,
         "the fault could not reach the system, or a part of it",
         "change the target so that it can, or leave out the fault",
+    )
+    WORK_UNSEEN = (
+        "work-unseen",
+        _NARROWS,
+        "nothing showed that the node worked between the faults, so it may have been stuck",
+        "define ready(), or use the workload jobs and list the finished jobs by node.name",
     )
     WEAK_PROMISES = (
         "weak-promises",

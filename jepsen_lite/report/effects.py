@@ -27,12 +27,13 @@ _EFFECTS: Final = {
     "joined": "{} became a voter",
     "voters": "the voters were then {}",
     "kept_answering": "{} kept answering",
+    "unstarted": "{} had not started",
 }
 """The wording of each field of `FaultEffect` that is described on its own."""
 
 _WHEN_FALSE: Final = {"failover": "no other node took over", "served": "writes stopped"}
 
-_PARTS_OF_OTHERS: Final = frozenset({"new_term", "old_term", "after_ms", "meanwhile"})
+_PARTS_OF_OTHERS: Final = frozenset({"new_term", "old_term", "after_ms", "meanwhile", "links_hit"})
 _DISKS_AND_CLOCKS: Final = frozenset(
     {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings", "gap"}
 )

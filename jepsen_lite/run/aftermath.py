@@ -32,6 +32,7 @@ class Aftermath:
     settled_ns: int | None = None
     unready: str = ""
     missing: tuple[str, ...] = ()
+    stuck_workers: tuple[str, ...] = ()
     unread: dict[str, str] = field(default_factory=dict)
     catch_up: CatchUp | None = None
     stuck: str = ""
@@ -108,6 +109,6 @@ class Aftermath:
         down = set(self.cluster.nodes).difference(self.cluster.running())
         down.update(self.cluster.supervisor.unstable())
         await self._rule_out_crash_loops()
-        nodes = sorted({*down, *self.missing, *self.load.errors})
+        nodes = sorted({*down, *self.missing, *self.stuck_workers, *self.load.errors})
         self.catch_up = watch.summary(nodes or (["some node"] if self.unready else []))
         return standbys

@@ -60,17 +60,29 @@ class Readiness:
         """Wait until the new nodes are ready, set up the workload, and wait until they serve."""
         return await self._become_ready(within, set_up=True)
 
-    async def serving(self, within: float) -> str:
-        """Wait until the nodes are ready, serve and listen."""
-        return await self._become_ready(within) or await self._await_ports(within)
+    async def serving(self, within: float, *, under_load: bool = False) -> str:
+        """Wait until the nodes are ready, serve and listen. *under_load* means that clients run."""
+        problem = await self._become_ready(within, under_load=under_load)
+        return problem or await self._await_ports(within)
 
-    async def recovery(self, within: float) -> str:
+    async def recovery(self, within: float, *, under_load: bool = False) -> str:
         """Wait like `serving`, but repair a node that refuses its damaged disk."""
         if self._cluster.damaged:
             return await await_return(self._cluster, self.serving, within)
-        return await self.serving(within)
+        return await self.serving(within, under_load=under_load)
 
-    async def _become_ready(self, within: float, *, set_up: bool = False) -> str:
+    async def _await_responses(self) -> None:
+        """Wait until enough nodes have accepted a write or served a probe, which costs more."""
+
+        def have_written() -> bool:
+            return len(self.writers()) >= self._load.serving
+
+        if not await self._cluster.until(have_written, RETRY_SECONDS):
+            await _unless(have_written, self._load.probe())
+
+    async def _become_ready(
+        self, within: float, *, set_up: bool = False, under_load: bool = False
+    ) -> str:
         cluster, load = self._cluster, self._load
         ends = 0 if set_up else len(self._exits() + refusals(cluster))
         deadline = asyncio.get_running_loop().time() + within
@@ -82,7 +94,7 @@ class Readiness:
                 async with asyncio.timeout_at(deadline):
                     if set_up:
                         await load.set_up()
-                    await load.probe()
+                    await (self._await_responses() if under_load else load.probe())
             except ClusterNotReady as failure:
                 self.missing = cluster.unready
                 return str(failure)
@@ -125,7 +137,9 @@ class Readiness:
         return sorted({node for node, _ in ports})
 
 
-async def _unless(is_hopeless: Callable[[], bool], work: Coroutine[Any, Any, str]) -> str | None:
+async def _unless(
+    is_hopeless: Callable[[], bool], work: Coroutine[Any, Any, str | None]
+) -> str | None:
     """Return the result of *work*. Cancel it and return None once *is_hopeless* returns true."""
     hopeless = asyncio.Event()
 

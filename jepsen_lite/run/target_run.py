@@ -40,6 +40,7 @@ from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
+from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
 from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
@@ -61,6 +62,7 @@ from jepsen_lite.run.disk_use import (
     unmodelled,
 )
 from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
+from jepsen_lite.run.health import TargetHealth
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
 from jepsen_lite.run.stages import unless_stopped
@@ -144,6 +146,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         self._responses_min = max(RESPONSES_MIN, int(RESPONSES_SHARE * plan.rate * plan.time_limit))
         self._unwritten = ""
         self._writers = 0
+        self._steps: tuple[str, ...] = ()
         self._no_recovery: NoRecovery | None = None
         self._obstacle: Gap | None = None
         self._unmodelled: tuple[str, ...] = ()
@@ -238,6 +241,7 @@ class TargetRun(ChaosRun[CommandCluster]):
             self._load, self.cluster.with_clients(), self.target.start_seconds
         )
         await age_disks(self.cluster, self.crash_model)
+        self._health = TargetHealth(self.target, self.cluster, self._load, self._readiness)
         self._placed = self._load.place_processes(self.seed)
 
     def _write_settings(self, version: object, clients: int | None = None) -> None:
@@ -359,8 +363,10 @@ class TargetRun(ChaosRun[CommandCluster]):
                 target.recovery_seconds,
                 self._readiness.serving,
                 operation_seconds=target.operation_seconds,
+                health=self._health,
             ),
         )
+        self._gate = nemesis.gate
         needed = nemesis.first_round_seconds()
         is_chosen = not (plan.time_limit == TIME_LIMIT or plan.thorough or self.replay)
         if is_chosen and needed > plan.time_limit + OVERRUN_SECONDS:
@@ -407,6 +413,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         if not self.replay:
             others = unselected(kinds_named(self.plan.faults, self.target), self.target)
             self.gaps += (gap for gap in others if gap.subject not in explained)
+            self._steps = outcome.steps
         if not (self.cut_short or self.replay):
             self.without_effect = self.without_effect or self._named_without_effect(outcome)
         if self._jumps_clocks and not self.cut_short:
@@ -455,25 +462,42 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
 
     async def heal_under_load(self) -> None:
-        """Heal what is left of the faults, and wait until as many nodes accept writes as before."""
+        """Heal what is left of the faults, and require the system to work as it did before."""
         self.progress.phase = "healing"
         await heal_all(self.cluster)
         self.healed_ns = self.cluster.now()
-        requests = min(REQUESTS, int(self.plan.rate))
-        waiting = self._after.await_writers(self._activity, self._writers, requests)
-        if (missing := await unless_stopped(waiting, self.progress.stop)) is None:
+        if self.wants_faults and not self.cut_short:
+            await self._note_reach()
+        if (missing := await unless_stopped(self._pass_last_gate(), self.progress.stop)) is None:
             self.gaps.append(Gap(GapCode.STOPPED, "run", STOPPED))
         self._unwritten = missing or ""
+
+    async def _note_reach(self) -> None:
+        """Record the roles and links that the faults missed. A schedule chooses its own links."""
+        faults, roles = self.journal.closed, self.cluster.roles
+        self.gaps += missed_roles(faults, roles)
+        if not self.replay:
+            report = await self.cluster.proxy.report()
+            self.gaps += missed_links(faults, roles, report, self.plan.nodes)
+
+    async def _pass_last_gate(self) -> str:
+        requests = min(REQUESTS, int(self.plan.rate))
+        problem = await self._after.await_writers(self._activity, self._writers, requests)
+        return problem or await self._gate.at_end()
 
     async def await_recovery(self) -> None:
         """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
         self.healed_ns = self.healed_ns or self.cluster.now()
         await self._after.await_nodes(self.healed_ns, has_failed=self._no_recovery is not None)
-        await asyncio.sleep(self.target.settle_seconds)
+        self._after.stuck_workers = self._health.stuck
+        is_hopeless = self._after.unready and self.may_converge_late()
+        if not (is_hopeless or self._health.has_awaited_jobs):
+            await asyncio.sleep(self.target.settle_seconds)
 
     async def read_finally(self) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress."""
         await self._after.read(self.recorder, self._new_lag_watch)
+        self._after.stuck_workers = await self._health.stuck_workers(self._after.missing)
 
     def _new_lag_watch(self) -> LagWatch | None:
         if not self.may_converge_late():
@@ -533,7 +557,10 @@ class TargetRun(ChaosRun[CommandCluster]):
             unread=self._after.unread,
             unwritten=self._unwritten,
             crash=first_crash(self.cluster),
-            missing=self._after.missing,
+            missing=tuple(sorted({*self._after.missing, *self._after.stuck_workers})),
+            stuck_workers=tuple(sorted(self._after.stuck_workers)),
+            faults_by_role=faults_by_role(self.journal.closed, self.cluster.roles),
+            steps=self._steps,
             thorough=self.plan.thorough,
             expected_failures=tuple(added(self.target).expected_failures),
             interventions=self.cluster.operator.calls,
@@ -542,6 +569,6 @@ class TargetRun(ChaosRun[CommandCluster]):
             responders=self._after.responders,
             catch_up=self._after.catch_up,
             stuck=self._after.stuck,
-            gaps=tuple(self._after.gaps),
+            gaps=(*self._after.gaps, *self._health.gaps),
             figures=self.figures,
         )

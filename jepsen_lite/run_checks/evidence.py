@@ -120,8 +120,15 @@ def check_faults(faults: Sequence[FaultRecord], ending: TargetEnd) -> Check:
     if gaps or ending.immune:
         return check_with_gaps("faults", gaps, f"no fault could have an effect: {ending.immune}")
     effective = Counter(fault.kind for fault in faults if fault.did_bite)
-    kinds = ", ".join(f"{count} {kind}" for kind, count in sorted(effective.items()))
-    counted = f"{effective.total()} of {len(faults)} faults had an effect: {kinds}"
+    kinds = [
+        f"{count} {kind}" for kind, count in sorted(effective.items()) if kind not in ending.steps
+    ]
+    if steps := sum(effective[kind] for kind in ending.steps):
+        kinds.append(f"{steps} supporting step{'s' * (steps > 1)}")
+    counted = f"{effective.total()} of {len(faults)} faults had an effect: {', '.join(kinds)}"
+    if len(ending.faults_by_role) > 1:
+        roles = (f"{count} on {role}" for role, count in ending.faults_by_role.items())
+        counted += f"; by role: {', '.join(roles)}"
     if stop := interruption(ending):
         message = "the faults were stopped early" + (f"; {counted}" if effective else "")
         return Check("faults", Verdict.UNKNOWN, message, gaps=(stop,))

@@ -32,9 +32,12 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> Gap |
     unproven = [one for one in waited if _name(one) not in proven]
     if not unproven:
         return None
-    longest = max(seconds((one.end_ns or 0) - one.begin_ns) for one in unproven)
-    names = ", ".join(dict.fromkeys(map(_name, unproven)))
-    problem = f"no other node took over during {names}, within {longest:.0f} s"
+    longest: dict[str, float] = {}
+    for one in unproven:
+        lasted = seconds((one.end_ns or 0) - one.begin_ns)
+        longest[_name(one)] = max(lasted, longest.get(_name(one), 0))
+    waits = (f"{name}, within {lasted:.0f} s" for name, lasted in longest.items())
+    problem = f"no other node took over during {', nor during '.join(waits)}"
     if ending.unexpected_ends or ending.missing:
         problem += ", perhaps because a node had crashed or had not rejoined"
         return Gap(GapCode.NO_TAKEOVER, "failover", problem, "read the nodes' logs")
@@ -47,6 +50,16 @@ def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> Gap |
                 f"{problem}, although one did during an earlier {fault.kind}",
                 "check in the logs whether every node rejoined, and whether the system notices "
                 "this kind of fault",
+            )
+    targets = {fault.target for fault in unproven if fault.leader is None}
+    for fault in waited:
+        if fault.bit.failover and fault.nodes and fault.target in targets:
+            return Gap(
+                GapCode.NO_TAKEOVER,
+                "failover",
+                f"{problem}, although writes continued during {_name(fault)}",
+                "look for a lock, a transaction or a connection that the unreachable node held, "
+                "and give it a timeout",
             )
     return Gap(GapCode.NO_TAKEOVER, "failover", problem)
 

@@ -30,6 +30,10 @@ def check_missing(ending: TargetEnd) -> Check:
     """Return the check `recovery` of a run in which some nodes never rejoined."""
     summary, *log = (ending.unready or ending.unwritten).splitlines()
     message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
+    if (workers := ending.stuck_workers) == ending.missing:
+        stuck = "are stuck workers" if len(workers) > 1 else "is a stuck worker"
+        summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
+        message = f"{join_names(workers, 'and')} {stuck}: {summary}"
     has_other_cause = ending.unexpected_ends and not ending.crash
     if ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause:
         return _failed("recovery", "no-rejoin", f"{message}.", log)

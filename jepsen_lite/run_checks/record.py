@@ -101,6 +101,12 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """The first exit of a node that the harness cannot have caused, and its last log lines."""
     missing: tuple[str, ...] = ()
     """The nodes that served before the faults, and never rejoined."""
+    stuck_workers: tuple[str, ...] = ()
+    """Those of `missing` that are workers, and were running."""
+    faults_by_role: dict[str, int] = {}
+    """How many faults had an effect on a started node of each role."""
+    steps: tuple[str, ...] = ()
+    """The kinds of fault that were injected only as steps of other kinds."""
     thorough: bool = False
     expected_failures: tuple[str, ...] = ()
     interventions: int = 0

@@ -115,6 +115,10 @@ ADDED_TO_TARGET: Final[Mapping[str, Form]] = {
 
 ADDED_TO_WORKLOADS: Final[Mapping[str, Form]] = {
     "abandoned_share": Form("a number from 0 to 1", lambda value: _is_number(value) and value <= 1),
+    "backlog": Form(
+        "a coroutine method that takes call",
+        lambda value: inspect.iscoroutinefunction(value) and _parameters(value) == ("call",),
+    ),
     "expects_more": _method(),
     "is_progress": _method("request", "outcome"),
     "methods_for": _method("offered", noun="class method"),

@@ -23,7 +23,7 @@ from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.catalogue.base import Call, Paced, Repeat
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.clients.request import REFUSED
-from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, TargetClient
+from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, Perform, TargetClient
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.processes import PlacedProcess, Process
 from jepsen_lite.workload.read_back import ReadingBack, Suspects
@@ -72,12 +72,12 @@ class TargetWorkload:
         timeout = self._target.operation_seconds
         return TargetClient(self._target, self._members[node], self._perform, timeout)
 
-    def _patient_client(self, node: str) -> TargetClient:
+    def patient_client(self, node: str, perform: Perform | None = None) -> TargetClient:
         """Return a new client of *node* for probes and final reads."""
         target, given = self._target, added(self._target).final_read_seconds
         timeout = given or PATIENT_FACTOR * target.operation_seconds
         return TargetClient(
-            target, self._members[node], self._perform, timeout, is_patient=not given
+            target, self._members[node], perform or self._perform, timeout, is_patient=not given
         )
 
     async def _perform(self, call: Call, request: Request) -> Outcome:
@@ -153,7 +153,7 @@ class TargetWorkload:
         done = asyncio.Event()
 
         async def probe(node: str) -> None:
-            client = self._patient_client(node)
+            client = self.patient_client(node)
             try:
                 while not (outcome := await client.perform(self.workload.probe())).is_response:
                     self.errors[node] = str(outcome.error)
@@ -245,7 +245,7 @@ class TargetWorkload:
         refusing: set[str] = set()
 
         async def read(number: int, node: str, waiting: deque[tuple[int, Request]]) -> None:
-            client = self._patient_client(node)
+            client = self.patient_client(node)
             process = Process(number, client, Repeat(self.workload.probe), recorder, {FINAL: True})
             try:
                 while waiting and node not in self.errors:
@@ -284,7 +284,7 @@ class TargetWorkload:
         number = self._unused_process(recorder)
         while True:
             for node in tuple(self._members):
-                client = self._patient_client(node)
+                client = self.patient_client(node)
                 generator = Repeat(self.workload.probe)
                 process = Process(number, client, generator, recorder, {FINAL: True})
                 try:

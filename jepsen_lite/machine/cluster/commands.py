@@ -279,6 +279,7 @@ class CommandCluster(BaseCluster):
                 await self.disks.attach(node, member.dir)
                 self._unattached.remove(node)
             commands = [self.disks.wrap(node, one) for one in commands]
+        self.traffic_at_start[node] = await self.proxy.report()
         await self.proxy.starting(node)
         try:
             with watching_syncs(self.disks, node) as prepare:

@@ -18,6 +18,7 @@ from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, Unexpecte
 from jepsen_lite.machine.cluster.supervisor import Supervisor
 from jepsen_lite.machine.disks.client import Disks
 from jepsen_lite.machine.disks.values import LOSE_ALL, Losses
+from jepsen_lite.machine.proxy.links import ProxyReport
 from jepsen_lite.machine.proxy.network import Network
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.jsonl import Lines
@@ -63,6 +64,8 @@ class BaseCluster(ABC):
         self.now = clock.now
         self.unexpected_ends: list[UnexpectedEnd] = []
         """The nodes that exited by themselves, with their exit codes and last log lines."""
+        self.traffic_at_start: dict[str, ProxyReport] = {}
+        """The network's counters at each node's latest start, if the cluster records them."""
         self.damaged: set[str] = set()
         """The nodes whose disks have misbehaved. They may stop, or refuse to start."""
         self.excused_ends: list[UnexpectedEnd] = []

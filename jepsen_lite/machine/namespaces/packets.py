@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.namespaces.namespace import PACKET_BYTES_MAX, Namespace
-from jepsen_lite.machine.namespaces.segments import as_reset, has_data, segment_of
+from jepsen_lite.machine.namespaces.segments import as_reset, has_data, opens_connection, segment_of
 from jepsen_lite.machine.proxy.callers import Address
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.machine.proxy.stream import LinkState
@@ -78,6 +78,7 @@ class Router:
             carry_datagram(link, packet, send)
             return
         connection = link.link, segment[:4]
+        link.connections += opens_connection(segment)
 
         def resume(is_lost: bool) -> None:
             self._stalled.remove(connection)

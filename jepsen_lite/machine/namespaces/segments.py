@@ -6,7 +6,9 @@ import socket
 import struct
 from typing import Final
 
+_SYN: Final = 0x02
 _RST: Final = 0x04
+_ACK: Final = 0x10
 _HEADER_BYTES: Final = 20
 
 
@@ -19,6 +21,11 @@ def segment_of(packet: bytes) -> bytes | None:
 def has_data(segment: bytes) -> bool:
     """Return whether *segment* is more than a header."""
     return len(segment) > 4 * (segment[12] >> 4)
+
+
+def opens_connection(segment: bytes) -> bool:
+    """Return whether *segment* is the first of a handshake."""
+    return segment[13] & (_SYN | _ACK) == _SYN
 
 
 def as_reset(packet: bytes, segment: bytes) -> bytes:

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.history import EventType
+from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.generators import Generator
 
@@ -124,6 +125,13 @@ class Workload:
     def expects_more(self) -> bool:
         """Return whether to repeat the final requests, because a result may still turn up."""
         return False
+
+    async def backlog(self, call: Call) -> Backlog | None:  # noqa: ARG002
+        """Return the state of the work that the system does in the background, if there is any.
+
+        The next fault waits for that work. This is not recorded, and it is retried if it raises.
+        """
+        return None
 
     async def confirm_progress(self, ask: Ask) -> str:  # noqa: ARG002
         """Return why the system is stuck, or "" if it is not. *ask* sends requests to one node.

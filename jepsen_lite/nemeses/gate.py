@@ -1,0 +1,138 @@
+"""The gate between faults, at which a system must show that it works.
+
+Without it, a fault could hit a node that is still starting, and so test nothing. It could also hide
+what the previous fault did, for example by restarting a worker that is stuck.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+from functools import partial
+
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.interface import POLL_SECONDS
+from jepsen_lite.machine.cluster.returning import await_return
+from jepsen_lite.nemeses.journal import Journal
+from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.plan import REPLAY
+from jepsen_lite.workload.activity import Activity
+
+
+class WorkUnfinished(ClusterNotReady):
+    """The nodes serve requests, but a worker or a job makes no progress."""
+
+
+class Gate:
+    """Decides when the system must show that it works. The clients must be running.
+
+    If *expected* has no `health`, a successful write is enough.
+    """
+
+    def __init__(
+        self, cluster: BaseCluster, journal: Journal, activity: Activity, expected: Expectations
+    ) -> None:
+        self._cluster = cluster
+        self._journal = journal
+        self._activity = activity
+        self._expected = expected
+        self._health = expected.health
+        self._checking = asyncio.Lock()
+        self._passed_after: int | None = None
+        """How many faults had ended when the system last passed."""
+        self._seconds = 0.0
+        """How long that took."""
+
+    async def before_fault(self) -> None:
+        """Check the nodes, unless a fault is active or they have passed since the latest one."""
+        closed = self._journal.closed
+        await self._check(_after(closed[-1].kind) if closed else "before the first fault")
+
+    async def after_fault(self, kind: str, *, still_active: int = 0) -> bool:
+        """Wait for a write after a fault of *kind*. Then check the nodes if no fault is active.
+
+        Raise `ClusterNotReady` if the system fails although no fault is active. If the caller
+        itself keeps some faults *still_active*, they may be the cause, so return False instead.
+        """
+        cluster, activity, journal = self._cluster, self._activity, self._journal
+        if kind == REPLAY and journal.closed:
+            kind = journal.closed[-1].kind
+        since_ns, within = cluster.now(), self._expected.recovery_seconds
+
+        async def wait(seconds: float) -> str:
+            written = await cluster.until(lambda: bool(activity.writers_since(since_ns)), seconds)
+            return "" if written else f"no write succeeded in the {seconds:g} s"
+
+        while activity.writes:
+            faults = len(journal.closed)
+            problem = await cluster.operator.attend(wait, within, lambda: not journal.active)
+            if not problem:
+                break
+            if len(journal.active) <= still_active and len(journal.closed) == faults:
+                if still_active:
+                    return False
+                raise ClusterNotReady(activity.explain(f"{problem} {_after(kind)}"))
+        await self._check(_after(kind))
+        return True
+
+    async def at_end(self) -> str:
+        """Check the nodes once more, because one may fail late. Return the problem, or ""."""
+        self._passed_after = None
+        try:
+            await self._check("at the end")
+        except ClusterNotReady as failure:
+            return str(failure)
+        return ""
+
+    async def rest(self, seconds: float) -> None:
+        """Leave a gap of *seconds* between two faults. Checking the nodes is part of it."""
+        spent, self._seconds = self._seconds, 0.0
+        await asyncio.sleep(max(seconds - spent, seconds / 4))
+
+    async def drain(self) -> str:
+        """Wait only for the outstanding jobs, which needs no clients. Return the problem, or ""."""
+        return await self._health.drain() if self._health else ""
+
+    async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
+        """Return those of *nodes* that are running, but have not finished starting."""
+        return await self._health.unstarted(nodes) if self._health else ()
+
+    async def readiness(self, within: float | None = None, *, restart: bool = True) -> str:
+        """Wait until all nodes are back from a fault of their disks, by default as for a recovery.
+
+        Return why they are not, or "". No fault may keep a node down. If *restart* is true, a node
+        that has exited gets one more chance, as it would under a service manager.
+        """
+        cluster = self._cluster
+        if self._is_quiet_since(self._passed_after) and cluster.running() == tuple(cluster.nodes):
+            return ""
+        wait = partial(await_return, cluster, self._expected.await_ready, restart=restart)
+        if within is not None:
+            return await wait(within)
+        return await cluster.operator.attend(wait, self._expected.recovery_seconds)
+
+    async def _check(self, when: str) -> None:
+        """Require every node to work. Give up if a series on another track starts a fault."""
+        if self._health is None:
+            return
+        async with self._checking:
+            faults, begin_ns = len(self._journal.closed), self._cluster.now()
+            if self._journal.active or self._passed_after == faults:
+                return
+            checking = asyncio.create_task(self._health.require(when))
+            try:
+                while self._is_quiet_since(faults) and not checking.done():
+                    await asyncio.wait([checking], timeout=POLL_SECONDS)
+            finally:
+                checking.cancel()
+                await asyncio.gather(checking, return_exceptions=True)
+            if self._is_quiet_since(faults):
+                checking.result()
+                self._passed_after, self._seconds = faults, (self._cluster.now() - begin_ns) / 1e9
+
+    def _is_quiet_since(self, faults: int | None) -> bool:
+        return not self._journal.active and len(self._journal.closed) == faults
+
+
+def _after(kind: str) -> str:
+    return f"after the fault {kind} was healed"

@@ -1,0 +1,221 @@
+"""Evidence for the work that no response shows: jobs, and the nodes that have no clients.
+
+- A worker, whose role is known to finish jobs, must finish one.
+- A server without which no write has to succeed, such as a database, is shown by a write.
+- Any other server, such as a backend of a load balancer, must respond to its callers.
+- The traffic of the remaining nodes shows only that they have started, which narrows the pass.
+
+The target's `ready` replaces the last two rules. A node that does nothing may be a standby, so a
+role is only expected to keep as many nodes at work as it did at the previous gate.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final, TypeAlias
+
+from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import POLL_SECONDS
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run.job_watch import JobWatch
+from jepsen_lite.run.traffic import Traffic
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.values import join_names
+from jepsen_lite.workload.backlog import Backlog
+
+Read: TypeAlias = Callable[[], Awaitable[Backlog | str | None]]
+"""Returns the backlog, or why it could not be read, or None if the workload has no jobs."""
+
+Group: TypeAlias = tuple[str, ...]
+"""The nodes of one role."""
+
+PAUSE_SECONDS_MAX: Final = 0.5
+
+_IDLE: Final = "no work was seen between some faults, which is normal only for a standby"
+_IDLE_REMEDY: Final = "read the log, unless this is a standby"
+_OVERLOADED: Final = Gap(
+    GapCode.PARTLY_CHECKED,
+    "the jobs between faults",
+    "the workers did not catch up, so a restart may have released a stuck job",
+    "lower --rate, or raise the target's recovery_seconds",
+)
+
+
+@dataclass
+class Background:
+    """Remembers what the nodes of *cluster* did at earlier gates.
+
+    *has_ready* means that the target's `ready` vouches for every node. If *needs_workers* is true,
+    the backlog consists of ordinary writes, and is read only if some node may be a worker.
+    """
+
+    cluster: BaseCluster
+    has_ready: bool
+    needs_workers: bool
+    gaps: dict[str, Gap] = field(default_factory=dict)
+    stuck: tuple[str, ...] = ()
+    """The workers that stopped although jobs were waiting, if the latest wait failed for that."""
+    _workers: set[str] = field(default_factory=set)
+    """The nodes that have ever finished a job."""
+    _finished: int = 0
+    _knows_standbys: bool = False
+    _at_work: dict[Group, int] = field(default_factory=dict)
+    silent: set[str] = field(default_factory=set)
+    """The nodes whose start was awaited in vain, and is not awaited again."""
+
+    async def wait(self, read: Read, within: float) -> str:
+        """Wait for all the evidence, for about *within* seconds. Return the problem, or ""."""
+        problem = await self._look(read, within)
+        if self._workers and not (problem or self._knows_standbys):
+            # A standby may have helped with the first backlog, or until its primary had started.
+            problem = await self._look(read, within)
+            self._knows_standbys = True
+        return problem
+
+    async def _look(self, read: Read, within: float) -> str:
+        first = traffic = await Traffic.of(self.cluster)
+        jobs, begin_ns, self.stuck = JobWatch(within), self.cluster.now(), ()
+        while True:
+            backlog = await read() if self._has_jobs(traffic) else None
+            waited = seconds(self.cluster.now() - begin_ns)
+            if isinstance(backlog, Backlog):
+                jobs.note(backlog, waited)
+                self._finished = backlog.finished
+                self._workers.update(filter(backlog.by_node.get, self.cluster.nodes))
+            working = dict(self._working(jobs, first, traffic))
+            starting = self._starting(traffic, jobs.workers)
+            lacks_jobs = backlog is not None and not self._is_done(jobs)
+            lacks_nodes = any(
+                len(nodes) < self._at_work.get(group, len(group))
+                for group, nodes in working.items()
+            )
+            if not (starting or lacks_jobs or lacks_nodes) or jobs.is_overdue(waited):
+                break
+            await _pause(waited)
+            traffic = await Traffic.of(self.cluster)
+        if lacks_jobs and isinstance(backlog, str):
+            return f"the finished jobs could not be read: {backlog}"
+        if lacks_jobs and (problem := self._judge_jobs(jobs, traffic, waited)):
+            return problem
+        self.silent.update(starting)
+        self._note_unproven(traffic, has_jobs=jobs.was_read and not self.needs_workers)
+        return self._judge_roles(working, waited)
+
+    async def drain(self, read: Read, within: float) -> str:
+        """Wait only for the jobs that are outstanding now. Return the problem, or ""."""
+        jobs, begin_ns = JobWatch(within), self.cluster.now()
+        has_jobs = self._has_jobs(await Traffic.of(self.cluster))
+        while has_jobs and (backlog := await read()) is not None:
+            waited = seconds(self.cluster.now() - begin_ns)
+            if isinstance(backlog, Backlog):
+                jobs.note(backlog, waited)
+                if not jobs.awaited:
+                    break
+            if jobs.is_overdue(waited):
+                return backlog if isinstance(backlog, str) else jobs.describe(waited)
+            await _pause(waited)
+        return ""
+
+    async def confirm_stuck(self, read: Read) -> None:
+        """Clear `stuck` if a job has been finished since, because the workers were only slow."""
+        backlog = await read() if self.stuck else None
+        if isinstance(backlog, Backlog) and backlog.finished > self._finished:
+            self.stuck = ()
+
+    def workers(self, traffic: Traffic) -> tuple[str, ...]:
+        """Return the nodes whose roles finish jobs, or else those that only call other nodes."""
+        known = tuple(node for group in self._groups() if self._do_jobs(group) for node in group)
+        return known or self._callers(traffic)
+
+    def _callers(self, traffic: Traffic) -> tuple[str, ...]:
+        return tuple(node for node in self.cluster.nodes if not traffic.is_server(node))
+
+    def _groups(self) -> Iterator[Group]:
+        roles, nodes = self.cluster.roles, self.cluster.nodes
+        for role in dict.fromkeys(map(roles.get, nodes)):
+            yield tuple(node for node in nodes if roles.get(node) == role)
+
+    def _do_jobs(self, group: Group) -> bool:
+        return not self._workers.isdisjoint(group)
+
+    def _is_hidden(self, node: str, traffic: Traffic) -> bool:
+        """Return whether clients may get all their responses although *node* does not work."""
+        role = self.cluster.roles.get(node)
+        return bool(role and not role.clients and (role.failover or not traffic.is_server(node)))
+
+    def _has_jobs(self, traffic: Traffic) -> bool:
+        hidden = (self._is_hidden(node, traffic) for node in self.cluster.nodes)
+        return not self.needs_workers or any(hidden)
+
+    def _is_done(self, jobs: JobWatch) -> bool:
+        is_excused = _OVERLOADED.subject in self.gaps
+        return jobs.finished_at is not None and (is_excused or not jobs.awaited)
+
+    def _working(
+        self, jobs: JobWatch, first: Traffic, traffic: Traffic
+    ) -> Iterator[tuple[Group, set[str]]]:
+        """Yield each role whose work can be seen, with its nodes that have worked since *first*."""
+        for group in self._groups():
+            if self._do_jobs(group):
+                yield group, jobs.workers.intersection(group)
+            elif not self.has_ready and all(
+                self._is_hidden(node, traffic) and traffic.is_server(node) for node in group
+            ):
+                yield group, {node for node in group if traffic.sent(node) > first.sent(node)}
+
+    def _starting(self, traffic: Traffic, working: Collection[str]) -> list[str]:
+        """Return the nodes whose start is still awaited. `ready` may be true too early."""
+        self.silent = {node for node in self.silent if not traffic.has_started(node)}
+        return [
+            node
+            for node in self._callers(traffic)
+            if not (node in working or node in self.silent or traffic.has_started(node))
+            and (traffic.is_visible(node) or not self.has_ready)
+        ]
+
+    def _judge_jobs(self, jobs: JobWatch, traffic: Traffic, waited: float) -> str:
+        if jobs.is_shrinking(waited):
+            self.gaps[_OVERLOADED.subject] = _OVERLOADED
+            return ""
+        if jobs.is_moving(waited):
+            idle = sorted(self._workers - jobs.workers)
+            suspects = (
+                f"; {join_names(idle, 'and')} finished none, and may be stuck" if idle else ""
+            )
+            return f"{jobs.describe(waited)}, although later ones were{suspects}"
+        if self._finished:  # Otherwise, the target is more likely to be wrong than the workers.
+            self.stuck = self.workers(traffic)
+        quiet = waited - (jobs.finished_at or 0)
+        return f"no job was finished for {quiet:.0f} s, although the system had accepted more"
+
+    def _judge_roles(self, working: dict[Group, set[str]], waited: float) -> str:
+        for group, nodes in working.items():
+            idle = [node for node in group if node not in nodes]
+            had_no_standby = self._knows_standbys and self._at_work.get(group) == len(group)
+            if idle and had_no_standby and self._do_jobs(group) and not self.has_ready:
+                return (
+                    f"{join_names(idle, 'and')} finished no job for {waited:.0f} s, although all "
+                    "workers shared the jobs before, so a worker may be stuck"
+                )
+            self._at_work[group] = min(len(nodes), self._at_work.get(group, len(group)))
+            self.narrow(idle, _IDLE, _IDLE_REMEDY)
+        return ""
+
+    def _note_unproven(self, traffic: Traffic, *, has_jobs: bool) -> None:
+        callers = self._callers(traffic)
+        is_only_worker = has_jobs and len(callers) == 1 and not self._workers
+        if not (self.has_ready or is_only_worker):
+            known = self.workers(traffic) if self._workers else ()
+            self.narrow(node for node in callers if node not in known)
+
+    def narrow(self, nodes: Iterable[str], reason: str = "", remedy: str = "") -> None:
+        """Record that *nodes* went through a gate without showing that they work."""
+        for node in nodes:
+            self.gaps[node] = Gap(GapCode.WORK_UNSEEN, node, reason, remedy)
+
+
+async def _pause(waited: float) -> None:
+    """Wait before the next look, and longer as time passes, because a look may read every job."""
+    await asyncio.sleep(min(max(POLL_SECONDS, waited / 10), PAUSE_SECONDS_MAX))

@@ -1,0 +1,114 @@
+"""What the nodes of a target must show at the gate between faults."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import partial
+
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.proxy import ProxyReport
+from jepsen_lite.nemeses.gate import WorkUnfinished
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.run.background import Background
+from jepsen_lite.run.readiness import Readiness
+from jepsen_lite.run.traffic import Traffic
+from jepsen_lite.target import Target, defines
+from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.backlog_reader import BacklogReader
+from jepsen_lite.workload.catalogue import Set
+from jepsen_lite.workload.on_target import TargetWorkload
+
+
+class TargetHealth:
+    """The `Health` of *target*: its nodes must be ready, serve clients and do their other work."""
+
+    def __init__(
+        self, target: Target, cluster: BaseCluster, load: TargetWorkload, readiness: Readiness
+    ) -> None:
+        self._target = target
+        self._cluster = cluster
+        self._readiness = readiness
+        self._reader = BacklogReader(load, tuple(cluster.with_clients()))
+        self._background = Background(
+            cluster, defines(target, "ready"), needs_workers=isinstance(load.workload, Set)
+        )
+        self._job_seconds = max(target.recovery_seconds, target.settle_seconds)
+        self._started: dict[str, ProxyReport | None] = {}
+        """The `traffic_at_start` of the latest incarnation of each node that passed a gate."""
+        self._has_lost_node = False
+        self.has_awaited_jobs = False
+        """Whether a gate has waited for jobs in vain, so that they need no more time to settle."""
+
+    @property
+    def gaps(self) -> tuple[Gap, ...]:
+        """What the gates could not see."""
+        return tuple(self._background.gaps.values())
+
+    @property
+    def stuck(self) -> tuple[str, ...]:
+        """The workers that stopped although jobs were waiting."""
+        return self._background.stuck
+
+    async def require(self, when: str) -> None:
+        """Wait until every node has shown that it works, or raise `ClusterNotReady`."""
+        if not self._is_excused():
+            await self._require_service(when)
+        if not self._is_excused():
+            await self._require_work(when)
+
+    async def drain(self) -> str:
+        """Wait for the jobs that are outstanding now. Return the problem, or ""."""
+        async with self._reader as read:
+            return await self._background.drain(read, self._job_seconds)
+
+    async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
+        """Return those of *nodes* that are running, but have shown no sign of life yet.
+
+        This takes no time after a gate, so a fault can still come right after an acknowledgement.
+        """
+        starts, running = self._cluster.traffic_at_start, self._cluster.running()
+        new = [
+            one for one in nodes if one in running and self._started.get(one) is not starts.get(one)
+        ]
+        if not new:
+            return ()
+        traffic = await Traffic.of(self._cluster)
+        return tuple(one for one in new if traffic.is_visible(one) and not traffic.has_started(one))
+
+    async def stuck_workers(self, unready: Collection[str]) -> tuple[str, ...]:
+        """After the final reads, return the running workers that are *unready* or still `stuck`."""
+        async with self._reader as read:
+            await self._background.confirm_stuck(read)
+        failed = {*unready, *self.stuck}.intersection(self._cluster.running())
+        workers = self._background.workers(await Traffic.of(self._cluster))
+        return tuple(node for node in workers if node in failed)
+
+    async def _require_service(self, when: str) -> None:
+        wait = partial(self._readiness.recovery, under_load=True)
+        problem = await self._cluster.operator.attend(wait, self._target.recovery_seconds)
+        if not problem or self._is_excused():
+            return
+        if not (self._readiness.missing and "no-rejoin" in added(self._target).expected_failures):
+            raise ClusterNotReady(f"{when}, {problem}")
+        self._has_lost_node = True
+        reason = f"a node did not rejoin {when}, so later faults waited only for a write"
+        self._background.narrow(self._readiness.missing, reason, "define intervene() to repair it")
+
+    async def _require_work(self, when: str) -> None:
+        cluster, background = self._cluster, self._background
+        within = max(self._job_seconds, 0 if self._started else self._target.start_seconds)
+        async with self._reader as read:
+            problem = await cluster.operator.attend(partial(background.wait, read), within)
+        if problem:
+            self.has_awaited_jobs = True
+            raise WorkUnfinished(f"{when}, {problem}")
+        for node in cluster.nodes:
+            if background.has_ready or node not in background.silent:
+                self._started[node] = cluster.traffic_at_start.get(node)
+
+    def _is_excused(self) -> bool:
+        """Return whether the run already reports a failed node, and goes on to find a violation."""
+        cluster = self._cluster
+        crashed = {end.node for end in cluster.unexpected_ends}.difference(cluster.running())
+        is_restarted = "crash" in added(self._target).expected_failures
+        return self._has_lost_node or (bool(crashed) and not is_restarted)

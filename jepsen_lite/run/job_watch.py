@@ -1,0 +1,67 @@
+"""Follow the jobs that were outstanding when a gate began."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from math import inf
+from typing import Final
+
+from jepsen_lite.workload.backlog import Backlog
+
+STALL_SHARE: Final = 1 / 3
+"""Jobs have stalled if none of them was finished in this last share of the time limit."""
+
+QUIET_SECONDS_MIN: Final = 5.0
+"""A shorter pause says nothing about the workers, because clients slow down during a backlog."""
+
+
+class JobWatch:
+    """Compares each backlog with the first one. The jobs may take *within* seconds."""
+
+    def __init__(self, within: float) -> None:
+        self._within = within
+        self._latest: Backlog | None = None
+        self._shrank_at = -inf
+        self.awaited: frozenset[Hashable] = frozenset()
+        """The jobs of the first backlog that are still outstanding."""
+        self.finished_at: float | None = None
+        """When any job was last seen to finish."""
+        self.workers: set[str] = set()
+        """The nodes that have finished a job since the first backlog."""
+
+    @property
+    def was_read(self) -> bool:
+        """Whether there has been any backlog."""
+        return self._latest is not None
+
+    def note(self, backlog: Backlog, waited: float) -> None:
+        """Note the *backlog* after *waited* seconds."""
+        before, self._latest = self._latest, backlog
+        if before is None:
+            self.awaited = backlog.outstanding
+            return
+        if not self.awaited <= backlog.outstanding:
+            self.awaited &= backlog.outstanding
+            self._shrank_at = waited
+        if backlog.finished > before.finished:
+            self.finished_at = waited
+        counts = backlog.by_node.items()
+        self.workers.update(node for node, count in counts if count > before.by_node.get(node, 0))
+
+    def is_shrinking(self, waited: float) -> bool:
+        """Return whether some awaited jobs are left, and others were finished recently."""
+        return bool(self.awaited) and waited - self._shrank_at < STALL_SHARE * self._within
+
+    def is_moving(self, waited: float) -> bool:
+        """Return whether any job was finished recently."""
+        quiet = max(STALL_SHARE * self._within, QUIET_SECONDS_MIN)
+        return self.finished_at is not None and waited - self.finished_at < quiet
+
+    def is_overdue(self, waited: float) -> bool:
+        """Return whether to give up. A backlog that is shrinking gets twice the time."""
+        return waited >= self._within * (2 if self.is_shrinking(waited) else 1)
+
+    def describe(self, waited: float) -> str:
+        """Describe the jobs that are left."""
+        jobs = "job was" if len(self.awaited) == 1 else "jobs were"
+        return f"{len(self.awaited)} acknowledged {jobs} not finished within {waited:.0f} s"
