@@ -394,4 +394,15 @@ BUILT_IN: Final = FaultTable(
         variant_of="power-loss-restarting",
         is_synonym=True,
     ),
+    Row(
+        name="every-message",
+        source="jepsen_lite.nemeses.messages.kind:SWEEP",
+        description="Each kind of operation is repeated with one fault at each of its messages.",
+        groups=(),
+        in_all=False,
+        least_nodes=1,
+        needs=(Need.PROXY,),
+        works_on=Nodes.REAL,
+        only_by_name=True,
+    ),
 )

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from jepsen_lite.machine.cluster.process_events import SIGKILL
 from jepsen_lite.machine.proxy import Link, ProxyReport
 from jepsen_lite.nemeses.faults import (
+    AtMessage,
     BitFlip,
     ClockJump,
     Cut,
@@ -54,7 +55,7 @@ def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
     match fault:
         case Terminate(nodes):
             return bool(nodes) and set(effect.gone or ()) == set(nodes)
-        case Kill(nodes):
+        case Kill(nodes) | AtMessage(nodes=(_,) as nodes):
             return bool(nodes) and effect.gone == dict.fromkeys(nodes, -SIGKILL)
         case PowerLoss():  # A careful system may have nothing to lose, but it must use its disk.
             has_stopped = effect.gone == dict.fromkeys(effect.losses or (), -SIGKILL)
@@ -69,7 +70,7 @@ def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
             return any((effect.clock_readings or {}).values())
         case Cut() | Loss():
             return bool(effect.bytes_held or effect.packets_dropped)
-        case Delay() | Disturb():
+        case Delay() | Disturb() | AtMessage():
             return bool(effect.bytes_delayed or effect.messages_lost or effect.messages_late)
         case _:
             return False

@@ -10,6 +10,7 @@ import msgspec
 
 from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.machine.proxy.links import CLIENTS, Disturbance, Fate, Link
+from jepsen_lite.nemeses.messages.record import Aim
 
 DELAY_SECONDS: Final = (0.01, 0.05)
 """The minimum and maximum delay of a slow link. Both are well below any election timeout."""
@@ -106,6 +107,14 @@ class Disturb(msgspec.Struct, frozen=True, tag=True):
     how: Disturbance
 
 
+class AtMessage(msgspec.Struct, frozen=True, tag=True):
+    """Do what *aim* says to the message that the proxy has trapped on *link*, and kill *nodes*."""
+
+    aim: Aim
+    link: Link
+    nodes: tuple[str, ...] = ()
+
+
 class Custom(msgspec.Struct, frozen=True, tag=True):
     """Apply the fault *name*, which the target defines, to *node*."""
 
@@ -125,13 +134,15 @@ DiskFault: TypeAlias = PowerLoss | DiskTrouble | BitFlip
 
 LinkFault: TypeAlias = Cut | Delay | Loss | Disturb
 
-Fault: TypeAlias = Kill | Pause | BreakDisk | DiskFault | ClockJump | LinkFault | Custom | Transfer
+Fault: TypeAlias = (
+    Kill | Pause | BreakDisk | DiskFault | ClockJump | LinkFault | AtMessage | Custom | Transfer
+)
 
 
 def stopped_nodes(fault: Fault) -> tuple[str, ...]:
     """Return the nodes whose processes *fault* stops, so that they are unavailable."""
     match fault:
-        case Kill(nodes) | Pause(nodes) | PowerLoss(nodes):
+        case Kill(nodes) | Pause(nodes) | PowerLoss(nodes) | AtMessage(nodes=nodes):
             return nodes
         case BreakDisk(node) | DiskTrouble(node) | BitFlip(node):
             return (node,)
@@ -166,7 +177,9 @@ def with_fates(fault: Fault, fates: dict[Link, Fate]) -> Fault:
 def describe_undo(fault: Fault, fates: dict[Link, Fate]) -> str:
     """Return human-readable instructions for undoing *fault*."""
     match fault:
-        case Kill(nodes) | PowerLoss(nodes):
+        case AtMessage(link=link, nodes=()):
+            return f"release the message on {link}"
+        case Kill(nodes) | PowerLoss(nodes) | AtMessage(nodes=nodes):
             return f"restart {', '.join(nodes)}"
         case Pause(nodes):
             return f"resume {', '.join(nodes)}"

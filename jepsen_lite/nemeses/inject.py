@@ -15,6 +15,8 @@ from jepsen_lite.machine.cluster.clock_changes import ClockChange
 from jepsen_lite.machine.cluster.interface import exit_code
 from jepsen_lite.machine.proxy import Fate, Link, ProxyReport
 from jepsen_lite.machine.proxy.links import Disturbance
+from jepsen_lite.machine.proxy.messages.keys import Release
+from jepsen_lite.machine.proxy.network import TraceableNetwork
 from jepsen_lite.nemeses.custom import CustomFault
 from jepsen_lite.nemeses.disk_injection import DiskInjector
 from jepsen_lite.nemeses.effects import (
@@ -25,6 +27,7 @@ from jepsen_lite.nemeses.effects import (
     packets_dropped,
 )
 from jepsen_lite.nemeses.faults import (
+    AtMessage,
     ClockJump,
     Custom,
     Cut,
@@ -44,6 +47,7 @@ from jepsen_lite.nemeses.faults import (
     with_fates,
 )
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord, Journal
+from jepsen_lite.nemeses.messages.record import Action
 from jepsen_lite.nemeses.tracks import Track
 
 
@@ -151,6 +155,10 @@ class Injector:
                     for node in nodes
                     if node in self.still_down
                 }
+            case AtMessage(nodes=nodes) if isinstance(network, TraceableNetwork):
+                if nodes:
+                    active.gone = await self.cluster.kill(nodes)
+                    await network.release(Release.RESET)
             case Pause(nodes):
                 active.stood_still = await self.cluster.pause(nodes)
             case ClockJump(offsets):
@@ -175,7 +183,7 @@ class Injector:
         """Undo the fault and return its effect. The fault may have been applied only in part."""
         measured: dict[str, object]
         match self.fault:
-            case Kill(nodes):
+            case Kill(nodes) | AtMessage(nodes=(_,) as nodes):
                 await self.cluster.restart(node for node in nodes if node not in self.keep_down)
                 measured = {"gone": active.gone}
             case ClockJump() if active.clock_change is not None:
@@ -213,6 +221,10 @@ class Injector:
                     "messages_lost" if how.resets else "messages_late": sum(hits.values()),
                     "links_hit": tuple(link for link, count in hits.items() if count),
                 }
+            case AtMessage(aim) if isinstance(network, TraceableNetwork):
+                is_lost = aim.action is Action.RESET
+                caught = await network.release(Release.RESET if is_lost else Release.DELIVER)
+                return {"messages_lost" if is_lost else "messages_late": int(caught is not None)}
             case _:
                 return {}
         if before is None:

@@ -8,6 +8,7 @@ from typing import Final, assert_never
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.clock_changes import unchangeable_clocks
+from jepsen_lite.machine.proxy.network import TraceableNetwork
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.inject import DisturbableNetwork, LossyNetwork
 from jepsen_lite.nemeses.kinds import Kind, fits
@@ -61,6 +62,8 @@ def _unmet(need: Need, name: str, cluster: BaseCluster) -> Gap | None:
         case Need.CONNECTIONS:
             reason = "this network has no connections"
             return unless(isinstance(network, DisturbableNetwork), reason)
+        case Need.PROXY:
+            return unless(isinstance(network, TraceableNetwork), "this network has no proxy")
         case Need.PACKET_LOSS:
             reason = "this network cannot drop single messages"
             return unless(isinstance(network, LossyNetwork), reason, "use --network namespaces")

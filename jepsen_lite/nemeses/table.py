@@ -31,6 +31,7 @@ class Need(Enum):
     CLOCKS = "libfaketime"
     CUTS = "links that can be cut"
     CONNECTIONS = "TCP connections"
+    PROXY = "`--network proxy`"
     PACKET_LOSS = "`--network namespaces`"
     LEADER = "`leader()`"
     MEMBER_HOOKS = "`add_member()` and `remove_member()`"
@@ -55,6 +56,7 @@ class Row:
     - *without_leader* replaces *source* for a target that does not define `leader()`.
     - *for_roles* puts it into `all` for a target that has roles.
     - *for_elections* takes it out of `all` if those roles hold no elections.
+    - *only_by_name* keeps it out of `everything` too.
     - *variant_of* names a kind that covers about the same ground. If *is_synonym* is true, the two
       are identical, so `everything` leaves this one out.
     """
@@ -70,6 +72,7 @@ class Row:
     without_leader: str | None = None
     for_roles: bool = False
     for_elections: bool = False
+    only_by_name: bool = False
     variant_of: str | None = None
     is_synonym: bool = False
 
@@ -113,7 +116,8 @@ class FaultTable:
         names = self.groups()
         for row in self:
             names.setdefault(row.name, (row,))
-        names.setdefault(EVERYTHING, tuple(row for row in self if not row.is_synonym))
+        everything = (row for row in self if not (row.is_synonym or row.only_by_name))
+        names.setdefault(EVERYTHING, tuple(everything))
         return names | {ALL: tuple(row for row in self if row.in_all), NONE: ()}
 
     def kinds(self, names: Iterable[str]) -> tuple[Kind, ...]:

@@ -237,7 +237,7 @@ class GapCode(StrEnum):
     OVER_BUDGET = (
         "over-budget",
         _NARROWS,
-        "a crash test did not finish a crash point of each shape, or left out errors",
+        "the test did not finish a crash point or a message of each shape, or left out errors",
         "raise --states, or test a smaller piece of work",
     )
     PARTLY_CHECKED = (

@@ -35,6 +35,8 @@ class Aftermath:
     stuck_workers: tuple[str, ...] = ()
     unread: dict[str, str] = field(default_factory=dict)
     catch_up: CatchUp | None = None
+    earlier_wait: CatchUp | None = None
+    """Set if the run has just waited in vain for missing writes, and need not do so again."""
     stuck: str = ""
     responders: tuple[str, ...] = ()
     gaps: list[Gap] = field(default_factory=list)
@@ -101,8 +103,9 @@ class Aftermath:
         self, recorder: Recorder, within: float, watch: LagWatch | None
     ) -> tuple[str, ...]:
         """Send the final requests, note what *watch* saw, and return the standbys."""
-        if watch is None:
-            standbys = await self.load.read_finally(recorder, within)
+        if watch is None or self.earlier_wait:
+            self.catch_up = self.earlier_wait
+            standbys = await self.load.read_finally(recorder, within, repeats=not self.catch_up)
             await self._rule_out_crash_loops()
             return standbys
         standbys = await self.load.read_finally(recorder, within, watch.is_behind)

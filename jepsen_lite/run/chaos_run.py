@@ -116,6 +116,10 @@ class ChaosRun(Run[ClusterT]):
         """Return how long the faults continue after a node has crashed."""
         return 0
 
+    def checks_by_itself(self) -> bool:
+        """Return whether the current fault checks the history, and stops after a violation."""
+        return False
+
     async def inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
         """Run *nemesis*. A subclass may stop it, set `cut_short` and return None."""
         return await nemesis.run()
@@ -143,7 +147,7 @@ class ChaosRun(Run[ClusterT]):
 
     async def _inject_until_stopped(self, nemesis: Nemesis, early: EarlyStop) -> None:
         early.deadline_ns = self.cluster.now() + self.faults_seconds_max * 1e9
-        early.is_simulated = self.is_simulated
+        early.is_simulated, early.is_checked = self.is_simulated, self.checks_by_itself
         injecting = self.inject(nemesis)
         if not self._keep_going:
             injecting = early.guard(injecting)

@@ -31,7 +31,7 @@ AFTER_CRASH_SECONDS: Final = 20.0
 _TOO_LONG: Final = (
     "the faults were cut off because they took too long (--keep-going continues them)"
 )
-_STOPPED: Final = "the faults were stopped after {} (--keep-going continues them)"
+STOPPED_AFTER: Final = "the faults were stopped after {} (--keep-going continues them)"
 
 
 @dataclass
@@ -48,6 +48,8 @@ class EarlyStop:
     has_only_timed_out: bool = False
     """Whether they were stopped by the deadline, and not because the system failed."""
     is_simulated: bool = False
+    is_checked: Callable[[], bool] = lambda: False
+    """Returns whether the current fault checks the history by itself, and must not be cut off."""
 
     async def guard(self, injecting: Coroutine[Any, Any, Result]) -> Result | None:
         """Return the result of *injecting*, or cancel it, set `reason` and return None."""
@@ -69,13 +71,13 @@ class EarlyStop:
         stop.set()
 
     def _cause(self, has_violation: Callable[[], bool]) -> str:
-        if has_violation():
-            return _STOPPED.format("the first violation")
+        if has_violation() and not self.is_checked():
+            return STOPPED_AFTER.format("the first violation")
         # Wait for a later fault to begin, because the current one may still explain the crash.
         latest = (*self.journal.closed[-1:], *self.journal.active)
         for crash in self.cluster.unexpected_ends[:1]:
             if any(seconds(one.begin_ns - crash.time_ns) > self.after_crash for one in latest):
-                return _STOPPED.format(f"the crash of {crash.node}")
+                return STOPPED_AFTER.format(f"the crash of {crash.node}")
         self.has_only_timed_out = any(fault.begin_ns > self.deadline_ns for fault in latest)
         return _TOO_LONG if self.has_only_timed_out else ""
 

@@ -37,6 +37,7 @@ from jepsen_lite.nemeses.clock_jumps import (
 )
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.nemeses.messages.kind import SWEEP
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
@@ -44,6 +45,7 @@ from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
 from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
+from jepsen_lite.nemeses.schedules.trials import MESSAGE
 from jepsen_lite.nemeses.table import ALL, EVERYTHING
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -61,13 +63,17 @@ from jepsen_lite.run.disk_use import (
     require_disks,
     unmodelled,
 )
-from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS
+from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS, STOPPED_AFTER
 from jepsen_lite.run.health import TargetHealth
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
 from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.run.sweep.checkpoint import Checkpoints
+from jepsen_lite.run.sweep.confirmation import confirm
+from jepsen_lite.run.sweep.sweep import Sweep, SweepStopped
 from jepsen_lite.run_checks.evidence import under_faults_ns
 from jepsen_lite.run_checks.record import HISTORY, STOPPED, NoRecovery, TargetEnd
+from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import (
     added,
@@ -81,6 +87,7 @@ from jepsen_lite.workload.choice import checked, model_options_of, workload_name
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.opening_balances import adopt_opening_balances
 from jepsen_lite.workload.recovery import REQUESTS, await_first_write, count_writers
+from jepsen_lite.workload.stepping import Stepper
 
 RESPONSES_MIN: Final = 50
 RESPONSES_SHARE: Final = 0.05
@@ -110,6 +117,9 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     first_node = 1
     """The number in the name of the first node."""
+    share = (0, 1)
+    """Which of how many equal parts of the trials of `every-message` to perform."""
+    sweep: Sweep | None = None
 
     def __init__(self, target: Target, plan: RunPlan, kind: type[Workload] | None = None) -> None:
         self.target, self.plan = target, plan
@@ -143,6 +153,9 @@ class TargetRun(ChaosRun[CommandCluster]):
         self._jumps_clocks = CLOCK_JUMP in self.faults or CLOCK_JUMP.name in verbs
         if self._jumps_clocks:
             adapted_library()  # It raises now if libfaketime is missing.
+        self._sweeps = SWEEP in self.faults or MESSAGE in verbs
+        if self._sweeps and plan.network != "proxy":
+            raise InvalidPlan(f"the fault {SWEEP.name} needs --network proxy")
         self._responses_min = max(RESPONSES_MIN, int(RESPONSES_SHARE * plan.rate * plan.time_limit))
         self._unwritten = ""
         self._writers = 0
@@ -160,6 +173,8 @@ class TargetRun(ChaosRun[CommandCluster]):
                 trying = tried_clocks(self.plan, self._new_trial, folder, progress)
                 self.clocks = await stack.enter_async_context(trying)
             await super().perform(folder, progress)
+        if self.sweep and not self.replay:
+            await confirm(self.sweep, self.with_plan, self.replay_command("FILE"))
 
     def names(self) -> Names:
         """Return the names that a schedule has for the nodes."""
@@ -282,9 +297,10 @@ class TargetRun(ChaosRun[CommandCluster]):
         is_progress = added(self._load.workload).is_progress
         self._activity = self.recorder.activity = Activity(self.cluster.now, is_progress)
         self._disk_use = await DiskUse.begin(self.cluster)
-        return ClientProcesses(
+        self._processes = ClientProcesses(
             self.recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS
         )
+        return self._processes
 
     async def warm_up(self) -> None:
         """Wait for the first write, and note which nodes serve requests and where they write."""
@@ -350,7 +366,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         nemesis: Nemesis = Nemesis(
             self.cluster,
             self.journal,
-            self.faults,
+            self._faults_with_sweep() if self._sweeps else self.faults,
             seed=plan.seed,
             time_limit=plan.time_limit,
             pace=Pace.lasting(target.fault_seconds),
@@ -376,6 +392,29 @@ class TargetRun(ChaosRun[CommandCluster]):
             )
         return nemesis
 
+    def _faults_with_sweep(self) -> list[Kind]:
+        """Create `sweep`, and return the kinds of fault with its series."""
+        checkpoints = Checkpoints(
+            self._load,
+            self.recorder,
+            self.folder / HISTORY,
+            self.kind.model,
+            self.model_options,
+            self.invariants,
+            self.target.recovery_seconds,
+        )
+        rng = derive_rng(self.seed, SWEEP.name)
+        clients = Stepper(self._processes.running.values(), self.plan.rate, rng)
+        self.sweep = Sweep(self.plan, self.cluster, clients, checkpoints, self.progress, self.share)
+        if self.replay:
+            self.replay.play_trial = self.sweep.play
+        bound = replace(SWEEP, series=self.sweep.take_turn)
+        return [bound if kind is SWEEP else kind for kind in self.faults]
+
+    def checks_by_itself(self) -> bool:
+        """Return whether a sweep is in progress."""
+        return self.sweep is not None and self.sweep.is_active
+
     def seconds_after_crash(self) -> float:
         """Continue after a crash that is not a finding, because it may lead to one."""
         if "crash" in added(self.target).expected_failures:
@@ -383,10 +422,18 @@ class TargetRun(ChaosRun[CommandCluster]):
         return 0 if self.plan.thorough else AFTER_CRASH_SECONDS
 
     async def inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
+        """Run *nemesis*. Return None if it was stopped because the run cannot pass."""
+        try:
+            return await self._inject_unless_bypassed(nemesis)
+        except SweepStopped as stop:
+            self.cut_short, self._after.earlier_wait = STOPPED_AFTER.format(stop), stop.catch_up
+            return None
+
+    async def _inject_unless_bypassed(self, nemesis: Nemesis) -> NemesisOutcome | None:
         """Run *nemesis*. Stop it and return None if the nodes can get around its partitions."""
         cluster, bypasses = self.cluster, Bypasses()
         partitions = [kind for kind in nemesis.kinds if kind.track is Track.NETWORK]
-        if not (partitions and isinstance(cluster.proxy, NodeNetwork)):
+        if not ((partitions or self._sweeps) and isinstance(cluster.proxy, NodeNetwork)):
             return await nemesis.run()
         watching = asyncio.create_task(bypasses.watch(cluster.proxy, cluster.members))
         try:
@@ -409,6 +456,8 @@ class TargetRun(ChaosRun[CommandCluster]):
     def note_outcome(self, outcome: NemesisOutcome) -> None:
         """Also require an effect of each fault that was asked for by name."""
         super().note_outcome(outcome)
+        if self.sweep and not self.cut_short:
+            self.gaps += self.sweep.gaps()
         explained = {gap.subject for gap in self.gaps if gap.code in OBSTACLES}
         if not self.replay:
             others = unselected(kinds_named(self.plan.faults, self.target), self.target)
@@ -534,6 +583,8 @@ class TargetRun(ChaosRun[CommandCluster]):
             return Gap(GapCode.UNMODELLED, "disks", reason)
         if self.clocks is not None and self.clocks.problem:
             return self._obstacle or unchangeable_clocks(self.cluster)
+        if self.sweep and (obstacle := self.sweep.obstacle(self.gaps)):
+            return obstacle
         return unnoticed_jumps(self.journal.closed) or self._obstacle
 
     def ending(self) -> TargetEnd:

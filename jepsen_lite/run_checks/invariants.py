@@ -15,6 +15,7 @@ from jepsen_lite.checkers.invariants import Invariant, check_invariant, combine
 from jepsen_lite.history import History
 from jepsen_lite.outcome.verdict import Check, Verdict
 from jepsen_lite.run_checks.record import HISTORY
+from jepsen_lite.workload.recorder import FINAL, INTERIM
 
 FILE: Final = "invariants.json"
 
@@ -52,7 +53,7 @@ def check_invariants(
         digest = hashlib.file_digest(file, "sha256").hexdigest()
     checks = {name: _recalled(one, digest) for name, one in stored.items()}
     for name, invariant in invariants.items():
-        check = check_invariant(history(), name, invariant)
+        check = check_invariant(without_interim_reads(history()), name, invariant)
         if name in stored and stored[name].check.findings and not check.findings:
             if check.valid is Verdict.UNKNOWN:  # A broken function does not refute a failure.
                 message = f"{checks[name].message}; this time, {check.message}"
@@ -62,6 +63,16 @@ def check_invariants(
         checks[name], stored[name] = check, _Stored(check, digest)
         _write(folder, stored)
     return (combine(list(checks.values())),)
+
+
+def without_interim_reads(history: History) -> History:
+    """Leave out the reads between trials, which an invariant could mistake for the final ones."""
+    operations = (
+        one
+        for one in history.operations
+        if one.f != "read" or INTERIM not in one.invoke.extra or FINAL in one.invoke.extra
+    )
+    return replace(history, operations=tuple(operations))
 
 
 def _recalled(stored: _Stored, digest: str) -> Check:

@@ -31,6 +31,9 @@ CERTIFICATES: Final = "tls"
 CLOCK_TRIAL: Final = "clock-trial"
 """The subfolder for the short run that tries libfaketime before any clock is changed."""
 
+CONFIRMATION: Final = "confirmation"
+"""The subfolder for the short run that repeats a finding at a message."""
+
 IMAGES: Final = "images"
 """The subfolder of a node's folder that holds its disk as it was after each power loss."""
 

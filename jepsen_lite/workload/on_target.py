@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -27,7 +27,7 @@ from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, Perform, 
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.processes import PlacedProcess, Process
 from jepsen_lite.workload.read_back import ReadingBack, Suspects
-from jepsen_lite.workload.recorder import FINAL, Recorder
+from jepsen_lite.workload.recorder import FINAL, INTERIM, Recorder
 
 RETRY_SECONDS: Final = 0.1
 
@@ -37,6 +37,9 @@ READER_SHARE: Final = 0.5
 """The largest share of a reader's requests that read back suspect writes."""
 CLIENT_SHARE: Final = 0.2
 """The same for the other clients, if the workload has no readers."""
+
+INTERIM_GENERATION: Final = 100_000
+"""Interim readers get the ids that client processes would have after this many unknown outcomes."""
 
 REFUSALS_MAX: Final = 20
 """A ready node that refuses this many final reads in a row is taken not to serve clients."""
@@ -212,17 +215,20 @@ class TargetWorkload:
         recorder: Recorder,
         within: float,
         is_behind: Callable[[float, frozenset[int]], Awaitable[bool]] | None = None,
+        *,
+        repeats: bool = True,
     ) -> tuple[str, ...]:
         """Send the final requests to every node, and record them.
 
         Give up on a node after *within* seconds without a success, and leave it in `errors`.
         Return the nodes that were skipped because they are standbys. While the workload expects
-        more, or a replica *is_behind*, send the requests again, for up to *within* seconds.
+        more, or a replica *is_behind*, send the requests again, for up to *within* seconds, unless
+        *repeats* is false.
         """
         standbys = await self._read_every_node(recorder, within)
         now = asyncio.get_running_loop().time
         begin, waited, pause = now(), 0.0, RETRY_SECONDS
-        while not self.errors:
+        while repeats and not self.errors:
             lags = is_behind is not None and await is_behind(waited, frozenset(self._results))
             if waited >= within or not (lags or added(self.workload).expects_more()):
                 break
@@ -233,20 +239,41 @@ class TargetWorkload:
             standbys = await self._read_every_node(recorder, within)
         return standbys
 
+    async def read_interim(
+        self, recorder: Recorder, within: float, requests: Sequence[Request], number: int
+    ) -> frozenset[int]:
+        """Send some final *requests* to every node, while the client processes only pause.
+
+        Leave the nodes that failed in `errors`, and return a hash of each result.
+        """
+        first = self._unused_process(recorder) + INTERIM_GENERATION * recorder.processes
+        await self._send_to_every_node(recorder, within, requests, first, {INTERIM: number})
+        return frozenset(self._results)
+
     def _unused_process(self, recorder: Recorder) -> int:
         """Return the first free process id. Each round connects again, so it is a new session."""
         return recorder.unused + self._rounds * recorder.processes
 
     async def _read_every_node(self, recorder: Recorder, within: float) -> tuple[str, ...]:
-        requests = tuple(self.workload.final())
-        self.errors, self._results, first = {}, set(), self._unused_process(recorder)
+        requests, first = tuple(self.workload.final()), self._unused_process(recorder)
+        return await self._send_to_every_node(recorder, within, requests, first, {FINAL: True})
+
+    async def _send_to_every_node(
+        self,
+        recorder: Recorder,
+        within: float,
+        requests: Sequence[Request],
+        first: int,
+        extra: Mapping[str, object],
+    ) -> tuple[str, ...]:
+        self.errors, self._results = {}, set()
         self._rounds += 1
         readers = max(1, recorder.processes // len(self._members))
         refusing: set[str] = set()
 
         async def read(number: int, node: str, waiting: deque[tuple[int, Request]]) -> None:
             client = self.patient_client(node)
-            process = Process(number, client, Repeat(self.workload.probe), recorder, {FINAL: True})
+            process = Process(number, client, Repeat(self.workload.probe), recorder, extra)
             try:
                 while waiting and node not in self.errors:
                     at, request = waiting.popleft()

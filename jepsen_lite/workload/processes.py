@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -66,10 +67,24 @@ class Process:
         self._generator = generator
         self._recorder = recorder
         self._extra = dict(extra) | ({"node": client.node} if client.node is not None else {})
+        self._next: Request | None = None
+        self.kinds: Counter[str] = Counter()
+        """How many requests of each kind the generator has made, in order of first use."""
+        self.is_held = False
+        """Whether `ClientProcesses` leaves this process to another caller."""
+        self.is_busy = False
+
+    def peek(self) -> Request:
+        """Return the request that `once` will send."""
+        if self._next is None:
+            self._next = self._generator.next(self.number)
+        return self._next
 
     async def once(self) -> Outcome:
         """Perform and record the generator's next operation, and return its outcome."""
-        return await self.ask(self._generator.next(self.number))
+        request, self._next = self.peek(), None
+        self.kinds[request.f] += 1
+        return await self.ask(request)
 
     @former_arguments(wish="request")
     async def ask(self, request: Request) -> Outcome:
@@ -78,13 +93,22 @@ class Process:
         If this call is cancelled, the invocation is left without a completion, which the checker
         treats like `info`.
         """
+        outcome = await self.send(request)
+        self._generator.heard(request, outcome)
+        return outcome
+
+    async def send(self, request: Request) -> Outcome:
+        """Do the same as `ask`, but do not notify the generator."""
         extra = self._extra | ({"consistency": "lease"} if request.lease else {})
         self._recorder.invoke(self.number, request, extra)
-        outcome = await self.client.perform(request)
+        self.is_busy = True
+        try:
+            outcome = await self.client.perform(request)
+        finally:
+            self.is_busy = False
         self._recorder.complete(self.number, request, outcome, extra)
         if outcome.type is EventType.INFO:
             self.number = self._recorder.succeed(self.number)
-        self._generator.heard(request, outcome)
         return outcome
 
 
@@ -131,6 +155,8 @@ class ClientProcesses:
         self._rate_limit = pace
         self._first = first
         self._backoff = backoff
+        self.running: dict[int, Process] = {}
+        """The processes that have started, by their first ids."""
 
     @asynccontextmanager
     async def at_work(self) -> AsyncIterator[None]:
@@ -151,6 +177,7 @@ class ClientProcesses:
         Use a new process id whenever the client is replaced.
         """
         process: Process | None = None
+        first = number
         current_client = renamed_method(placed.where, "look", "current")
         try:
             while not stop.is_set():
@@ -163,11 +190,12 @@ class ClientProcesses:
                     await asyncio.sleep(VACANT_SECONDS)
                     continue
                 process = process or Process(number, client, placed.generator, self._recorder)
-                if placed.take_turn and not placed.take_turn():
+                self.running[first] = process
+                if process.is_held or (placed.take_turn and not placed.take_turn()):
                     await asyncio.sleep(IDLE_SECONDS)
                     continue
                 await self._rate_limit.turn()
-                if not stop.is_set():
+                if not (stop.is_set() or process.is_held):
                     outcome = await process.once()
                     if self._backoff and not outcome.is_response:
                         await asyncio.sleep(self._backoff)

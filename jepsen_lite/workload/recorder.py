@@ -26,6 +26,9 @@ NOTHING: Final[Mapping[str, object]] = MappingProxyType({})
 FINAL: Final = "final"
 """The name of the event field that is set to true on final reads and final watches."""
 
+INTERIM: Final = "interim"
+"""The field that numbers each round of the same requests between two trials at a message."""
+
 SHARED: Final = "shared/"
 """The prefix of the keys whose operations are recorded in a second history."""
 

@@ -6,7 +6,7 @@ import asyncio
 import os
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import Any, Final, Self
 
@@ -164,6 +164,10 @@ class CommandCluster(BaseCluster):
         if self._poller is not None:
             await self._poller.poll()
         self._raise_mistake()
+
+    def unpolled(self) -> AbstractAsyncContextManager[None]:
+        """Do not ask the target for the leader during the block."""
+        return nullcontext() if self._poller is None else self._poller.polling
 
     async def ready(self, within: float) -> None:
         """Wait until the target's `ready` is true for every node, or raise `ClusterNotReady`.

@@ -36,12 +36,12 @@ class LeaderPoller:
         self._running = running
         self._now = now
         self._lines = Lines(run_folder / LEADERS_FILE)
-        self._one_at_a_time = asyncio.Lock()
+        self.polling = asyncio.Lock()
         self._task = asyncio.create_task(self._follow())
 
     async def poll(self) -> None:
         """Ask the target now. If it fails or hangs, the leader is unknown."""
-        async with self._one_at_a_time:
+        async with self.polling:
             leader = None
             try:
                 if self.mistake is None and (nodes := self._running()):

@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.machine.proxy.messages.keys import MessageKey
+from jepsen_lite.machine.proxy.messages.keys import MessageKey, Party
 
 FILE: Final = "messages.json"
 
@@ -28,6 +28,9 @@ class Action(StrEnum):
     """The message is lost, and its sender stays down for a while."""
     KILL_RECEIVER = "kill-receiver"
     """The message is lost, and its receiver stays down for a while."""
+
+
+VICTIMS: Final = {Action.KILL_SENDER: Party.SENDER, Action.KILL_RECEIVER: Party.RECEIVER}
 
 
 class Point(msgspec.Struct, frozen=True):
@@ -90,6 +93,9 @@ class SweepRecord(msgspec.Struct, kw_only=True):
 
     planned: int = 0
     trials: list[Trial] = []
+    missed: list[Aim] = []
+    """The trials whose message did not come again."""
+    untried: list[Aim] = []
     culprit: Trial | None = None
     """The first trial after which a check failed, or the system did not recover."""
     confirmed: bool | None = None

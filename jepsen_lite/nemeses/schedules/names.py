@@ -26,7 +26,7 @@ class Names:
 
     def __init__(self, roles: Mapping[str, str], *, has_leader: bool) -> None:
         self.roles = roles
-        self._has_leader = has_leader and _LEADERSHIP.isdisjoint(roles.values())
+        self.has_leader = has_leader and _LEADERSHIP.isdisjoint(roles.values())
         self._by_last_lead = list(roles)
         self._has_seen_leader = False
         self.size_max = 0
@@ -49,14 +49,14 @@ class Names:
 
     def lacks_leader_for(self, text: str) -> bool:
         """Return whether *text* names nodes relative to a leader, but none has been seen yet."""
-        is_needed = self._has_leader and any(word in text for word in _LEADERSHIP)
+        is_needed = self.has_leader and any(word in text for word in _LEADERSHIP)
         return is_needed and not self._has_seen_leader
 
     def nodes(self, text: str) -> tuple[str, ...]:
         """Return the nodes that the names in *text* stand for."""
         known = self._table()
         for name in text.split(","):
-            if name.partition(".")[0] in _LEADERSHIP and not (self._has_leader or name in known):
+            if name.partition(".")[0] in _LEADERSHIP and not (self.has_leader or name in known):
                 raise ValueError(f"the name {name!a} needs a target that defines leader()")
             if name not in known:
                 raise unknown("node", name, known)
@@ -80,7 +80,7 @@ class Names:
             return node
         names = [name for name, nodes in self._table().items() if nodes == (node,)]
         could_lead = self._has_seen_leader and self.roles[node] == self.roles[self._by_last_lead[0]]
-        is_relative = self._has_leader and not could_lead
+        is_relative = self.has_leader and not could_lead
         return next(one for one in names if not is_relative or one.split(".")[0] not in _LEADERSHIP)
 
     def of_nodes(self, nodes: Collection[str]) -> str:
@@ -105,7 +105,7 @@ class Names:
     def _table(self) -> dict[str, tuple[str, ...]]:
         """Return the nodes of each name, with the most general names first."""
         table: dict[str, tuple[str, ...]] = {}
-        if self._has_leader:
+        if self.has_leader:
             leader, *others = self._by_last_lead
             others.sort(key=lambda node: self.roles[node] != self.roles[leader])
             table["leader"] = (leader,)

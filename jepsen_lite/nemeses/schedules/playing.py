@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, nullcontext
 from typing import Final
 
@@ -16,10 +16,12 @@ from jepsen_lite.nemeses.faults import Custom, MemberChange, Replace, stopped_no
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import AimedFault, Kind
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.power_losses import outage
 from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ON_DISKS, WAITS, Step
+from jepsen_lite.nemeses.schedules.trials import MESSAGE
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.stages import replace_member
 from jepsen_lite.nemeses.tracks import Track
@@ -47,6 +49,9 @@ class ReplayPolicy(Policy):
 class Replay:
     """Plays *steps* on the nodes of *target*, which have the given *names*."""
 
+    play_trial: Callable[[Aim, int, Series], Awaitable[None]]
+    """Performs a trial at a message some times. The run sets it if the schedule has one."""
+
     def __init__(self, steps: Sequence[Step], names: Names, target: Target) -> None:
         self._steps, self._names, self._target = steps, names, target
         self._down: set[str] = set()
@@ -72,7 +77,8 @@ class Replay:
         return tuple(sorted(wanted - {one.kind for one in records if one.did_bite}))
 
     def _obstacle(self, cluster: BaseCluster) -> Gap | str | None:
-        kinds = kinds_named(self.verbs & _MAY_BE_IMPOSSIBLE, Target())
+        names = [*self.verbs & _MAY_BE_IMPOSSIBLE, *[EVERY_MESSAGE] * (MESSAGE in self.verbs)]
+        kinds = kinds_named(names, Target())
         return next(filter(None, (one.obstacle(cluster) for one in kinds if one.obstacle)), None)
 
     async def _play(self, series: Series) -> None:
@@ -98,6 +104,9 @@ class Replay:
 
     async def play_group(self, group: Sequence[Step], series: Series) -> None:
         """Play a step, and those that start `at` some time after it."""
+        if group[0].verb == MESSAGE:
+            await self.play_trial(*group[0].trial(), series)
+            return
         now = asyncio.get_running_loop().time
         origin = now()
         waits: dict[int, asyncio.Task[object] | None] = {}
@@ -175,7 +184,7 @@ async def _await_event(until: str, active: ActiveFault, series: Series) -> None:
 
 
 def _kind_of(step: Step) -> str:
-    return step.options.get("name", step.verb)
+    return EVERY_MESSAGE if step.verb == MESSAGE else step.options.get("name", step.verb)
 
 
 def _split(steps: Iterable[Step], starts_part: Callable[[Step], bool]) -> list[list[Step]]:

@@ -12,6 +12,7 @@ from jepsen_lite.nemeses.faults import Custom, Cut
 from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.nemeses.schedules.names import Names, unknown
 from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ONLY_MIXED, WAITS, Step
+from jepsen_lite.nemeses.schedules.trials import MESSAGE, check_names
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (
@@ -46,6 +47,8 @@ def read_schedule(
                 step = Step.parse(words)
                 if step.verb in ONLY_MIXED and not is_mixed:
                     raise ValueError(f"{step.verb} needs huffleraft's workload mixed")  # noqa: TRY301
+                if step.verb == MESSAGE and is_mixed:
+                    raise ValueError(f"{MESSAGE} needs a workload such as register")  # noqa: TRY301
                 if is_mixed and step.verb in MEMBER_CHANGES and not names.size_max:
                     names.size_max = len(names.roles) + JOINING_MAX
                     names.set_members(f"n{number + 1}" for number in range(names.size_max))
@@ -77,6 +80,11 @@ def _text_of(path: str) -> str:
 def _check(step: Step, earlier: list[Step], names: Names, target: Target) -> None:
     if step.at is not None and (not earlier or earlier[-1].verb in WAITS):
         raise ValueError("at must follow a fault; remove it and its time")
+    if step.at is not None and MESSAGE in {step.verb, earlier[-1].verb}:
+        raise ValueError(f"{MESSAGE} cannot overlap another fault; remove at and its time")
+    if step.verb == MESSAGE:
+        check_names(step.trial()[0].point, names)
+        return
     errors = []
     for leader in names.roles:  # A link such as `leader>app.1` exists only under some leaders.
         names.follow(leader)

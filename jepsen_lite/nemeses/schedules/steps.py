@@ -12,8 +12,10 @@ from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.machine.proxy.links import STALL_SECONDS_MAX, Disturbance, Link
 from jepsen_lite.nemeses import faults
 from jepsen_lite.nemeses.kinds import AimedFault
+from jepsen_lite.nemeses.messages.record import Aim
 from jepsen_lite.nemeses.requests import LATE_EVERY, LOST
 from jepsen_lite.nemeses.schedules.names import Names, unknown
+from jepsen_lite.nemeses.schedules.trials import MESSAGE, MESSAGE_OPTIONS, parse_aim
 
 SECONDS_MAX: Final = 3600
 JUMP_SECONDS_MAX: Final = 10**9
@@ -50,6 +52,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "clock-jump": ("by",),
     "replace-member": (),
     "custom": ("name",),
+    MESSAGE: MESSAGE_OPTIONS,
     **ONLY_MIXED,
 }
 """The options of each fault, besides `for` and `until`."""
@@ -81,9 +84,9 @@ class Step:
         if verb in _SENT_TO_LEADER:
             rest.insert(0, "leader")
         if not rest or "=" in rest[0]:
-            raise ValueError(
-                f"{verb} needs a target, as in: {verb} n1{'<>all' * (verb in ON_LINKS)}"
-            )
+            example = "n1<>all" if verb in ON_LINKS else "n1"
+            example = "clients>entry:SET:1" if verb == MESSAGE else example
+            raise ValueError(f"{verb} needs a target, as in: {verb} {example}")
         options = _options(verb, rest[1:])
         return cls(
             verb, rest[0], options, _number("for", options.get("for", "0"), 0, SECONDS_MAX), at
@@ -102,6 +105,11 @@ class Step:
         nodes = tuple(dict.fromkeys(end for pair in ends for end in pair if end in names.roles))
         common = tuple(node for node in nodes if all(node in pair for pair in ends))
         return AimedFault(self._on_links(links, names), common[:1] or nodes)
+
+    def trial(self) -> tuple[Aim, int]:
+        """Return the trial of a `message` step, and how often it is performed."""
+        aim = parse_aim(self.subject, self.options, self.seconds)
+        return aim, self._integer("times", 1, least=1)
 
     def kept_down(self, names: Names) -> tuple[str, ...]:
         """Return the nodes that are not restarted when the fault ends."""

@@ -11,6 +11,7 @@ from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses import faults
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.nemeses.schedules.trials import line_of
 from jepsen_lite.support.values import printable
 
 GAP_SECONDS: Final = 0.04
@@ -27,12 +28,17 @@ def schedule_of(
 
     *members* maps the ID of a fault to the nodes that the cluster had when it began.
     """
+    return with_head(_lines(records, names, members or {}), command)
+
+
+def with_head(lines: Iterable[str], command: str) -> str:
+    """Return the text of a schedule that consists of *lines*. *command* replays it."""
     head = (
         "# The faults of one run. Edit a copy of this FILE, and replay it with:",
         f"#   {printable(command)}",
         "",
     )
-    return "\n".join((*head, *_lines(records, names, members or {}), ""))
+    return "\n".join((*head, *lines, ""))
 
 
 def _lines(
@@ -75,6 +81,8 @@ def _words(record: FaultRecord, names: Names) -> Iterator[str]:
     match record.fault:
         case faults.Replace(node):
             yield f"replace-member {names.of_node(node)}"
+        case faults.AtMessage(aim):
+            yield line_of(aim)
         case faults.Join():
             yield "join"
         case faults.RemoveLeader():

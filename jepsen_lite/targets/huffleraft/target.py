@@ -17,6 +17,7 @@ from typing import Any
 from huffleraft import __version__
 from huffleraft.client import Client, OperationFailed, Patience
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run import Run
@@ -124,6 +125,8 @@ class Huffleraft(Target):
         """Return the plan of the workload `mixed`. Raise `InvalidPlan` for what it cannot use."""
         if plan.network != "proxy":
             raise InvalidPlan(f"the workload {WORKLOAD} cannot use --network {plan.network}")
+        if EVERY_MESSAGE in plan.faults:
+            raise InvalidPlan(f"the fault {EVERY_MESSAGE} needs a workload such as register")
         if plan.consistency is not None:
             raise InvalidPlan(f"the workload {WORKLOAD} has no isolation level to choose")
         if plan.simulated and (self._tls or self._trace):

@@ -37,7 +37,7 @@ def _adapted(built_in: Row) -> Row:
     return replace(row, source=kind, in_all=kind in kinds.DEFAULT_KINDS, least_nodes=least_nodes)
 
 
-MIXED: Final = FaultTable(*map(_adapted, BUILT_IN)).extended(
+MIXED: Final = FaultTable(*(_adapted(row) for row in BUILT_IN if not row.only_by_name)).extended(
     Row(
         name="kill-minority",
         source=kinds.KILL_MINORITY,

@@ -1,0 +1,79 @@
+"""Collect the points of each kind of operation from its traces."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from jepsen_lite.machine.proxy.messages.background import shape
+from jepsen_lite.machine.proxy.messages.keys import MessageKey
+from jepsen_lite.nemeses.messages.parts import Cast, ends_of
+from jepsen_lite.nemeses.messages.record import Point
+
+
+@dataclass(frozen=True, slots=True)
+class Trace:
+    """The *keys* of the messages of one undisturbed *operation*.
+
+    *tail* is for how many seconds they continued after the response.
+    """
+
+    operation: str
+    cast: Cast
+    keys: tuple[MessageKey, ...]
+    is_write: bool
+    tail: float = 0.0
+
+    @property
+    def shape(self) -> object:
+        """A value that is equal for operations that took the same path through the same parts."""
+        return shape(map(self.cast.general, self.keys))
+
+    def points(self, entry: str) -> Iterator[Point]:
+        """Yield the point of each message."""
+        seen = set()
+        for key in map(self.cast.general, self.keys):
+            yield Point(self.operation, entry, key, is_later=key in seen)
+            seen.add(key)
+
+
+@dataclass(slots=True)
+class Sighting:
+    """A point was the message with the index *at* in *trace*, and was in *count* traces in all."""
+
+    trace: Trace
+    at: int
+    count: int = 0
+
+    def keys_for(self, cast: Cast, caught: MessageKey) -> list[MessageKey]:
+        """Return the trace with the nodes of a trial in which the point was *caught*."""
+        known = dict(zip(ends_of(self.trace.keys[self.at]), ends_of(caught), strict=True))
+        names = self.trace.cast.counterparts(cast, known)
+        return [key.renamed(names) for key in self.trace.keys]
+
+
+@dataclass
+class Points:
+    """The points that have been seen."""
+
+    sightings: dict[Point, Sighting] = field(default_factory=dict)
+    _entries: dict[object, str] = field(default_factory=dict)
+
+    def add(self, entry: str, traces: Sequence[Trace]) -> None:
+        """Add the *traces* of one kind of operation at *entry*.
+
+        Nodes of one part share their points if the operation usually takes the same path at each.
+        """
+        paths = Counter(
+            (one.operation, one.cast.parts[one.cast.entry], one.shape) for one in traces
+        )
+        for usual, _ in paths.most_common(1):
+            entry = self._entries.get(usual, entry)
+        self._entries = dict.fromkeys(paths, entry) | self._entries
+        for trace in traces:
+            for point, at in {one: at for at, one in enumerate(trace.points(entry))}.items():
+                sighting = self.sightings.setdefault(point, Sighting(trace, at))
+                sighting.count += 1
+                if trace.is_write and not sighting.trace.is_write:
+                    sighting.trace, sighting.at = trace, at

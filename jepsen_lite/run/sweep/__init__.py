@@ -1,0 +1,5 @@
+"""Injects the fault `every-message`. See docs/jepsen-lite/every-message.md.
+
+`sweep` is the series. It finds the messages with `tracing`, hits each one in a `trial`, and reads
+and checks the data at a `checkpoint` before the next. `confirmation` repeats a finding.
+"""

@@ -1,0 +1,55 @@
+"""`Bench`: a quiet cluster on which single operations are traced and disturbed."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import dataclass
+
+from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.nemeses.messages.parts import parts_of
+from jepsen_lite.nemeses.series import Series
+from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.catalogue.base import Workload, ok
+from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.stepping import Stepper
+
+QUIET_SECONDS = 0.04
+"""How long the last messages of an operation take to arrive, if it ends with its response."""
+
+
+@dataclass
+class Bench:
+    """The *cluster*, its *clients* and their *workload*, during the turn of *series*."""
+
+    cluster: CommandCluster
+    clients: Stepper
+    workload: Workload
+    series: Series
+    tail: float = 0.0
+    """For how many seconds an operation may continue after its response."""
+
+    async def parts(self) -> dict[str, str]:
+        """Return the part that each node has now."""
+        await self.series.await_leader()
+        roles = {name: node.role for name, node in self.cluster.members.items()}
+        return parts_of(roles, self.cluster.leader())
+
+    def is_write(self, request: Request) -> bool:
+        """Return whether *request* changes the data if it succeeds."""
+        return bool(added(self.workload).is_progress(request, ok(request.value)))
+
+    async def read_back(self, *requests: Request) -> None:
+        """Read what *requests* write at every node. This also fills the nodes' caches."""
+        reads = filter(None, map(added(self.workload).read_back, requests))
+        await self.clients.ask_everywhere(reads)
+
+    async def fall_quiet(self) -> float:
+        """Wait until the earlier operations are over. Return how long their jobs took."""
+        now = asyncio.get_running_loop().time
+        begin = now()
+        if problem := await self.series.gate.drain():
+            raise ClusterNotReady(problem)
+        took = now() - begin
+        await asyncio.sleep(QUIET_SECONDS + max(0, self.tail - took))
+        return took

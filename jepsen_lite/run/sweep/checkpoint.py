@@ -1,0 +1,116 @@
+"""Read the data and check the history between two trials, before the next can hide the damage."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Final
+
+from jepsen_lite.checkers.invariants import Invariant, check_invariant
+from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
+from jepsen_lite.history import History, MalformedHistory, Operation, read_history
+from jepsen_lite.machine.cluster import ClusterNotReady
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
+from jepsen_lite.run.catching_up import LagWatch
+from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
+from jepsen_lite.run_checks.invariants import without_interim_reads
+from jepsen_lite.run_checks.record import CatchUp
+from jepsen_lite.workload import Recorder
+from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
+from jepsen_lite.workload.recorder import FINAL, INTERIM
+
+KEYS_REREAD: Final = 8
+"""How many of the first and of the last keys are read again. The run's end reads all the others."""
+
+
+@dataclass
+class Checkpoints:
+    """Checks the history at *path*. Missing writes get *within* seconds to arrive."""
+
+    load: TargetWorkload
+    recorder: Recorder
+    path: Path
+    model: str
+    options: Mapping[str, object]
+    invariants: Sequence[Invariant]
+    within: float
+    catch_up: CatchUp | None = None
+    """What a wait for missing writes has shown, if they never arrived."""
+    _number: int = 0
+    _keys: set[object] = field(default_factory=set)
+
+    async def passes(self, disconnect: Callable[[], Awaitable[None]]) -> bool:
+        """Send the final requests, and return whether a run that ended here could pass.
+
+        The clients must be paused. One may hold on to a missing value, so they *disconnect* before
+        it counts as lost. Raise `ClusterNotReady` if a node cannot be read, or keeps lagging.
+        """
+        self._number += 1
+        model, now = resolve_model(self.model, self.options), asyncio.get_running_loop().time
+        begin, pause, requests = now(), RETRY_SECONDS, self._new_requests()
+
+        async def latest() -> Check:
+            return check
+
+        watch = LagWatch(model, latest)
+        while True:
+            waited, results = now() - begin, await self._read(requests)
+            check, holds = await asyncio.to_thread(self._check)
+            if is_certain_violation(check, model):
+                return False
+            if check.valid is not Verdict.FALSE and holds:
+                return True
+            await watch.is_behind(waited, results)
+            if waited >= self.within:
+                break
+            await disconnect()
+            await asyncio.sleep(min(pause, self.within - waited))
+            pause, requests = min(1.5 * pause, self.within / 10), tuple(self.load.workload.final())
+        if holds and allow_for_lag(check, model, watch.summary()).valid is not Verdict.FALSE:
+            raise ClusterNotReady(f"the replicas were still catching up after {self.within:g} s")
+        self.catch_up = watch.summary() if holds else None
+        return False
+
+    def _new_requests(self) -> Sequence[Request]:
+        """Return the final requests, without most of those for keys that have been read before."""
+        requests = tuple(self.load.workload.final())
+        middle = {one.key for one in requests[KEYS_REREAD:-KEYS_REREAD]} - {None}
+        skipped, self._keys = middle & self._keys, {one.key for one in requests}
+        return [one for one in requests if one.key not in skipped]
+
+    async def _read(self, requests: Sequence[Request]) -> frozenset[int]:
+        results = await self.load.read_interim(self.recorder, self.within, requests, self._number)
+        if unread := [f"{node} ({why})" for node, why in self.load.errors.items()]:
+            raise ClusterNotReady(f"the data could not be read at {listed(unread)}")
+        return results
+
+    def _check(self) -> tuple[Check, bool]:
+        """Return the result of the model, and whether the invariants hold.
+
+        An invariant that fails before the first trial is left to the end of the run, because it may
+        be meant only for a complete history.
+        """
+        try:
+            history = read_history(self.path, model_named(self.model))
+            history = replace(history, operations=tuple(map(self._marked, history.operations)))
+            check = check_history(history, self.model, **self.options)
+        except (CannotCheck, MalformedHistory, MemoryError) as error:
+            return Check(self.model, Verdict.UNKNOWN, str(error)), True  # The end reports it.
+        holding = [one for one in self.invariants if _holds(one, history)]
+        if self._number == 1:
+            self.invariants = holding
+        return check, len(holding) == len(self.invariants)
+
+    def _marked(self, operation: Operation) -> Operation:
+        """Return *operation*, as a final one if it belongs to this checkpoint."""
+        extra = operation.invoke.extra
+        if extra.get(INTERIM) != self._number:
+            return operation
+        return replace(operation, invoke=replace(operation.invoke, extra={**extra, FINAL: True}))
+
+
+def _holds(invariant: Invariant, history: History) -> bool:
+    return check_invariant(without_interim_reads(history), "", invariant).valid is not Verdict.FALSE

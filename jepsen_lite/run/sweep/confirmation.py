@@ -1,0 +1,80 @@
+"""Repeat the trial that broke a cluster on a new one, which no earlier trial has touched."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, Protocol
+
+from jepsen_lite.errors import TargetError
+from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
+from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS
+from jepsen_lite.nemeses.messages.record import write_sweep
+from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.nemeses.schedules.trials import line_of
+from jepsen_lite.nemeses.schedules.writing import with_head
+from jepsen_lite.plan import REPLAY, REPLAY_ONCE, RunPlan
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.sweep.sweep import Sweep
+from jepsen_lite.support.folders import CONFIRMATION, remove_data
+
+BRIEF_TIMES: Final = 20
+SLOW_TIMES: Final = 8
+"""How often a schedule repeats its trial. The data and the other clients differ each time."""
+
+POLL_SECONDS: Final = 0.1
+
+
+class SweepingRun(Protocol):
+    """A run that has a `sweep` once its faults have begun."""
+
+    sweep: Sweep | None
+
+    async def perform(self, folder: Path, progress: Progress) -> None:
+        """Execute the run."""
+
+
+async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], command: str) -> None:
+    """Replay the culprit of *sweep*. If it does the same harm, make it the run's whole schedule.
+
+    *command* replays a schedule. The nodes of *sweep* must have stopped.
+    """
+    aim, progress, run_folder = sweep.culprit, sweep.progress, sweep.cluster.run_folder
+    if aim is None or progress.stop.is_set():
+        return
+    progress.say(f"trial {len(sweep.record.trials)} led to {sweep.symptom}; repeating it")
+    progress.phase = "repeating the trial on a new cluster"
+    times = SLOW_TIMES if aim.seconds > BRIEF_SECONDS else BRIEF_TIMES
+    text, folder = with_head([f"{line_of(aim)} times={times}"], command), run_folder / CONFIRMATION
+    folder.mkdir()
+    (folder / SCHEDULE).write_text(text, encoding="utf-8")
+    plan = replace(sweep.plan, faults=(REPLAY,), time_limit=REPLAY_ONCE, crash_model=None)
+    run = new_run(replace(plan, replay=str(folder / SCHEDULE), keep_going=False))
+    try:
+        await _perform_until_harmed(run, folder, progress.stop)
+    except (TargetError, ClusterNotReady, NodeNotStarted) as error:
+        progress.say(f"the trial could not be repeated: {str(error).splitlines()[0]}")
+        return
+    finally:
+        clean(folder)
+        remove_data(folder)
+    if run.sweep is not None and not progress.stop.is_set():
+        sweep.record.confirmed = bool(run.sweep.culprit) and run.sweep.symptom == sweep.symptom
+        write_sweep(run_folder, sweep.record)
+    if sweep.record.confirmed:
+        (run_folder / SCHEDULE).write_text(text, encoding="utf-8")
+
+
+async def _perform_until_harmed(run: SweepingRun, folder: Path, stop: asyncio.Event) -> None:
+    """Perform *run*, but skip its last stages, which would wait for a broken cluster."""
+    performing = asyncio.create_task(run.perform(folder, Progress()))
+    try:
+        while not (performing.done() or stop.is_set() or (run.sweep and run.sweep.symptom)):
+            await asyncio.wait([performing], timeout=POLL_SECONDS)
+    finally:
+        performing.cancel()
+        await asyncio.wait([performing])
+    if not performing.cancelled():
+        performing.result()

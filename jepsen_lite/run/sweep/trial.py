@@ -1,0 +1,164 @@
+"""Send one operation, and inject one fault at one of its messages."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from jepsen_lite.machine.proxy.links import CLIENTS
+from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Release, Search
+from jepsen_lite.nemeses.faults import AtMessage
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.messages.parts import Cast
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arrow, Trial
+from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
+from jepsen_lite.run.sweep.tracing import Tracing
+from jepsen_lite.support.clock import seconds
+from jepsen_lite.workload.clients import Outcome
+from jepsen_lite.workload.processes import Process
+
+ATTEMPTS_MAX: Final = 24
+"""How many operations may be sent for one trial, because each may take another path."""
+
+RARE_ATTEMPTS_MAX: Final = 6
+"""The same for a message that was in only one trace."""
+
+SEARCH_SECONDS: Final = 10.0
+"""After this time, `RARE_ATTEMPTS_MAX` attempts are enough for any message."""
+
+WORK_SECONDS: Final = 0.2
+REST_SECONDS: Final = 0.4
+"""The other clients work in bursts, because the whole history is checked after each trial."""
+
+
+@dataclass
+class TrialRunner:
+    """Performs the trial *aim* on *bench*."""
+
+    bench: Bench
+    tracing: Tracing
+    aim: Aim
+    _first: MessageKey | None = field(default=None, init=False)
+    """The message that came first in an earlier attempt, if the point is a later one."""
+
+    async def perform(self) -> Trial | None:
+        """Return the trial once its fault is undone, or None if the message did not come."""
+        bench, point, now = self.bench, self.aim.point, asyncio.get_running_loop().time
+        sighting = self.tracing.points.sightings.get(point)
+        deadline = now() + (0 if sighting and sighting.count == 1 else SEARCH_SECONDS)
+        for attempt in range(ATTEMPTS_MAX):
+            if attempt >= RARE_ATTEMPTS_MAX and now() >= deadline:
+                break
+            await bench.clients.rest()
+            parts = await bench.parts()
+            part = parts.get(point.entry, point.entry)
+            entries = [node for node in bench.cluster.with_clients() if parts[node] == part]
+            # The system may have a leader that the target does not name, and that has moved.
+            entries.sort(key=lambda node: node != point.entry)
+            cast = Cast(parts, entries[attempt // 2 % len(entries)]) if entries else None
+            if cast and (trial := await self._attempt(cast)):
+                return trial
+        return None
+
+    async def _attempt(self, cast: Cast) -> Trial | None:
+        bench, aim, network = self.bench, self.aim, self.bench.cluster.proxy
+        keys = cast.concrete(aim.point.key)
+        process = await bench.clients.prepare(aim.point.operation, cast.entry) if keys else None
+        if process is None:
+            return None
+        rival = None if aim.is_alone else await bench.clients.rival(process, bench.is_write)
+        requests = [one.peek() for one in (process, rival) if one]
+        await bench.read_back(requests[0])
+        await bench.fall_quiet()
+        sending: dict[Process, asyncio.Task[Outcome]] = {}
+        try:
+            async with bench.cluster.unpolled():
+                await network.trap(set(keys) - {self._first}, VICTIMS.get(aim.action))
+                sending[process] = asyncio.create_task(process.once())
+                caught = await self._catch(sending[process])
+            traced = await network.traced()
+            if caught is None:
+                return None
+            if aim.point.is_later and _first_of(keys, traced) == caught:
+                self._first = caught
+                return None
+            if rival is not None:
+                sending[rival] = asyncio.create_task(rival.once())
+            record = await self._strike(caught, sending)
+        finally:
+            await network.release(Release.DELIVER)
+            await asyncio.gather(*sending.values())  # Even after Ctrl-C, each gets its outcome.
+        await bench.clients.pause()
+        await bench.read_back(*requests)
+        arrows, at = self._arrows(cast, caught, traced)
+        return Trial(
+            point=aim.point,
+            action=aim.action,
+            entry=cast.entry,
+            parts=dict(cast.parts),
+            arrows=tuple(Arrow(one.link.source, one.link.target, one.label) for one in arrows),
+            at=at,
+            killed=next(iter(record.nodes), None),
+            seconds=round(seconds((record.end_ns or 0) - record.begin_ns), 2),
+            outcome=sending[process].result().type.value,
+            begin_ns=record.begin_ns,
+            end_ns=bench.cluster.now(),
+        )
+
+    async def _catch(self, operation: asyncio.Task[Outcome]) -> MessageKey | None:
+        """Wait for the message until *operation* and the work that follows it are over."""
+        network = self.bench.cluster.proxy
+        while not operation.done():
+            if caught := await network.caught(QUIET_SECONDS):
+                return caught
+        sighting = self.tracing.points.sightings.get(self.aim.point)
+        tail = max(self.bench.tail, sighting.trace.tail if sighting else 0)
+        return await network.caught(QUIET_SECONDS + 2 * tail)
+
+    async def _strike(
+        self, caught: MessageKey, sending: dict[Process, asyncio.Task[Outcome]]
+    ) -> FaultRecord:
+        """Inject the fault at the message that is held, while the other clients work."""
+        aim, series, link = self.aim, self.bench.series, caught.link
+        killed = (VICTIMS[aim.action].of(link),) if aim.action in VICTIMS else ()
+        ends = [end for end in (link.source, link.target) if end != CLIENTS]
+        if killed:
+            await asyncio.sleep(QUIET_SECONDS)  # A premature acknowledgement reaches its client.
+        fault = AtMessage(aim, link, killed)
+        async with series.fault(EVERY_MESSAGE, fault, killed or ends) as active:
+            working = asyncio.create_task(self._work(sending))
+            try:
+                await asyncio.sleep(aim.seconds)
+                is_leader = active.record.leader in killed and not aim.is_alone
+                if is_leader and series.observer.can_spare(killed):
+                    await series.observer.failover(active, aim.seconds)
+            finally:
+                working.cancel()
+                self.bench.clients.hold()
+        return active.record
+
+    async def _work(self, sending: dict[Process, asyncio.Task[Outcome]]) -> None:
+        clients = self.bench.clients
+        while not self.aim.is_alone:
+            clients.resume(besides=[one for one, task in sending.items() if not task.done()])
+            await asyncio.sleep(WORK_SECONDS)
+            clients.hold()
+            await asyncio.sleep(REST_SECONDS)
+
+    def _arrows(
+        self, cast: Cast, caught: MessageKey, traced: Sequence[Message]
+    ) -> tuple[list[MessageKey], int]:
+        """Return the messages up to *caught*, with those that usually follow, and its index."""
+        search = Search(caught)
+        end = next((at for at, one in enumerate(traced) if search.finds(one)), 0)
+        keys = [*self.tracing.keys(traced[:end], cast), caught]
+        sighting = self.tracing.points.sightings.get(self.aim.point)
+        usual = sighting.keys_for(cast, caught)[sighting.at + 1 :] if sighting else []
+        return [*keys, *(key for key in usual if key not in keys)], len(keys) - 1
+
+
+def _first_of(keys: Iterable[MessageKey], traced: Iterable[Message]) -> MessageKey | None:
+    searches = [Search(key) for key in keys]
+    return next((one.key for message in traced for one in searches if one.finds(message)), None)

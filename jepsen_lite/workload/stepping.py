@@ -1,0 +1,120 @@
+"""Hold the client processes, and let them send one request at a time.
+
+Every request comes from the process's own generator, and none is skipped. A workload therefore
+needs no support for this, even if its requests depend on each other.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Iterable
+from random import Random
+from typing import Final
+
+from jepsen_lite.history import EventType
+from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.processes import Process, RateLimit
+
+POLL_SECONDS: Final = 0.005
+
+STEPS_MAX: Final = 200
+"""How many requests a process sends in search of one of a certain kind."""
+
+CHOOSY_STEPS: Final = 12
+"""For how many of them it insists that a success of another kind comes right before."""
+
+RIVAL_STEPS_MAX: Final = 40
+FOLLOW_UPS_MAX: Final = 3
+FAILURES_MAX: Final = 3
+
+
+class Stepper:
+    """Controls the running *processes*. Single requests keep to *rate* too."""
+
+    def __init__(self, processes: Collection[Process], rate: float, rng: Random) -> None:
+        self._processes, self._rate, self._rng = processes, rate, rng
+        self._rate_limit = RateLimit(rate)
+
+    def kinds(self) -> list[str]:
+        """Return the kinds of operation that have been sent so far."""
+        return list(dict.fromkeys(kind for one in self._processes for kind in one.kinds))
+
+    def resume(self, besides: Collection[Process] = ()) -> None:
+        """Let the processes work by themselves."""
+        for process in self._processes:
+            process.is_held = process in besides
+
+    def hold(self) -> None:
+        """Let no process begin a request."""
+        self.resume(besides=self._processes)
+
+    async def pause(self) -> None:
+        """Hold the processes, and wait for their requests in flight."""
+        self.hold()
+        while any(process.is_busy for process in self._processes):  # noqa: ASYNC110
+            await asyncio.sleep(POLL_SECONDS)
+
+    async def rest(self) -> None:
+        """Pause, but not between two requests that belong together, such as acquire and release.
+
+        A request is taken to be a follow-up if no process began with one of its kind.
+        """
+        await self.pause()
+        openers = {next(iter(one.kinds)) for one in self._processes if one.kinds}
+
+        async def finish(process: Process) -> None:
+            for _ in range(FOLLOW_UPS_MAX):
+                if process.peek().f in openers or not (await self._step(process)).is_response:
+                    return
+
+        await asyncio.gather(*(finish(one) for one in self._processes if one.kinds))
+
+    async def disconnect(self) -> None:
+        """Close the clients of the paused processes. They connect again when they need to."""
+        await asyncio.gather(*(process.client.close() for process in self._processes))
+
+    async def prepare(self, kind: str, node: str) -> Process | None:
+        """Return a connected process at *node* whose next request has *kind*, if there can be one.
+
+        A success of another kind tends to give the request work, as an enqueue does for a dequeue.
+        """
+        local = [one for one in self._processes if one.client.node == node]
+        if not local:
+            return None
+        self._rng.shuffle(local)
+        process = max(local, key=lambda one: (kind in one.kinds) * STEPS_MAX or len(one.kinds))
+        failures = 0
+        for step in range(STEPS_MAX):
+            previous, outcome = process.peek(), await self._step(process)
+            failures = 0 if outcome.is_response else failures + 1
+            is_primed = previous.f != kind and outcome.type is EventType.OK
+            is_choosy = step < CHOOSY_STEPS and len(process.kinds) > 1
+            if process.peek().f == kind and (is_primed or not is_choosy):
+                return process
+            if failures >= FAILURES_MAX and not is_choosy:
+                break
+        return None
+
+    async def rival(self, of: Process, is_write: Callable[[Request], bool]) -> Process | None:
+        """Return another process whose next request writes the key that *of* is about to use."""
+        key = of.peek().key
+        others = [one for one in self._processes if one is not of and len(one.kinds) > 1]
+        if key is None or not others:
+            return None
+        for _ in range(min(RIVAL_STEPS_MAX, int(self._rate))):
+            for process in others:
+                if process.peek().key == key and is_write(process.peek()):
+                    return process
+            if bystanders := [one for one in others if one.peek().key != key]:
+                await self._step(self._rng.choice(bystanders))
+        return None
+
+    async def ask_everywhere(self, requests: Iterable[Request]) -> None:
+        """Send *requests* to each node through a paused process. Its generator is not told."""
+        by_node = {one.client.node: one for one in self._processes}
+        for request in requests:
+            await asyncio.gather(*(one.send(request) for one in by_node.values()))
+
+    async def _step(self, process: Process) -> Outcome:
+        await self._rate_limit.turn()
+        return await process.once()
