@@ -1,4 +1,4 @@
-"""What `crash_test` returns, and its text."""
+"""The result of `crash_test`, and its text."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class CrashFailure:
     """The failed states with one cause, described by the simplest of them."""
 
     message: str
-    """What the check said."""
+    """The check's message."""
     other_messages: tuple[str, ...]
     states: int
     when: str
@@ -100,11 +100,11 @@ class CrashResult:
     untested: tuple[str, ...]
     folder: Path
     gaps: tuple[Gap, ...] = ()
-    """What the test did not reach or could not see, the most serious first."""
+    """The gaps in the test, the most serious first."""
     statistics: tuple[str, ...] = ()
     """Sentences that add to the `coverage`, such as how many errors were injected."""
     recorder: str = "fuse"
-    """What made the recording: "fuse" or "ptrace"."""
+    """The recorder that was used: "fuse" or "ptrace"."""
 
     @property
     def passed(self) -> bool:

@@ -29,7 +29,7 @@ _STEPS: Final = CHANGES | SYNCS
 
 
 class Kind(NamedTuple):
-    """What calls that look alike have in common."""
+    """The common properties of similar calls."""
 
     name: str
     families: tuple[str, ...]
@@ -50,7 +50,7 @@ class Unsynced(NamedTuple):
 
 
 class Shape(NamedTuple):
-    """What crash points that look alike have in common."""
+    """The common properties of similar crash points."""
 
     unsynced: frozenset[Unsynced]
     order: tuple[Kind, ...]
