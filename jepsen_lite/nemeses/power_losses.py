@@ -136,11 +136,11 @@ async def _cut_power(
 def _next_seed(series: Series, *, hold: bool) -> int:
     """Return the seed that decides what survives.
 
-    Random seeds can all spare the same change, and traced nodes have time for fewer of them. Two
-    kinds therefore take everything when they first hold the syncs of such nodes.
+    Random seeds can all spare the same change, and a short run has few of them. Two kinds
+    therefore take everything when they first hold the syncs.
     """
     seed = series.rng.getrandbits(32)
-    if not (hold and series.cluster.is_traced and series.kind in {ALL_NODES.name, MAJORITY.name}):
+    if not (hold and series.kind in {ALL_NODES.name, MAJORITY.name}):
         return seed
     earlier = (record.fault for record in series.journal.closed if record.kind == series.kind)
     is_done = any(isinstance(fault, PowerLoss) and fault.seed == LOSE_ALL for fault in earlier)

@@ -22,8 +22,8 @@ from jepsen_lite.nemeses.stages import stages_of
 
 ORDER: Final = (
     ("lost-response",),
-    ("crash", "power-loss-all"),
     ("isolate-leader",),
+    ("crash", "power-loss-all"),
     ("late-request",),
     ("isolate-one",),
     ("cut-mid-request", "kill-mid-request", "freeze"),

@@ -139,7 +139,8 @@ class Thorough:
         self.is_stopped |= ending.was_stopped
         if self._others is None and ending.result is not None and not part.added_fault:
             self._others = ending.other_workloads
-            self._parts = self._status.parts = self._agenda.parts(self._others)
+            self._parts = self._agenda.parts(self._others)
+            self._status.expect(self._parts)
         if self._tally.has_failed() and not self._keep_going:
             self._deadline = min(self._deadline, monotonic() + AFTER_FAILURE_FACTOR * self._limit)
         is_last = self.is_stopped or self._is_settled() or not (self._running or self._waiting())

@@ -22,12 +22,16 @@ class Status:
     """Writes to *display* about *parts*, of which *jobs* run at once."""
 
     def __init__(self, display: Display, parts: Sequence[Part], jobs: int) -> None:
-        self.parts = parts
+        self._parts, self._are_all = parts, False
         self._display, self._jobs = display, jobs
         self._began: dict[Part, float] = {}
         self._lines: dict[Part, str] = {}
         self._seconds: dict[Part, float] = {}
         self._said: set[str] = set()
+
+    def expect(self, parts: Sequence[Part]) -> None:
+        """Note all *parts*, which are known only once a client has shown its workloads."""
+        self._parts, self._are_all = parts, True
 
     def begin(self, part: Part, run: Run[Any], folder: Path) -> Display:
         """Announce *part*, and return the display for its *run*."""
@@ -62,12 +66,11 @@ class Status:
         pace = max(1, sum(done.values()) / sum(map(_expected, done))) if done else 1
         left = [
             max(1, pace * _expected(part) - (now - self._began.get(part, now)))
-            for part in self.parts
+            for part in self._parts
             if part not in done
         ]
         minutes = ceil(max([sum(left) / self._jobs, *left]) / 60)
-        # The further workloads are known only once a part has finished.
-        total = f"{len(self.parts)}" if done else f"at least {len(self.parts)}"
+        total = f"{'' if self._are_all else 'at least '}{len(self._parts)}"
         return f"{len(done)} of {total} parts done, about {minutes} min left"
 
 

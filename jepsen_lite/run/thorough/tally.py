@@ -31,7 +31,7 @@ class Tally:
         self.outcomes: dict[Part, str] = {}
         """A word or two for each part that has ended."""
         self._results: dict[Part, RunResult] = {}
-        self._left_out: dict[str, Gap] = {}
+        self._left_out: dict[Part, Gap] = {}
 
     def add(self, part: Part, ending: Ending) -> None:
         """Record how *part* ended. Raise its error, unless only an added fault can be to blame."""
@@ -41,14 +41,14 @@ class Tally:
         if error is not None:
             if ending.has_started or not (fault and isinstance(error, TargetError | InvalidPlan)):
                 raise error
-            self._leave_out(fault, self._why_refused(fault, error))
+            self._leave_out(part, self._why_refused(fault, error))
         elif result is None:
             outcome = "stopped"
         elif part.is_look and not must_count:
             folders.remove_data(result.folder)
             outcome = "nothing found"
         elif fault and ending.obstacle and not (must_count or result.passed):
-            self._leave_out(fault, ending.obstacle)
+            self._leave_out(part, ending.obstacle)
         else:
             self._results[part], outcome = result, result.verdict.value
         self.outcomes[part] = outcome
@@ -120,11 +120,10 @@ class Tally:
             GapCode.MACHINE_CANNOT if is_machine else GapCode.OUT_OF_REACH, fault, str(error)
         )
 
-    def _leave_out(self, fault: str, why: Gap) -> None:
-        """Leave out an added *fault*. What has voided its own part only narrows the whole test."""
+    def _leave_out(self, part: Part, why: Gap) -> None:
+        """Leave out an added fault. What has voided its own *part* only narrows the whole test."""
         code = GapCode.OUT_OF_REACH if why.effect is GapEffect.VOIDS else why.code
-        gap = replace(why, code=code, subject=fault)
-        self._left_out[fault] = in_order((self._left_out.get(fault, gap), gap))[0]
+        self._left_out[part] = replace(why, code=code, subject=part.added_fault)
 
     def _gaps(self, planned: Sequence[Part]) -> Iterator[Gap]:
         """Yield the gaps of the parts, as if they were one run.
@@ -143,7 +142,10 @@ class Tally:
                 is_partial = part.added_fault or (part.kinds and not part.is_look)
                 if not (is_about_choice and (is_partial or gap.subject in added)):
                     yield gap
-        yield from self._left_out.values()
+        tested = {part.added_fault for part in self._results}
+        for part, gap in self._left_out.items():
+            only = f" with {part.workload_name}" if part.added_fault in tested else ""
+            yield replace(gap, subject=gap.subject + only)
 
 
 def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.machine.disks.values import DiskCounts, Losses
-from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
+from jepsen_lite.machine.disks.values import LOSE_ALL, DiskCounts, Losses
+from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named, read_faults
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_POWER_LOSSES
 from jepsen_lite.workload.activity import Activity
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
@@ -134,3 +134,11 @@ def test_a_seed_of_huffleraft_keeps_its_power_losses(tmp_path):
         0,
         None,
     ]
+
+
+def test_two_power_losses_of_a_run_spare_nothing_that_is_unsynced(tmp_path):
+    run(tmp_path, "power-loss", start=1, write=1, time_limit=30)
+
+    faults = read_faults(tmp_path / "faults.jsonl")
+    total = [one.kind for one in faults if one.fault.seed == LOSE_ALL]
+    assert total == ["power-loss-all", "power-loss-majority"]

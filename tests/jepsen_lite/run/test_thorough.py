@@ -148,6 +148,11 @@ def test_a_fault_that_is_not_possible_is_named(thorough, ending):
     assert thorough(["true", ending, "true"], fail_on_gaps=True).verdict is Verdict.UNKNOWN
 
 
+def test_a_fault_that_only_one_workload_does_not_allow_is_named_with_it(thorough):
+    result = thorough([*["true"] * 5, "unknown obstacle"], ["set"])
+    assert result.gaps[0].subject == "clock-jump with set"
+
+
 def test_the_parts_fill_each_others_gaps_but_keep_their_own(thorough):
     usual = "true not-selected:power-loss not-selected:disk"
     result = thorough([usual, "true not-selected:kill out-of-reach:mmap", "true no-failover:x"])
