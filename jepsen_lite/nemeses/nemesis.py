@@ -130,6 +130,14 @@ class Nemesis:
         """The kinds of fault that can be used on the cluster."""
         return self._kinds
 
+    def skip_elections(self, gaps: Sequence[Gap]) -> None:
+        """Before `run`, drop the kinds that *gaps* name, and the elections within other kinds."""
+        skipped = {gap.subject: gap for gap in gaps if gap.subject in self._without_effect}
+        self._gaps.update(skipped)
+        self._without_effect.difference_update(skipped)
+        self._kinds = tuple(kind for kind in self._kinds if kind.name not in skipped)
+        self._policy = TargetPolicy(self._cluster, self._journal, self._kinds, fails_over=False)
+
     async def run(self) -> NemesisOutcome:
         """Inject the faults, and return the outcome. If cancelled, undo the active faults."""
         if self._kinds:

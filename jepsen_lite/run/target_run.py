@@ -28,15 +28,14 @@ from jepsen_lite.machine.disks.client import DisksUnavailable
 from jepsen_lite.machine.networks import NetworkUnavailable, NodeNetwork
 from jepsen_lite.machine.probe import blame_machine, blind_spots
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_named
-from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import (
     CLOCK_JUMP,
     unnoticed_jumps,
     with_unread_jumps,
 )
+from jepsen_lite.nemeses.elections import election_gaps, may_elect
 from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.messages.kind import SWEEP
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
@@ -46,7 +45,7 @@ from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.nemeses.schedules.trials import MESSAGE
-from jepsen_lite.nemeses.table import ALL, EVERYTHING
+from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
@@ -64,6 +63,7 @@ from jepsen_lite.run.disk_use import (
     unmodelled,
 )
 from jepsen_lite.run.early_stop import AFTER_CRASH_SECONDS, STOPPED_AFTER
+from jepsen_lite.run.fault_choice import dispensable_faults, named_without_effect, possible_faults
 from jepsen_lite.run.health import TargetHealth
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.readiness import Readiness, first_crash, refusals
@@ -141,9 +141,10 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
         self.gaps += plan.gaps
         try:
-            self.faults = (self.replay.kind,) if self.replay else self._possible_faults()
+            self.faults, gaps = ((replay.kind,), ()) if replay else possible_faults(plan, target)
         except ValueError as error:
             raise InvalidPlan(str(error)) from None
+        self.gaps += gaps
         self.crash_model = crash_model_of(plan, target, self.faults)
         """The model of the nodes' disks, or None if no fault needs them."""
         self.figures: dict[str, float] = {}
@@ -432,6 +433,10 @@ class TargetRun(ChaosRun[CommandCluster]):
     async def _inject_unless_bypassed(self, nemesis: Nemesis) -> NemesisOutcome | None:
         """Run *nemesis*. Stop it and return None if the nodes can get around its partitions."""
         cluster, bypasses = self.cluster, Bypasses()
+        if cluster.roles and ALL in self.plan.faults:
+            await nemesis.gate.before_fault()  # The traffic of slow starters counts too.
+            if not await may_elect(cluster, len(self._activity.writers_since(0))):
+                nemesis.skip_elections(election_gaps(self.plan.faults, self.target))
         partitions = [kind for kind in nemesis.kinds if kind.track is Track.NETWORK]
         if not ((partitions or self._sweeps) and isinstance(cluster.proxy, NodeNetwork)):
             return await nemesis.run()
@@ -464,51 +469,19 @@ class TargetRun(ChaosRun[CommandCluster]):
             self.gaps += (gap for gap in others if gap.subject not in explained)
             self._steps = outcome.steps
         if not (self.cut_short or self.replay):
-            self.without_effect = self.without_effect or self._named_without_effect(outcome)
+            self.without_effect = self.without_effect or named_without_effect(
+                self.plan, self.target, outcome.faults
+            )
         if self._jumps_clocks and not self.cut_short:
             self.without_effect = with_unread_jumps(self.without_effect, outcome.faults)
         if not self.replay:
-            excused = explained & {kind.name for kind in self._dispensable_faults()}
+            excused = explained & {kind.name for kind in dispensable_faults(self.plan, self.target)}
             self.without_effect = tuple(name for name in self.without_effect if name not in excused)
         has_failed_over = added(self.target).failover and outcome.leader_changes
         if self.wants_faults and self.plan.nodes > 1 and not self.cluster.names_leader:
             self.gaps.append(NO_LEADER)
         elif self.wants_faults and self.plan.nodes > 1 and not has_failed_over:
             self.gaps.append(NO_FAILOVER)
-
-    def _possible_faults(self) -> tuple[Kind, ...]:
-        """Return the kinds to inject. A dispensable one that the machine lacks becomes a gap."""
-        dispensable = self._dispensable_faults()
-        gaps = beyond_the_machine(dispensable, dispensable)
-        self.gaps += BUILT_IN.grouped(
-            gap for name, gap in gaps.items() if BUILT_IN[name].variant_of not in gaps
-        )
-        kinds = kinds_named(self.plan.faults, self.target)
-        return tuple(kind for kind in kinds if kind.name not in gaps)
-
-    def _dispensable_faults(self) -> list[Kind]:
-        """Return the kinds that `everything` adds to `all`, unless the plan also asks for them."""
-        plan = self.plan
-        names = [ALL if name == EVERYTHING else name for name in plan.faults]
-        required = {kind.name for kind in kinds_named(names, self.target)}
-        return [
-            kind
-            for kind in kinds_named(plan.faults, self.target)
-            if not (kind.name in required or (kind.needs_disks and plan.crash_model))
-        ]
-
-    def _named_without_effect(self, outcome: NemesisOutcome) -> tuple[str, ...]:
-        effective = {record.track for record in outcome.faults if record.did_bite}
-        effective |= {record.kind for record in outcome.faults if record.did_bite}
-        return tuple(
-            name
-            for name in self.plan.faults
-            if name not in {"all", "none"}
-            and not any(
-                {kind.track.value, kind.name} & effective
-                for kind in kinds_named([name], self.target)
-            )
-        )
 
     async def heal_under_load(self) -> None:
         """Heal what is left of the faults, and require the system to work as it did before."""

@@ -41,7 +41,6 @@ class CommandProcess(BaseProcess):
         """
         assert self.state is State.DOWN, f"{self.node} is already running"
         self._exit_requested = self._stopping = self._has_grace = False
-        self.started_ns = self._now()
         self.data_dir.mkdir(exist_ok=True)
         started: list[asyncio.subprocess.Process] = []
         try:

@@ -63,8 +63,6 @@ class BaseProcess(ABC):
         self.data_dir = folder / "data"
         self.state = State.DOWN
         self.returncode: int | None = None
-        self.started_ns = 0
-        """When the commands of a target's node were last started."""
         self._log_start = 0  # the size of the log at the latest start
         self._now = now
         self._on_event = tell

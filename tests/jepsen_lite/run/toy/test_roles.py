@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from jepsen_lite import Role, TargetError, Verdict, run_target
+from jepsen_lite.nemeses import kinds_named, read_faults
 from jepsen_lite.run.launch import new_run
 from tests.jepsen_lite.run.toy.targets import Client, Toy
 
@@ -13,7 +14,7 @@ APP = Path(__file__).with_name("app_server.py")
 
 
 class Shop(Toy):
-    roles = (Role("db", clients=False, failover=False), Role("app", nodes=2))
+    roles = (Role("db", clients=False, failover=False), Role("app", nodes=2, after="db"))
 
     def __init__(self, tries=1):
         super().__init__()
@@ -42,6 +43,26 @@ def test_lost_responses_of_a_database_expose_only_an_unsafe_retry(tmp_path, trie
     assert result.verdict is verdict, result
     assert result.check("final").message == "the final reads succeeded at n2, n3"
     assert "lost-response db>all every=2" in (result.folder / "schedule.txt").read_text()
+
+
+@pytest.mark.deep
+def test_a_stack_gets_graceful_restarts_instead_of_elections(tmp_path, monkeypatch):
+    async def may_elect(*_):  # On a busy machine, one server could be taken for a standby.
+        return False
+
+    kinds = kinds_named(["graceful-restart", "freeze"], Shop())
+    monkeypatch.setattr("jepsen_lite.run.target_run.possible_faults", lambda *_: (kinds, ()))
+    monkeypatch.setattr("jepsen_lite.run.target_run.may_elect", may_elect)
+    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
+
+    result = run_target(Shop, faults="all", time_limit=0.1, runs=tmp_path)
+
+    faults = read_faults(result.folder / "faults.jsonl")
+    assert {(one.kind, *one.nodes) for one in faults if one.did_bite} == {
+        ("graceful-restart", node) for node in ("n1", "n2", "n3")
+    }
+    assert ("not-applicable", "freeze") in {(gap.code, gap.subject) for gap in result.gaps}
+    assert "succeeded at app.1, app.2" in result.summary
 
 
 @pytest.mark.deep
