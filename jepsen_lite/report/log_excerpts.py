@@ -110,8 +110,7 @@ def latest_output(data: ReportData, checks: Iterable[CheckResult]) -> Excerpt:
 def _near(log: TimedLog, moments: set[int]) -> Iterator[Line]:
     for moment in moments:
         start, middle, end = (log.size_at(moment + side * _NEARBY_NS) for side in (-1, 0, 1))
-        yield from log.last(start, middle, _LINES_BEFORE)
-        yield from log.first(middle, end, _LINES_AFTER)
+        yield from log.around(start, middle, end, _LINES_BEFORE, _LINES_AFTER)
     yield from log.alarming(log.size_at(min(moments)), log.size_at(max(moments)), _ALARMING_LINES)
 
 

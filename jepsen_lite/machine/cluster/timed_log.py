@@ -111,10 +111,22 @@ class TimedLog:
         """Return the last *count* lines between the offsets *start* and *end*."""
         return [_line(*one) for one in self._split(max(start, end - _NEARBY_BYTES), end)[-count:]]
 
+    def around(self, start: int, middle: int, end: int, before: int, after: int) -> list[Line]:
+        """Return some lines *before* and *after* the offset *middle*, other than stack frames."""
+        start, end = max(start, middle - _NEARBY_BYTES), min(end, middle + _NEARBY_BYTES)
+        plain = _without_frames(self._read(start, end))
+        lines = [
+            (at, data)
+            for at, data in self._split(start, end)
+            if plain[at - start : at - start + len(data)].strip(b" |\t\r\n")
+        ]
+        count = sum(at < middle for at, _ in lines)
+        return [_line(*one) for one in lines[max(count - before, 0) : count + after]]
+
     def alarming(self, start: int, end: int, count: int) -> list[Line]:
         """Return up to *count* lines soon after *start* that mention trouble, without repeats."""
         data = self._read(start, min(end, start + _SEARCHED_BYTES))
-        lower = _STACK_FRAME.sub(lambda frame: b"\n" * len(frame[0]), data.lower()) + b"\n"
+        lower = _without_frames(data) + b"\n"
         found: dict[bytes, Line] = {}
         for words in _ALARMS:
             stop = 0
@@ -143,6 +155,11 @@ class TimedLog:
             log.seek(start)
             return log.read(max(end - start, 0))
         return b""
+
+
+def _without_frames(data: bytes) -> bytes:
+    """Return *data* in lower case, with as many line breaks in place of each stack frame."""
+    return _STACK_FRAME.sub(lambda frame: b"\n" * len(frame[0]), data.lower())
 
 
 def _line(start: int, data: bytes) -> Line:

@@ -158,7 +158,9 @@ main.fatal(0x1)
 
 def test_the_frames_of_a_stack_trace_are_not_taken_for_trouble(tmp_path):
     (tmp_path / "log").write_bytes(TRACES.encode())
-    lines = TimedLog(tmp_path / "log").alarming(0, len(TRACES), 20)
+    log = TimedLog(tmp_path / "log")
+    lines = log.alarming(0, len(TRACES), 20)
+    assert log.around(0, TRACES.index("During"), len(TRACES), 1, 2) == lines
     assert [line.text.strip() for line in lines] == [
         "ConnectionError: refused",
         "| AssertionError: not ready",
