@@ -14,6 +14,9 @@ from jepsen_lite.machine.proxy.messages.keys import STEPS_MAX, Message, MessageK
 REACTION_SECONDS: Final = 0.03
 """Once the client has its response, a message must come this soon to count as a reaction."""
 
+NEXT_REQUEST_SECONDS: Final = 0.25
+"""The same limit for the request after a response, which is seldom a coincidence."""
+
 CAUSES_MAX: Final = 100
 """How many of the operation's latest messages are considered as the cause of another."""
 
@@ -28,18 +31,20 @@ def operation_keys(idle: Iterable[Message], traced: Sequence[Message]) -> dict[M
     trace = _Trace(idle, traced)
     found: dict[MessageKey, Message] = {}
     causes: deque[MessageKey] = deque(maxlen=CAUSES_MAX)
-    used: set[Link] = set()
+    causes_by_channel: defaultdict[tuple[Link, bool], set[MessageKey | None]] = defaultdict(set)
     for message in traced:
-        link = message.link
+        used = causes_by_channel[message.link, message.is_opaque]
         key = trace.distinct.get(message.number)
         for cause in () if key else causes:
-            if trace.is_reaction(message, cause, found[cause], is_first=link not in used):
-                key = MessageKey(link, message.label, after=cause)
+            if cause not in used and trace.is_reaction(
+                message, cause, found[cause], is_first=not used
+            ):
+                key = MessageKey(message.link, message.label, after=cause)
                 break
         if key is not None and key not in found:
             found[key] = message
             causes.appendleft(key)
-            used.add(link)
+            used.add(key.after)
     return found
 
 
@@ -90,7 +95,8 @@ class _Trace:
             return message.request == cause.number
         if sender == CLIENTS or cause.number < self._previous[message.number]:
             return False
-        is_prompt = message.seconds - cause.seconds <= REACTION_SECONDS
+        limit = REACTION_SECONDS if cause.request is None else NEXT_REQUEST_SECONDS
+        is_prompt = message.seconds - cause.seconds <= limit
         if message.link.target != cause.link.source:
             is_due = self._is_awaited(message) or (is_prompt and cause.link.source == CLIENTS)
             return is_first and is_due and message.number not in self._just_before_distinct

@@ -25,6 +25,8 @@ _LAYOUTS: Final[tuple[_Layout, ...]] = (
 """Common length fields: offset, width, byte order, and the bytes that the length leaves out."""
 
 _FULL_RECORD: Final = 1 << 14
+_ALERT: Final = 19
+"""The length of the encrypted alert with which TLS 1.3 closes a connection."""
 _FINISHED: Final = frozenset({53, 69})
 """The lengths of TLS 1.3's encrypted Finished record, with SHA-256 and with SHA-384."""
 
@@ -39,7 +41,9 @@ class Binary:
     def read(self, data: bytes, origin: Origin) -> Piece:
         """Return the first piece of *data*."""
         for layout in self._layouts:
-            if _fits(data, layout):
+            # Zeros are an empty frame in most layouts, so that is no reason to change layouts.
+            has_body = _length(data, 0, layout) > layout[0] + layout[1]
+            if (has_body or layout == self._layouts[0]) and _fits(data, layout):
                 self._layouts.sort(key=layout.__ne__)
                 self._has_fitted = True
                 length = _length(data, 0, layout)
@@ -81,7 +85,7 @@ class Tls:
         self._handshake_left = 0  # at most this many more records of the caller
         self._tickets_left = 0
         self._continues = {True: False, False: False}
-        self._has_begun = False
+        self._has_begun = self._owes_response = False
 
     def read(self, data: bytes, origin: Origin) -> Piece | None:
         """Return the first piece of *data*."""
@@ -100,6 +104,9 @@ class Tls:
             )
         if data[0] != 23 or self._is_handshake(count, origin):
             return Piece(5 + count)
+        if count == _ALERT and (origin.is_caller or not self._owes_response):
+            return Piece(5 + count)
+        self._owes_response = origin.is_caller
         continues = self._continues[origin.is_caller]
         self._continues[origin.is_caller] = count >= _FULL_RECORD
         return Piece(5 + count) if continues else opaque(5 + count, "encrypted message")

@@ -8,7 +8,7 @@ from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, T
 from jepsen_lite.machine.proxy.messages.protocols.words import known
 
 _SETUP: Final = frozenset({b"auth", b"hello", b"client", b"select", b"ping", b"readonly", b"quit"})
-_PUSHES: Final = frozenset({b"message", b"pmessage", b"smessage"})
+_PUSHES: Final = frozenset({(b"message", 3), (b"pmessage", 4), (b"smessage", 3)})
 
 
 class Resp:
@@ -26,15 +26,15 @@ class Resp:
             return None
         length, values = parsed
         word = values[0].lower() if values and data[0] in b"*>" else b""
-        if word.endswith(b"subscribe"):
+        if word.endswith(b"subscribe") and (origin.is_caller or values[-1].isdigit()):
             return Piece(length)
         if word == b"replconf":
             self._is_replication = True
         if origin.is_caller or (self._is_replication and word):
             return self._command(length, word, origin)
-        if word in _PUSHES or data.startswith(b">"):
+        if (word, len(values)) in _PUSHES or data.startswith(b">"):
             return Piece(length, "published message")
-        return Piece(length, known(word) or "response", Turn.RESPONSE, value_class(len(values)))
+        return Piece(length, "response", Turn.RESPONSE, value_class(len(values)))
 
     def _command(self, length: int, word: bytes, origin: Origin) -> Piece:
         turn = Turn.ALONE if self._is_replication else Turn.REQUEST
