@@ -13,6 +13,7 @@ from jepsen_lite.machine.cluster.process_events import ProcessEvent
 from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.messages.record import SweepRecord
 from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.verdict import Finding
 from jepsen_lite.report.results import RunResults
@@ -85,6 +86,8 @@ class ReportData:
     processes: tuple[ProcessEvent, ...] = ()
     logs: Mapping[str, TimedLog] = field(default_factory=dict)
     """The log of each node, if the run recorded the times of any output."""
+    sweep: SweepRecord | None = None
+    """The trials of the fault `every-message`, with the stored names of nodes."""
 
     @cached_property
     def labels(self) -> NodeLabels:

@@ -41,7 +41,7 @@ _ARROWS: Final = (
 def finding_section(data: ReportData, number: int, finding: Finding, *more: Element) -> Element:
     """Build the section for *finding*, which is the *number*-th of the run. *more* ends it."""
     proof = data.proof(finding)
-    is_headline = finding.message == data.results.headline
+    is_headline = data.results.is_in_headline(finding)
     meaning = _ARROWS if finding.cycle else _MEANINGS.get(finding.kind)
     cycle = cycle_drawing(finding.cycle, data.by_line)
     coincidence = describe_coincidence(data, finding)

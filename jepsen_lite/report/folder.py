@@ -17,6 +17,7 @@ from jepsen_lite.history import read_history
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, read_processes
 from jepsen_lite.machine.cluster.timed_log import TimedLog
 from jepsen_lite.nemeses.journal import read_faults
+from jepsen_lite.nemeses.messages.record import read_sweep
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.plan import read_settings
 from jepsen_lite.report.data import (
@@ -67,6 +68,7 @@ def read_run(folder: Path) -> ReportData:
         faults=faults,
         additions=added,
         processes=processes,
+        sweep=read_sweep(folder),
         logs=_read_logs(folder),
         files=tuple(
             name

@@ -22,6 +22,7 @@ from jepsen_lite.report.jepsen_faults import faults_from_events
 from jepsen_lite.report.lanes import timeline
 from jepsen_lite.report.log_section import LogSections
 from jepsen_lite.report.markup import Element, el
+from jepsen_lite.report.message_section import culprit_section, points_section
 from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.performance import color_legend, latency_chart, throughput_chart
 from jepsen_lite.report.power_section import explain_outages, power_loss_section
@@ -81,7 +82,7 @@ def write_page(data: ReportData, path: Path) -> Path:
         path,
         f"{data.results.headline} ({', '.join(describe_subject(data))})",
         el("header", *_header(data), class_=f"verdict-{data.results.verdict.value}"),
-        el("main", *_findings(data), *_checks(data), *_whole_run(data)),
+        el("main", *culprit_section(data), *_findings(data), *_checks(data), *_whole_run(data)),
         *_footer(data),
     )
 
@@ -100,7 +101,7 @@ def _header(data: ReportData) -> Iterator[Element]:
 def _other_problems(results: RunResults) -> Iterator[Element]:
     """Yield a list item for each finding and unknown verdict that the headline does not state."""
     for number, finding in enumerate(results.findings[:FINDINGS_MAX], 1):
-        if finding.message != results.headline:
+        if not results.is_in_headline(finding):
             target = f"#finding-{number}" if _has_proof(finding) else "#checks"
             yield el("li", el("a", finding.message, href=target))
     if len(results.findings) > FINDINGS_MAX:
@@ -163,6 +164,7 @@ def _checks(data: ReportData) -> Iterator[Element]:
         yield el("h2", "What was not tested")
         yield gap_list(worth_reading(data.results.verdict, data.results.gaps))
         yield el("p", _NOT_PROOF)
+    yield from points_section(data)
     yield from tables.figure_tables(data)
 
 

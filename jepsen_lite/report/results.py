@@ -39,6 +39,7 @@ class CheckResult(msgspec.Struct, frozen=True):
 
 class _Stored(msgspec.Struct, frozen=True):
     headline: str = ""
+    at_message: dict[str, Any] | None = None
     gaps: tuple[Gap, ...] | None = None
     untested: tuple[str, ...] = ()
     checks: dict[str, CheckResult] = {}
@@ -55,6 +56,12 @@ class RunResults:
     findings: tuple[Finding, ...]
     """At least one finding for each check that failed, worst first."""
     gaps: tuple[Gap, ...]
+    names_cause: bool = False
+    """Whether the headline also names the fault at a message that the worst finding followed."""
+
+    def is_in_headline(self, finding: Finding) -> bool:
+        """Return whether the headline states *finding*."""
+        return finding.message == (self.findings[0].message if self.names_cause else self.headline)
 
     @classmethod
     def from_json(cls, contents: object) -> RunResults:
@@ -71,11 +78,12 @@ class RunResults:
             if check.verdict is Verdict.FALSE and not check.findings
         )
         headline = stored.headline or _headline(verdict, stored.checks)
-        if findings and all(one.message != headline for one in findings):
+        names_cause = stored.at_message is not None
+        if findings and not names_cause and all(one.message != headline for one in findings):
             headline = findings[0].message
         findings.sort(key=lambda one: one.message != headline)
         gaps = tuple(map(gap_of_sentence, stored.untested)) if stored.gaps is None else stored.gaps
-        return cls(verdict, headline, stored.checks, tuple(findings), gaps)
+        return cls(verdict, headline, stored.checks, tuple(findings), gaps, names_cause)
 
 
 def _as_finding(name: str, check: CheckResult) -> Finding:

@@ -25,6 +25,7 @@ from jepsen_lite.report.disk_wording import (
     losses_by_node,
 )
 from jepsen_lite.report.folder import read_run
+from jepsen_lite.report.message_section import describe_culprit
 from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.page import FILE, write_page
 from jepsen_lite.report.wording import (
@@ -65,9 +66,10 @@ def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> str:
 def _summary(data: ReportData, folder: Path, warnings: Sequence[str]) -> Iterator[str]:
     results = data.results
     yield results.headline
+    yield from (f"  {sentence}" for sentence in describe_culprit(data))
     proven = [one for one in results.findings[:FINDINGS_MAX] if one.operations or one.explanation]
     for finding in proven:
-        if finding.message != results.headline:
+        if not results.is_in_headline(finding):
             yield from ("", f"Also: {finding.message}")
         if finding is proven[0] or not finding.operations:
             yield from _proof(data, finding)

@@ -25,6 +25,7 @@ from jepsen_lite.checkers.registry import (
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
 from jepsen_lite.history import MalformedHistory, read_history
 from jepsen_lite.nemeses.journal import read_faults
+from jepsen_lite.nemeses.messages.record import read_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.plan import read_settings
@@ -74,7 +75,8 @@ def check_run(
     with suppress(MemoryError):
         check = _check_target_run if "model" in settings else resolve_name(OWN_CHECKS)
         results = check(folder, settings, named)
-    results = replace(results, fail_on_gaps=fail_on_gaps or bool(settings.get("fail_on_gaps")))
+    is_strict = fail_on_gaps or bool(settings.get("fail_on_gaps"))
+    results = replace(results, fail_on_gaps=is_strict, sweep=read_sweep(folder))
     (folder / FILE).write_text(json.dumps(results.to_json(), indent=1) + "\n")
     return results
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from jepsen_lite.nemeses.messages.record import SweepRecord, Trial
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.outcome.wording import (
@@ -13,6 +14,7 @@ from jepsen_lite.outcome.wording import (
     sentence,
     untested_sentences,
 )
+from jepsen_lite.run_checks.at_message import trial_json, with_cause
 
 FILE: Final = "results.json"
 
@@ -32,6 +34,8 @@ class Results:
     """What the run did not reach or could not see. The gaps of `checks` are always included."""
     fail_on_gaps: bool = False
     """Whether a run that passed only in part is unknown."""
+    sweep: SweepRecord | None = None
+    """The trials of the fault `every-message`, if the run had it."""
 
     def __post_init__(self) -> None:
         gaps = in_order((*self.gaps, *(gap for check in self.checks for gap in _gaps_of(check))))
@@ -52,6 +56,16 @@ class Results:
     @property
     def headline(self) -> str:
         """One sentence: the worst finding, why the run is inconclusive, or what passed."""
+        cause = self._cause()
+        return self._outcome() if cause is None else with_cause(self._outcome(), cause)
+
+    def _cause(self) -> Trial | None:
+        """Return the trial that the violation followed, unless its repetition did no harm."""
+        if self.sweep is None or self.sweep.confirmed is False or self.valid is not Verdict.FALSE:
+            return None
+        return self.sweep.culprit
+
+    def _outcome(self) -> str:
         if self.findings:
             return self.findings[0].message
         for check in self.checks:
@@ -65,9 +79,13 @@ class Results:
 
     def to_json(self) -> dict[str, object]:
         """Return the contents of `results.json`."""
+        at_message = {}
+        if self.sweep is not None and (cause := self._cause()):
+            at_message["at_message"] = trial_json(cause, self.sweep.confirmed)
         return {
             "valid": self.valid.to_json(),
             "headline": self.headline,
+            **at_message,
             "untested": list(self.untested),
             "gaps": [gap.to_json() for gap in self.gaps],
             "checks": {check.name: check.to_json() for check in self.checks},
