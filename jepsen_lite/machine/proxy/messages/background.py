@@ -17,8 +17,8 @@ REACTION_SECONDS: Final = 0.03
 NEXT_REQUEST_SECONDS: Final = 0.25
 """The same limit for the request after a response, which is seldom a coincidence."""
 
-CAUSES_MAX: Final = 100
-"""How many of the operation's latest messages are considered as the cause of another."""
+CAUSES_MAX: Final = 16
+"""How many of the last messages to a node are considered as the cause of what it sends."""
 
 
 def operation_keys(idle: Iterable[Message], traced: Sequence[Message]) -> dict[MessageKey, Message]:
@@ -30,12 +30,12 @@ def operation_keys(idle: Iterable[Message], traced: Sequence[Message]) -> dict[M
     """
     trace = _Trace(idle, traced)
     found: dict[MessageKey, Message] = {}
-    causes: deque[MessageKey] = deque(maxlen=CAUSES_MAX)
+    received: defaultdict[str, deque[MessageKey]] = defaultdict(lambda: deque(maxlen=CAUSES_MAX))
     causes_by_channel: defaultdict[tuple[Link, bool], set[MessageKey | None]] = defaultdict(set)
     for message in traced:
         used = causes_by_channel[message.link, message.is_opaque]
         key = trace.distinct.get(message.number)
-        for cause in () if key else causes:
+        for cause in () if key else received[message.link.source]:
             if cause not in used and trace.is_reaction(
                 message, cause, found[cause], is_first=not used
             ):
@@ -43,7 +43,7 @@ def operation_keys(idle: Iterable[Message], traced: Sequence[Message]) -> dict[M
                 break
         if key is not None and key not in found:
             found[key] = message
-            causes.appendleft(key)
+            received[message.link.target].appendleft(key)
             used.add(key.after)
     return found
 
@@ -89,7 +89,7 @@ class _Trace:
         Only the first message of the operation on a link may react to a third node.
         """
         sender, depth = message.link.source, len(key.steps)
-        if depth >= STEPS_MAX or cause.link.target != sender:
+        if depth >= STEPS_MAX:
             return False
         if message.request is not None:
             return message.request == cause.number

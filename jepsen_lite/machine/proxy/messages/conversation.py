@@ -18,7 +18,7 @@ from jepsen_lite.machine.proxy.links import Link
 from jepsen_lite.machine.proxy.messages.keys import Message
 from jepsen_lite.machine.proxy.messages.protocols.binary import Binary, Tls
 from jepsen_lite.machine.proxy.messages.protocols.http import PREFACE, Http, Http2
-from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, Reader, Turn
+from jepsen_lite.machine.proxy.messages.protocols.pieces import ENDLESS, Origin, Piece, Reader, Turn
 from jepsen_lite.machine.proxy.messages.protocols.postgres import STARTUP, Postgres
 from jepsen_lite.machine.proxy.messages.protocols.resp import Resp
 from jepsen_lite.machine.proxy.messages.protocols.text import CONTROL, Text
@@ -27,7 +27,7 @@ KEPT_BYTES: Final = 1024
 """How much is kept of a connection's first bytes, and of a request that precedes the trace."""
 
 MESSAGE_BYTES_MAX: Final = 1 << 20
-"""A message that is still not identified after this many bytes counts as binary."""
+"""A message that is still not identified after this many bytes lasts until a pause."""
 
 REQUESTS_MAX: Final = 10_000
 
@@ -38,7 +38,7 @@ class _Direction:
 
     unread: bytes = b""
     missing: int = 0
-    is_guess: bool = False
+    ends_after: float = math.inf
 
 
 class Conversation:
@@ -120,7 +120,7 @@ class _Parser:
         origin = Origin(is_caller, now - self._last[1] if self._last[0] is is_caller else math.inf)
         self._last = (is_caller, now)
         direction = self._directions[is_caller]
-        at = start = 0 if direction.is_guess and not origin.is_burst else direction.missing
+        at = start = 0 if origin.pause > direction.ends_after else direction.missing
         earlier, data, found = len(direction.unread), direction.unread + data, []
         while at < len(data) and (piece := self._piece(data[at:], origin)):
             if message := self._message(piece, origin, now):
@@ -128,7 +128,7 @@ class _Parser:
             at += piece.length
             if piece.turn is not Turn.PART:
                 start = at
-            direction.is_guess, origin = piece.is_guess, Origin(is_caller, 0)
+            direction.ends_after, origin = piece.ends_after, Origin(is_caller, 0)
         direction.unread, direction.missing = data[at:], max(0, at - len(data))
         return found
 
@@ -138,6 +138,8 @@ class _Parser:
                 piece = reader.read(data, origin)
                 if piece is not None or len(data) <= MESSAGE_BYTES_MAX:
                     return piece
+                turn = Turn.CALL if origin.is_caller else Turn.RESPONSE
+                return Piece(ENDLESS, "large message", turn, ends_after=1.0)
         return self._binary.read(data, origin)
 
     def _message(self, piece: Piece, origin: Origin, now: float) -> Message | None:

@@ -196,3 +196,12 @@ def test_a_damaged_stream_still_yields_valid_keys(name):
     for _ in range(30):
         for key in operation_keys([], trace(DIALOGUES[name][0], damage)):
             assert MessageKey.parse(str(key)) == key
+
+
+def test_a_huge_response_is_one_message():
+    turns = [resp(b"SMEMBERS"), resp(*[bytes(9999)] * 300), resp(b"GET"), b"_\r\n"]
+
+    def split(_at, data):
+        return [data[i : i + 250_000] for i in range(0, len(data), 250_000)]
+
+    assert labels(turns, split) == exchanges("SMEMBERS", "GET")

@@ -5,7 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final, Literal, TypeAlias
 
-from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, opaque
+from jepsen_lite.machine.proxy.messages.protocols.pieces import (
+    BURST_SECONDS,
+    ENDLESS,
+    Origin,
+    Piece,
+    opaque,
+)
 from jepsen_lite.machine.proxy.messages.protocols.text import is_json, json_piece
 
 _Layout: TypeAlias = tuple[int, int, Literal["big", "little"], int]
@@ -42,7 +48,7 @@ class Binary:
         """Return the first piece of *data*."""
         for layout in self._layouts:
             # Zeros are an empty frame in most layouts, so that is no reason to change layouts.
-            has_body = _length(data, 0, layout) > layout[0] + layout[1]
+            has_body = _length(data, 0, layout) > max(layout[0] + layout[1], layout[3])
             if (has_body or layout == self._layouts[0]) and _fits(data, layout):
                 self._layouts.sort(key=layout.__ne__)
                 self._has_fitted = True
@@ -53,8 +59,10 @@ class Binary:
                 return opaque(length, "binary message")
         length = _length(data, 0, self._layouts[0])
         if (self._has_fitted or length > len(data)) and 4 <= length < 1 << 20:
-            return replace(opaque(length, "binary message"), is_guess=True)
-        return replace(opaque(len(data), "binary message"), length=1 << 30, is_guess=True)
+            return replace(opaque(length, "binary message"), ends_after=BURST_SECONDS)
+        return replace(
+            opaque(len(data), "binary message"), length=ENDLESS, ends_after=BURST_SECONDS
+        )
 
 
 def _length(data: bytes, at: int, layout: _Layout) -> int:

@@ -5,7 +5,12 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Protocol
+from typing import Final, Protocol
+
+BURST_SECONDS: Final = 0.005
+
+ENDLESS: Final = 1 << 60
+"""The length of a piece that only a pause ends."""
 
 
 class Turn(Enum):
@@ -26,8 +31,8 @@ class Piece:
     """The next *length* bytes of a stream, which need not all have arrived.
 
     A piece without a *label*, such as a handshake, is not traced, and neither is its response. The
-    label of a response is used only if its request is unknown. If the length *is_guess*, the piece
-    also ends with the sender's burst.
+    label of a response is used only if its request is unknown. If the length is a guess, the piece
+    also *ends_after* a pause of that many seconds.
     """
 
     length: int
@@ -35,7 +40,7 @@ class Piece:
     turn: Turn = Turn.ALONE
     size: int = 0
     is_opaque: bool = False
-    is_guess: bool = False
+    ends_after: float = math.inf
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +56,7 @@ class Origin:
     @property
     def is_burst(self) -> bool:
         """Whether the bytes came so soon that they probably continue the previous ones."""
-        return self.pause < 0.005
+        return self.pause <= BURST_SECONDS
 
 
 class Reader(Protocol):

@@ -7,7 +7,14 @@ import re
 from contextlib import suppress
 from typing import Final
 
-from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, Turn, value_class
+from jepsen_lite.machine.proxy.messages.protocols.pieces import (
+    BURST_SECONDS,
+    ENDLESS,
+    Origin,
+    Piece,
+    Turn,
+    value_class,
+)
 from jepsen_lite.machine.proxy.messages.protocols.words import known
 
 CONTROL: Final = re.compile(rb"[\x00-\x08\x0e-\x1f\xf8-\xff]")
@@ -55,7 +62,7 @@ class Text:
     def read(self, data: bytes, origin: Origin) -> Piece | None:
         """Return the first piece of *data*."""
         if data[:1].isspace():
-            return Piece(1)
+            return Piece(len(data) - len(data.lstrip()))
         line, newline, _ = data.partition(b"\n")
         if CONTROL.search(line):
             raise ValueError("not text")
@@ -71,8 +78,9 @@ class Text:
         word = line.split(maxsplit=1)[0]
         label = None if word.lower() in _GREETINGS else known(word) or "text message"
         turn = Turn.CALL if origin.is_caller else Turn.RESPONSE
-        length = len(line) + 1 if newline else 1 << 30
-        return Piece(length, label, turn, size_of(line), is_guess=not newline)
+        if newline:
+            return Piece(len(line) + 1, label, turn, size_of(line))
+        return Piece(ENDLESS, label, turn, size_of(line), ends_after=BURST_SECONDS)
 
 
 def _document_end(data: bytes) -> int | None:
