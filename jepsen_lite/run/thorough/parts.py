@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
-from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import fault_names
 from jepsen_lite.run import Run
@@ -24,10 +24,8 @@ ROUND_SECONDS: Final = 10.0
 FULL_SECONDS: Final = 30.0
 """Below this time limit, a test has no first look, and no fault at every message."""
 
-MESSAGES: Final = "every-message"
-
 BEFORE_MESSAGES: Final = frozenset({"lost-response", "kill-mid-request"})
-"""A system that does not promise to survive these would be accused wrongly by `MESSAGES`."""
+"""A system that does not promise to survive these would be accused wrongly by `EVERY_MESSAGE`."""
 
 LOOK_KINDS: Final = frozenset(
     {"lost-response", "crash", "isolate-leader", "late-request", "isolate-one", "power-loss-all"}
@@ -79,6 +77,7 @@ class Agenda:
         if isinstance(usual, ChaosRun):  # The target may have chosen others for these arguments.
             self._faults = usual.fault_names
             self._workload = usual.workload if isinstance(self._workload, str) else self._workload
+        self._has_proxy = (given["network"] or target.network) == "proxy"
         self._is_full = self._limit >= FULL_SECONDS
 
     def parts(self, others: Sequence[str] = ()) -> list[Part]:
@@ -95,7 +94,7 @@ class Agenda:
         ]
         if not self._is_full:
             return [usual, *further, *extra, *late]
-        messages = [Part(one, MESSAGES, short, MESSAGES) for one in self._swept((first, *others))]
+        messages = list(self._sweeps((first, *others)))
         early = [*self._look(), *messages[:1], *further, *extra[:1], *messages[1:]]
         return [*early, usual, *extra[1:], *late]
 
@@ -106,6 +105,8 @@ class Agenda:
             changes["faults"] = part.added_fault
         if part.added_fault or part.workload != self._workload:
             changes["workload"] = part.workload
+        if part.added_fault == EVERY_MESSAGE:
+            changes["fail_on_gaps"] = False  # The tally decides which of its gaps count.
         run = self._new_run(**changes)
         run.is_optional = bool(part.added_fault)
         if part.workload != self._workload:
@@ -131,10 +132,10 @@ class Agenda:
             return Part(workload, usual.label, usual.time_limit)
         return Part(workload, "main faults", self._short, kinds=MAIN_KINDS)
 
-    def _swept(self, workloads: Sequence[Any]) -> Iterator[Any]:
-        """Yield those of *workloads* that get a fault at every message."""
+    def _sweeps(self, workloads: Sequence[Any]) -> Iterator[Part]:
+        """Yield a part for each of *workloads* that can have a fault at every message."""
         for workload in workloads:
-            is_first = workload == self._workload
-            kinds = (self._usual if is_first else self._new_run(workload=workload)).kind_names()
-            if kinds >= BEFORE_MESSAGES and MESSAGES not in kinds and MESSAGES in BUILT_IN.names():
-                yield workload
+            run = self._usual if workload == self._workload else self._new_run(workload=workload)
+            kinds = run.kind_names()
+            if self._has_proxy and kinds >= BEFORE_MESSAGES and EVERY_MESSAGE not in kinds:
+                yield Part(workload, EVERY_MESSAGE, self._short, EVERY_MESSAGE)

@@ -8,7 +8,9 @@ from pathlib import Path
 from time import monotonic
 from typing import Any, Final
 
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.run import Run
+from jepsen_lite.run.chaos_run import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough.parts import Part
 from jepsen_lite.support.values import printable
@@ -75,4 +77,5 @@ class Status:
 
 
 def _expected(part: Part) -> float:
-    return OVERRUN_FACTOR * part.time_limit + OVERHEAD_SECONDS
+    factor = OVERTIME_FACTOR_MAX if part.added_fault == EVERY_MESSAGE else OVERRUN_FACTOR
+    return factor * part.time_limit + OVERHEAD_SECONDS

@@ -8,6 +8,7 @@ from dataclasses import replace
 from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.verdict import Verdict
@@ -141,7 +142,7 @@ class Tally:
                 is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
                 is_partial = part.added_fault or (part.kinds and not part.is_look)
                 if not (is_about_choice and (is_partial or gap.subject in added)):
-                    yield gap
+                    yield _as_sample(gap, part) if part.added_fault == EVERY_MESSAGE else gap
         tested = {part.added_fault for part in self._results}
         for part, gap in self._left_out.items():
             only = f" with {part.workload_name}" if part.added_fault in tested else ""
@@ -153,6 +154,15 @@ def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:
         yield from ("", printable(f"{part.name}:"))
         shown = (result.checks[0], *(one for one in result.checks if one.name == "sensitivity"))
         yield from (printable(f"  {one}") for one in shown)
+
+
+def _as_sample(gap: Gap, part: Part) -> Gap:
+    """Return *gap* of a sweep. A thorough test promises only a sample of the trials."""
+    is_left_over = gap.code in {GapCode.OVER_BUDGET, GapCode.NOT_REACHED, GapCode.SAMPLED}
+    if not (is_left_over and gap.subject == EVERY_MESSAGE):
+        return gap
+    remedy = f"for more trials, use --faults {EVERY_MESSAGE} in place of --thorough"
+    return Gap(GapCode.SAMPLED, f"{EVERY_MESSAGE} with {part.workload_name}", gap.reason, remedy)
 
 
 def _is_fatal(part: Part, result: RunResult) -> bool:

@@ -91,7 +91,7 @@ def thorough(tmp_path, monkeypatch):
             (folder := tmp_path / str(next(numbers))).mkdir()
             return folder
 
-        given = {"workload": None, "faults": None, "time_limit": 20}
+        given = {"workload": None, "faults": None, "network": None, "time_limit": 20}
         create = partial(new_run, **given | {"keep_going": False, "fail_on_gaps": False} | more)
         hooks = {"new_folder": new_folder, "perform": FakeRun.result, "display": Display(say)}
         return Thorough(Target(), create, create(), jobs=jobs, **hooks).run()
@@ -187,6 +187,31 @@ def test_nothing_else_is_excused(thorough, endings):
 )
 def test_a_first_look_counts_only_against_the_system(thorough, endings, verdict):
     assert thorough(endings, kinds=("crash", "churn"), time_limit=60).verdict.value == verdict
+
+
+REQUEST_FAULTS = ("lost-response", "kill-mid-request")
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {},
+        {"time_limit": 10},
+        {"network": "namespaces"},
+        {"kinds": ["lost-response"]},
+        {"kinds": [*REQUEST_FAULTS, "every-message"]},
+    ],
+)
+def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
+    result = thorough(["true"] * 8, ["set"], **{"kinds": REQUEST_FAULTS, "time_limit": 60} | change)
+    assert sum("every-message" in name for name in names(result)) == (0 if change else 2)
+
+
+@pytest.mark.parametrize("code, passes", [("over-budget", True), ("out-of-reach", False)])
+def test_a_sweep_may_be_a_sample_but_must_reach_the_messages(thorough, code, passes):
+    endings = [f"true {code}:every-message", *["true"] * 3]
+    result = thorough(endings, kinds=REQUEST_FAULTS, time_limit=60, fail_on_gaps=True)
+    assert (result.passed, len(result.gaps)) == (passes, 1)
 
 
 def test_a_test_that_cannot_pass_looks_for_a_violation_for_a_bounded_time(thorough):
