@@ -10,6 +10,7 @@ Suggested reading order: `generators` (choose operations), `recorder` (writes th
 """
 
 from jepsen_lite.support.former_names import former_names
+from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.generators import HOT_KEYS, ONCE, Generator, Mixer, Reader, is_once
 from jepsen_lite.workload.processes import ClientProcesses, PlacedProcess, Process, RateLimit
 from jepsen_lite.workload.recorder import Recorder
@@ -17,6 +18,7 @@ from jepsen_lite.workload.recorder import Recorder
 __all__ = [
     "HOT_KEYS",
     "ONCE",
+    "Backlog",
     "ClientProcesses",
     "Generator",
     "Mixer",

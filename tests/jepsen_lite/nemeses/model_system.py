@@ -154,6 +154,7 @@ def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None, roles=
         return SimpleNamespace(
             faults=read_faults(path),
             unbitten=nemesis.outcome().unbitten,
+            steps=nemesis.outcome().steps,
             stuck=stuck,
             seconds=system.now() / 1e9,
             acknowledged=system.acknowledged,

@@ -29,6 +29,7 @@ def run(tmp_path):
             responses_min=0,
             wants_faults=True,
             unbitten=result.unbitten,
+            steps=result.steps,
         )
         result.check = check_faults(result.faults, ending)
         result.load = check_load([], result.faults, replace(ending, responses_min=1))
@@ -57,6 +58,22 @@ def test_without_a_leader_hook_the_writes_show_the_failover(run, kind, failover,
     assert result.check.valid is verdict
     assert result.faults[0].end_ns - result.faults[0].begin_ns > 10 * SECOND
     assert (f"during {kind} of n1, within" in result.check.message) == (failover == inf)
+
+
+def test_a_node_that_blocks_others_only_while_isolated_is_not_taken_to_be_essential(run):
+    result = run("kill-one,isolate-one", names_leader=False, notices_isolation=False)
+
+    (gap,) = result.check.gaps
+    assert "although writes continued during kill-one of n1" in gap.reason
+    assert "failover = False" not in gap.remedy
+
+
+def test_a_kind_that_was_only_a_step_of_another_is_not_listed_as_tested(run):
+    result = run("kill-mid-request,cut-mid-request,slow", size=1)
+
+    assert result.steps == ("cut-mid-request", "slow")
+    assert "1 kill-mid-request" in result.check.message
+    assert not any(kind in result.check.message for kind in result.steps)
 
 
 def test_a_system_that_never_fails_over_is_unknown_and_is_waited_for_only_once(run):
