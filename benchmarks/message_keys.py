@@ -3,7 +3,7 @@
 It traces an idle cluster, and then writes to its leader several times. The values differ in length,
 and every third write opens a new connection. Each key of each write is then looked up in the trace
 of every other write. It is *found* if it matches, and *right* if that message belongs to the other
-write too, so it is not a heartbeat.
+write too, as `operation_keys` sees it.
 """
 
 from __future__ import annotations
@@ -107,16 +107,18 @@ async def measure(name: str, folder: Path) -> None:
 def score(idle: Sequence[Message], traces: Sequence[Sequence[Message]]) -> None:
     """Print how many writes had each key, and how often keys were found again."""
     keyed = [operation_keys(idle, trace) for trace in traces]
-    for key, times in Counter(key for keys in keyed for key in keys).items():
+    counts = Counter(key for keys in keyed for key in keys)
+    for key, times in counts.items():
         print(f"  {times:3} {key}")
-    tried = found = right = 0
-    for first, second in permutations(range(len(traces)), 2):
-        for key in keyed[first]:
-            message = next(filter(Search(key).finds, traces[second]), None)
-            tried += 1
-            found += message is not None
-            right += message in keyed[second].values()
-    print(f"  {tried:,} lookups: {found / tried:.1%} found, {right / tried:.1%} right", flush=True)
+    for name, least in (("all keys", 0), ("the keys of most writes", len(traces) / 2)):
+        tried = found = right = 0
+        for first, second in permutations(range(len(traces)), 2):
+            for key in (one for one in keyed[first] if counts[one] > least):
+                message = next(filter(Search(key).finds, traces[second]), None)
+                tried += 1
+                found += message is not None
+                right += message in keyed[second].values()
+        print(f"  {name}: {found / tried:.1%} found, {right / tried:.1%} right", flush=True)
 
 
 def main() -> None:

@@ -18,6 +18,8 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
     A write can be lost by a fault that starts after it, or by one that has just ended. For lost
     writes that ran between two faults, the sentence therefore names both.
     """
+    if data.results.names_cause:
+        return ""
     instances = data.instances(finding)
     # If all faults are power losses, `outages` says the same more precisely.
     if len(instances) <= 1 or len(data.faults) == len(data.power_losses):

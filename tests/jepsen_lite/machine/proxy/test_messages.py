@@ -205,3 +205,31 @@ def test_a_huge_response_is_one_message():
         return [data[i : i + 250_000] for i in range(0, len(data), 250_000)]
 
     assert labels(turns, split) == exchanges("SMEMBERS", "GET")
+
+
+def bound(parameters):
+    return pg(b"B", b"\0\0\0\1\0\0" + parameters.to_bytes(2) + bytes(4 * parameters)) + pg(b"S")
+
+
+@pytest.mark.parametrize(
+    "opening,poll,work",
+    [
+        ([], [b"TAKE\n", b"NONE\n"], [b"TAKE 1\n", b"7\n"]),
+        ([], [b'{"log":[]}', b'{"job":null}'], [b'{"log":[1]}', b'{"job":7}']),
+        ([], [resp(b"EVAL"), b"*-1\r\n"], [resp(b"EVAL", b"7"), b":7\r\n"]),
+        (
+            [],
+            [http(b"POST / HTTP/1.1"), http(OK, b"[]")],
+            [http(b"POST / HTTP/1.1", b"7"), http(OK, b"[7]")],
+        ),
+        (
+            DIALOGUES["postgres"][0][:6],
+            [bound(0), pg(b"C", b"UPDATE 0\0") + READY],
+            [bound(1), pg(b"C", b"UPDATE 1\0") + READY],
+        ),
+    ],
+)
+def test_work_stands_out_from_an_empty_poll_with_the_same_label(opening, poll, work):
+    found = operation_keys(trace(opening + poll), trace(opening + poll + work + poll))
+
+    assert [(key.after, message.number) for key, message in found.items()] == [(None, 2), (None, 3)]

@@ -5,7 +5,13 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, Turn, opaque
+from jepsen_lite.machine.proxy.messages.protocols.pieces import (
+    Origin,
+    Piece,
+    Turn,
+    opaque,
+    value_class,
+)
 from jepsen_lite.machine.proxy.messages.protocols.words import known
 
 STARTUP: Final = re.compile(rb"\x00\x00..(\x00\x03\x00.|\x04\xd2\x16.)", re.DOTALL)
@@ -20,13 +26,14 @@ _SETUP: Final = frozenset({"SET", "SHOW", "DEALLOCATE", "DISCARD"})
 class Postgres:
     """A request runs up to a Sync or a Query, and its response up to ReadyForQuery.
 
-    A statement has the same label whether or not it is prepared. The size of a response is 1 if it
-    returned or changed a row, which tells a job from an empty poll.
+    A statement has the same label whether or not it is prepared. Its size counts its parameters.
+    The size of a response is 1 if it returned or changed a row, unlike that to an empty poll.
     """
 
     def __init__(self) -> None:
         self._statements: dict[bytes, str] = {}
         self._verbs: list[str] = []
+        self._parameters = 0
         self._has_rows = False
         self._negotiates = False
 
@@ -62,7 +69,9 @@ class Postgres:
         if kind == b"P":
             self.prepare(frame)
         elif kind == b"B":
-            _portal, name, _ = frame[5:].split(b"\0", 2)
+            _portal, name, rest = frame[5:].split(b"\0", 2)
+            after_formats = 2 + 2 * int.from_bytes(rest[:2])
+            self._parameters += int.from_bytes(rest[after_formats : after_formats + 2])
             self._verbs.append(self._statements.get(name, "statement"))
         elif kind == b"Q":
             verb = _verb(frame[5:])
@@ -71,7 +80,8 @@ class Postgres:
         if kind not in b"QS":
             return Piece(length, None, Turn.PART)
         verbs, self._verbs = [verb for verb in self._verbs if verb not in _SETUP], []
-        return Piece(length, " ".join(verbs[:4]) or None, Turn.REQUEST)
+        size, self._parameters = value_class(self._parameters), 0
+        return Piece(length, " ".join(verbs[:4]) or None, Turn.REQUEST, size)
 
     def _response(self, kind: bytes, length: int, frame: bytes) -> Piece:
         if kind == b"A":

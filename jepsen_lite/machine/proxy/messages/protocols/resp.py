@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from jepsen_lite.machine.proxy.messages.protocols.pieces import Origin, Piece, Turn, value_class
@@ -31,7 +32,7 @@ class Resp:
         if word == b"replconf":
             self._is_replication = True
         if origin.is_caller or (self._is_replication and word):
-            return self._command(length, word, origin)
+            return replace(self._command(length, word, origin), size=value_class(len(values)))
         if (word, len(values)) in _PUSHES or data.startswith(b">"):
             return Piece(length, "published message")
         return Piece(length, "response", Turn.RESPONSE, value_class(len(values)))
