@@ -117,8 +117,6 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     first_node = 1
     """The number in the name of the first node."""
-    share = (0, 1)
-    """Which of how many equal parts of the trials of `every-message` to perform."""
     sweep: Sweep | None = None
 
     def __init__(self, target: Target, plan: RunPlan, kind: type[Workload] | None = None) -> None:
@@ -406,7 +404,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
         rng = derive_rng(self.seed, SWEEP.name)
         clients = Stepper(self._processes.running.values(), self.plan.rate, rng)
-        self.sweep = Sweep(self.plan, self.cluster, clients, checkpoints, self.progress, self.share)
+        self.sweep = Sweep(self.plan, self.cluster, clients, checkpoints, self.progress)
         if self.replay:
             self.replay.play_trial = self.sweep.play
         bound = replace(SWEEP, series=self.sweep.take_turn)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import zlib
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -10,6 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import Party
+from jepsen_lite.nemeses.messages.parts import FOLLOWER, ends_of
 from jepsen_lite.nemeses.messages.points import Sighting
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Action, Aim, Point
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -17,17 +17,17 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 BRIEF_SECONDS: Final = 0.15
 """Other requests can overtake a message in this time, and few timeouts expire."""
 
+HEAD_START: Final = 12
+BRIEF_PER_SLOW: Final = 3
+"""How many brief trials come before the first slow one, and between two slow ones."""
+
 
 @dataclass
 class Agenda:
-    """The trials at the points in *sightings*. A hold or a kill lasts for *seconds*.
-
-    With the *share* (i, n), it has only the ith of n parts of them, counted from 0.
-    """
+    """The trials at the points in *sightings*. A hold or a kill lasts for *seconds*."""
 
     sightings: Mapping[Point, Sighting]
     seconds: float
-    share: tuple[int, int] = (0, 1)
     done: set[Aim] = field(default_factory=set)
     missed: set[Point] = field(default_factory=set)
     """The points that a trial has waited for in vain."""
@@ -35,25 +35,26 @@ class Agenda:
     def aims(self) -> list[Aim]:
         """Return all trials, starting with those that find the most in the least time.
 
-        Brief ones come first. Slow ones take the links in turn. Last are the points that were seen
-        only once, and the trials that only repeat another one in a different operation.
+        Brief ones have a head start, and slow ones take the links in turn. Last are the trials at
+        doubtful points, and those that resemble an earlier one.
         """
-        index, count = self.share
-        ranks: dict[Aim, tuple[object, ...]] = {}
-        seen: Counter[Hashable] = Counter()
+        brief: dict[Aim, int] = {}
+        slow: dict[Aim, int] = {}
+        spare: dict[Aim, int] = {}
+        seen, turns = set(), Counter[object]()
         for point in sorted(self.sightings, key=self._dullness):
             for number, aim in enumerate(self._aims_at(point)):
-                is_slow = aim.seconds > BRIEF_SECONDS
-                on_link = aim.action, aim.is_alone, point.key.link
-                is_repeat = seen[self._essence(aim)] > 0
-                is_spare = is_repeat or (is_slow and self._is_rare(point))
-                turn = seen[on_link] if is_slow else number
-                seen.update([self._essence(aim), *[on_link] * (not is_spare)])
-                # Each share traces its own cluster, so this must not depend on sizes or on order.
-                name = f"{aim.action} {point.key.link} {point.key.label} {point.key.nth}"
-                if zlib.crc32(name.encode()) % count == index:
-                    ranks[aim] = is_spare, is_slow, turn
-        return sorted(ranks, key=ranks.__getitem__)
+                if self.sightings[point].is_doubtful or self._essence(aim) in seen:
+                    spare[aim] = number
+                elif aim.seconds > BRIEF_SECONDS:
+                    slow[aim] = turns[aim.action, point.key.link]
+                    turns[aim.action, point.key.link] += 1
+                else:
+                    brief[aim] = number
+                seen.add(self._essence(aim))
+        places = {aim: at for at, aim in enumerate(_ranked(brief))}
+        places |= {aim: HEAD_START + BRIEF_PER_SLOW * at for at, aim in enumerate(_ranked(slow))}
+        return _ranked(places) + _ranked(spare)
 
     def gaps(self) -> Iterator[Gap]:
         """Yield what the trials so far have left out."""
@@ -61,7 +62,7 @@ class Agenda:
         covered = set(map(self._essence, self.done))
         left = [aim for aim in aims if aim not in self.done]
         new = [aim for aim in left if self._essence(aim) not in covered]
-        due = [aim for aim in new if not self._is_rare(aim.point)]
+        due = [aim for aim in new if not self.sightings[aim.point].is_doubtful]
         if lost := [aim.point for aim in due if aim.point in self.missed]:
             reason = (
                 f"in {len(lost)} of {len(aims)} trials the message did not come again, such as "
@@ -74,7 +75,7 @@ class Agenda:
             yield Gap(GapCode.OVER_BUDGET, EVERY_MESSAGE, reason, "raise --time-limit")
         if spare := len(left) - len(due):
             reason = (
-                f"{spare} of {len(aims)} trials were left out whose message was seen only once, "
+                f"{spare} of {len(aims)} trials were left out whose message was seldom seen, "
                 "or resembles one that was tested"
             )
             has_time_run_out = any(aim.point not in self.missed for aim in left)
@@ -94,17 +95,18 @@ class Agenda:
         """Return a value that is equal for trials that probably test the same code."""
         point, key = aim.point, aim.point.key
         is_write = self.sightings[point].trace.is_write
-        context = None if aim.seconds > BRIEF_SECONDS else (point.entry, is_write)
-        message = key.link, key.label, key.nth, len(key.steps), key.largest is None, point.is_later
+        context = (point.entry, is_write) if aim.is_alone or aim.action is Action.DELAY else None
+        is_later = point.is_later and FOLLOWER not in ends_of(key)  # Followers are all alike.
+        message = key.link, key.label, key.nth, key.after is None, key.largest is None, is_later
         return aim.action, aim.is_alone, message, context
-
-    def _is_rare(self, point: Point) -> bool:
-        """Return whether *point* may be background traffic that got into a trace by chance."""
-        return self.sightings[point].count == 1
 
     def _dullness(self, point: Point) -> tuple[bool, bool, bool, int]:
         """Prefer the messages between nodes, in writes, near the end, where a write commits."""
         sighting = self.sightings[point]
         is_outside = any(party.of(point.key.link) == CLIENTS for party in Party)
         to_end = len(sighting.trace.keys) - sighting.at
-        return self._is_rare(point), is_outside, not sighting.trace.is_write, to_end
+        return sighting.is_doubtful, is_outside, not sighting.trace.is_write, to_end
+
+
+def _ranked(ranks: Mapping[Aim, int]) -> list[Aim]:
+    return sorted(ranks, key=ranks.__getitem__)

@@ -16,13 +16,14 @@ from jepsen_lite.nemeses.messages.record import Point
 class Trace:
     """The *keys* of the messages of one undisturbed *operation*.
 
-    *tail* is for how many seconds they continued after the response.
+    The last *late* ones came after the response, within *tail* seconds.
     """
 
     operation: str
     cast: Cast
     keys: tuple[MessageKey, ...]
     is_write: bool
+    late: int = 0
     tail: float = 0.0
 
     @property
@@ -40,11 +41,18 @@ class Trace:
 
 @dataclass(slots=True)
 class Sighting:
-    """A point was the message with the index *at* in *trace*, and was in *count* traces in all."""
+    """A point was the message with the index *at* in *trace*, and was in *count* of *total*."""
 
     trace: Trace
     at: int
     count: int = 0
+    total: int = 0
+
+    @property
+    def is_doubtful(self) -> bool:
+        """Whether the point may be background traffic that got into the traces by chance."""
+        is_late = self.at >= len(self.trace.keys) - self.trace.late
+        return self.count < self.total and self.count < (max(2, self.total / 2) if is_late else 2)
 
     def keys_for(self, cast: Cast, caught: MessageKey) -> list[MessageKey]:
         """Return the trace with the nodes of a trial in which the point was *caught*."""
@@ -77,3 +85,5 @@ class Points:
                 sighting.count += 1
                 if trace.is_write and not sighting.trace.is_write:
                     sighting.trace, sighting.at = trace, at
+        for point in {point for trace in traces for point in trace.points(entry)}:
+            self.sightings[point].total += len(traces)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from typing import Final
 
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
@@ -14,7 +15,7 @@ from jepsen_lite.workload.catalogue.base import Workload, ok
 from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.stepping import Stepper
 
-QUIET_SECONDS = 0.04
+QUIET_SECONDS: Final = 0.04
 """How long the last messages of an operation take to arrive, if it ends with its response."""
 
 

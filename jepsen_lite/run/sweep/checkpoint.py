@@ -22,7 +22,7 @@ from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.recorder import FINAL, INTERIM
 
-KEYS_REREAD: Final = 8
+KEYS_REREAD: Final = 5
 """How many of the first and of the last keys are read again. The run's end reads all the others."""
 
 

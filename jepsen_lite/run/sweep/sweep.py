@@ -44,14 +44,13 @@ class SweepStopped(Exception):  # noqa: N818  # our style omits the Error suffix
 
 @dataclass
 class Sweep:
-    """The trials of a run that follows *plan*. See `Agenda` for *share*."""
+    """The trials of a run that follows *plan*."""
 
     plan: RunPlan
     cluster: CommandCluster
     clients: Stepper
     checkpoints: Checkpoints
     progress: Progress
-    share: tuple[int, int] = (0, 1)
     record: SweepRecord = field(default_factory=SweepRecord)
     culprit: Aim | None = None
     symptom: str = ""
@@ -71,7 +70,7 @@ class Sweep:
         async with self._quiet(series):
             is_first = self._agenda is None
             length = max(target.fault_seconds, 2 * target.operation_seconds)
-            agenda = self._agenda or Agenda(self._tracing.points.sightings, length, self.share)
+            agenda = self._agenda or Agenda(self._tracing.points.sightings, length)
             self._agenda = agenda
             await self._trace(self._tracing.untraced())
             if is_first:
@@ -136,11 +135,10 @@ class Sweep:
         """Hold the clients during the block. If it raises, they stay held until the run's end."""
         self.is_active = True
         try:
-            await self.clients.rest()
             if not hasattr(self, "_bench"):
                 workload = self.checkpoints.load.workload
                 self._bench = Bench(self.cluster, self.clients, workload, series)
-                self._tracing = Tracing(self._bench)
+                self._tracing = Tracing(self._bench, is_brief=self.plan.replay is not None)
                 self.progress.phase = "watching the idle cluster"
                 await self._tracing.watch_idle()
             self._bench.series = series

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import permutations
-from statistics import median_low
+from statistics import median_high, median_low
 from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
@@ -23,6 +23,13 @@ from jepsen_lite.user_code.added_names import added
 IDLE_SECONDS: Final = 2.2
 """How long the idle cluster is watched. Many systems poll or send a heartbeat every two seconds."""
 
+LATE_SECONDS: Final = 0.2
+LONG_IDLE_SECONDS: Final = 5.5
+"""A message that comes so late after a response may be a slower heartbeat, as etcd has.
+
+The idle cluster is then watched once more, for this long.
+"""
+
 TAIL_SECONDS: Final = 1.5
 """How long a trace waits after the response to a write, in case its work continues."""
 
@@ -36,25 +43,32 @@ ENTRY_SECONDS: Final = 3.0
 
 
 class Tracing:
-    """Collects the `points` of the operations on *bench*, and the `gaps` in them."""
+    """Collects the `points` of the operations on *bench*, and the `gaps` in them.
 
-    def __init__(self, bench: Bench) -> None:
-        self._bench = bench
+    If it *is_brief*, it learns only enough to time and draw the trials of a schedule.
+    """
+
+    def __init__(self, bench: Bench, *, is_brief: bool) -> None:
+        self._bench, self._is_brief = bench, is_brief
         self.points = Points()
         self.gaps: list[Gap] = []
         self._idle: set[Message] = set()
         """The sorts of message that an idle cluster sends. Their links connect parts."""
+        self._may_watch_longer = not is_brief
         self._tails: dict[str, list[float]] = {}
+        """For each kind of operation, the tails of the traces that waited for late messages."""
 
-    async def watch_idle(self) -> None:
-        """Learn the heartbeats and polls. The clients must be paused."""
+    async def watch_idle(self, seconds: float = IDLE_SECONDS) -> None:
+        """Learn the heartbeats and polls."""
         bench, network = self._bench, self._bench.cluster.proxy
+        await bench.clients.rest()
         await bench.fall_quiet()
-        await asyncio.sleep(self._long_tail())  # Late work must not be taken for a heartbeat.
+        if not self._is_brief:
+            await asyncio.sleep(self._long_tail())  # Late work must not be taken for a heartbeat.
         parts = {**await bench.parts(), CLIENTS: CLIENTS}
         async with bench.cluster.unpolled():
             await network.trace()
-            await asyncio.sleep(IDLE_SECONDS)
+            await asyncio.sleep(seconds / 2 if self._is_brief else seconds)
             for one in await self._traced():
                 link = Link(parts[one.link.source], parts[one.link.target])
                 self._idle.add(Message(0, 0, link, one.label, one.size, one.is_opaque))
@@ -94,6 +108,8 @@ class Tracing:
             if trace := await self._trace_one(kind, node):
                 unchanged *= any(trace.shape == one.shape for one in traces)
                 traces.append(trace)
+            if self._is_brief and traces:
+                break
             if unchanged >= UNCHANGED_MAX or (number >= TRACES_MIN and now() > deadline):
                 break
         return traces
@@ -107,22 +123,32 @@ class Tracing:
         request = process.peek()
         await bench.read_back(request)
         job_seconds = await bench.fall_quiet()
-        may_go_on = not tails or sorted(tails)[len(tails) // 2] > QUIET_SECONDS
+        # Work that a poll starts may come at once by chance, so a short tail is measured twice.
+        is_measured = len(tails) > 1 or tails == [0]
+        may_go_on = not is_measured or median_high(tails) > LATE_SECONDS
         if may_go_on:
             await asyncio.sleep(max(tails, default=0))
         async with bench.cluster.unpolled():
             await bench.cluster.proxy.trace()
             outcome, responded = await process.once(), now()
             is_write = bool(added(bench.workload).is_progress(request, outcome))
-            window = self._long_tail() if is_write and may_go_on else 2 * QUIET_SECONDS
-            await asyncio.sleep(max(window, 2 * job_seconds * is_write))
-            keys = self.keys(await self._traced(), cast)
+            window = 2 * (QUIET_SECONDS + median_low(tails or [0]))
+            if is_write:
+                window = max(self._long_tail() if may_go_on else window, 2 * job_seconds)
+            await asyncio.sleep(window)
+            traced = await self._traced()
         await bench.read_back(request)
         if not outcome.is_response:
             return None
-        tail = max((0, *(message.seconds - responded for message in keys.values())))
-        tails += [tail] * is_write
-        return Trace(kind, cast, tuple(keys), is_write, tail)
+        keys = self.keys(traced, cast)
+        is_late = any(one.seconds > responded + LATE_SECONDS for one in keys.values())
+        if is_late and self._may_watch_longer:
+            self._may_watch_longer = False
+            await self.watch_idle(LONG_IDLE_SECONDS)
+            keys = self.keys(traced, cast)
+        late = [one.seconds - responded for one in keys.values() if one.seconds > responded]
+        tails += [max(late, default=0)] * (is_write and may_go_on)
+        return Trace(kind, cast, tuple(keys), is_write, len(late), max(late, default=0))
 
     def _long_tail(self) -> float:
         return max(TAIL_SECONDS, self._bench.cluster.target.settle_seconds)

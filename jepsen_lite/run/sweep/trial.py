@@ -14,7 +14,7 @@ from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.messages.parts import Cast
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arrow, Trial
 from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
-from jepsen_lite.run.sweep.tracing import Tracing
+from jepsen_lite.run.sweep.tracing import LATE_SECONDS, TAIL_SECONDS, Tracing
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.clients import Outcome
 from jepsen_lite.workload.processes import Process
@@ -22,11 +22,11 @@ from jepsen_lite.workload.processes import Process
 ATTEMPTS_MAX: Final = 24
 """How many operations may be sent for one trial, because each may take another path."""
 
-RARE_ATTEMPTS_MAX: Final = 6
-"""The same for a message that was in only one trace."""
+DOUBTFUL_ATTEMPTS_MAX: Final = 4
+"""The same for a message that may not belong to the operation."""
 
 SEARCH_SECONDS: Final = 10.0
-"""After this time, `RARE_ATTEMPTS_MAX` attempts are enough for any message."""
+"""After this time, `DOUBTFUL_ATTEMPTS_MAX` attempts are enough for any message."""
 
 WORK_SECONDS: Final = 0.2
 REST_SECONDS: Final = 0.4
@@ -47,9 +47,9 @@ class TrialRunner:
         """Return the trial once its fault is undone, or None if the message did not come."""
         bench, point, now = self.bench, self.aim.point, asyncio.get_running_loop().time
         sighting = self.tracing.points.sightings.get(point)
-        deadline = now() + (0 if sighting and sighting.count == 1 else SEARCH_SECONDS)
+        deadline = now() + (0 if sighting and sighting.is_doubtful else SEARCH_SECONDS)
         for attempt in range(ATTEMPTS_MAX):
-            if attempt >= RARE_ATTEMPTS_MAX and now() >= deadline:
+            if attempt >= DOUBTFUL_ATTEMPTS_MAX and now() >= deadline:
                 break
             await bench.clients.rest()
             parts = await bench.parts()
@@ -115,7 +115,7 @@ class TrialRunner:
                 return caught
         sighting = self.tracing.points.sightings.get(self.aim.point)
         tail = max(self.bench.tail, sighting.trace.tail if sighting else 0)
-        return await network.caught(QUIET_SECONDS + 2 * tail)
+        return await network.caught(QUIET_SECONDS + 2 * tail + TAIL_SECONDS * (tail > LATE_SECONDS))
 
     async def _strike(
         self, caught: MessageKey, sending: dict[Process, asyncio.Task[Outcome]]
