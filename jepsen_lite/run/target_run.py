@@ -118,6 +118,8 @@ class TargetRun(ChaosRun[CommandCluster]):
     first_node = 1
     """The number in the name of the first node."""
     sweep: Sweep | None = None
+    is_confirmation = False
+    """Whether only the result of `sweep` matters, so that the last stages can be skipped."""
 
     def __init__(self, target: Target, plan: RunPlan, kind: type[Workload] | None = None) -> None:
         self.target, self.plan = target, plan
@@ -331,6 +333,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         uses_links = any(kind.track is Track.NETWORK for kind in self.faults) or any(
             fault.links for fault in self.journal.closed
         )
+        uses_links |= self._sweeps
         hidden = blind_spots(
             self.cluster, identifies_callers=is_proxy and uses_links and self.plan.nodes > 1
         )
@@ -404,7 +407,9 @@ class TargetRun(ChaosRun[CommandCluster]):
         )
         rng = derive_rng(self.seed, SWEEP.name)
         clients = Stepper(self._processes.running.values(), self.plan.rate, rng)
-        self.sweep = Sweep(self.plan, self.cluster, clients, checkpoints, self.progress)
+        self.sweep = Sweep(
+            self.plan, self.cluster, clients, self._activity, checkpoints, self.progress
+        )
         if self.replay:
             self.replay.play_trial = self.sweep.play
         bound = replace(SWEEP, series=self.sweep.take_turn)
@@ -507,6 +512,8 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     async def await_recovery(self) -> None:
         """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
+        if self.is_confirmation:
+            return
         self.healed_ns = self.healed_ns or self.cluster.now()
         await self._after.await_nodes(self.healed_ns, has_failed=self._no_recovery is not None)
         self._after.stuck_workers = self._health.stuck
@@ -516,6 +523,8 @@ class TargetRun(ChaosRun[CommandCluster]):
 
     async def read_finally(self) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress."""
+        if self.is_confirmation:
+            return
         await self._after.read(self.recorder, self._new_lag_watch)
         self._after.stuck_workers = await self._health.stuck_workers(self._after.missing)
 

@@ -11,12 +11,15 @@ from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.nemeses.messages.parts import parts_of
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue.base import Workload, ok
 from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.stepping import Stepper
 
 QUIET_SECONDS: Final = 0.04
 """How long the last messages of an operation take to arrive, if it ends with its response."""
+
+WAITS_IN_VAIN_MAX: Final = 2
 
 
 @dataclass
@@ -25,10 +28,12 @@ class Bench:
 
     cluster: CommandCluster
     clients: Stepper
+    activity: Activity
     workload: Workload
     series: Series
     tail: float = 0.0
     """For how many seconds an operation may continue after its response."""
+    _waits_in_vain: int = 0
 
     async def parts(self) -> dict[str, str]:
         """Return the part that each node has now."""
@@ -44,6 +49,16 @@ class Bench:
         """Read what *requests* write at every node. This also fills the nodes' caches."""
         reads = filter(None, map(added(self.workload).read_back, requests))
         await self.clients.ask_everywhere(reads)
+
+    async def await_write(self, since_ns: int, within: float) -> None:
+        """Wait for a write since *since_ns*, because a lease or a timeout may be blocking them all.
+
+        Some systems wait forever, so stop trying if that has been in vain a few times.
+        """
+        if self._waits_in_vain < WAITS_IN_VAIN_MAX and self.activity.writes:
+            writers = self.activity.writers_since
+            has_written = await self.cluster.until(lambda: bool(writers(since_ns)), within)
+            self._waits_in_vain += not has_written
 
     async def fall_quiet(self) -> float:
         """Wait until the earlier operations are over. Return how long their jobs took."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +16,7 @@ from jepsen_lite.nemeses.schedules.trials import line_of
 from jepsen_lite.nemeses.schedules.writing import with_head
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE, RunPlan
 from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.run.sweep.sweep import Sweep
 from jepsen_lite.support.folders import CONFIRMATION, remove_data
 
@@ -24,13 +24,12 @@ BRIEF_TIMES: Final = 20
 SLOW_TIMES: Final = 8
 """How often a schedule repeats its trial. The data and the other clients differ each time."""
 
-POLL_SECONDS: Final = 0.1
-
 
 class SweepingRun(Protocol):
     """A run that has a `sweep` once its faults have begun."""
 
     sweep: Sweep | None
+    is_confirmation: bool
 
     async def perform(self, folder: Path, progress: Progress) -> None:
         """Execute the run."""
@@ -44,7 +43,7 @@ async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], comma
     aim, progress, run_folder = sweep.culprit, sweep.progress, sweep.cluster.run_folder
     if aim is None or progress.stop.is_set():
         return
-    progress.say(f"trial {len(sweep.record.trials)} led to {sweep.symptom}; repeating it")
+    progress.say(f"a trial led to {sweep.symptom}; repeating it on a new cluster")
     progress.phase = "repeating the trial on a new cluster"
     times = SLOW_TIMES if aim.seconds > BRIEF_SECONDS else BRIEF_TIMES
     text, folder = with_head([f"{line_of(aim)} times={times}"], command), run_folder / CONFIRMATION
@@ -52,8 +51,9 @@ async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], comma
     (folder / SCHEDULE).write_text(text, encoding="utf-8")
     plan = replace(sweep.plan, faults=(REPLAY,), time_limit=REPLAY_ONCE, crash_model=None)
     run = new_run(replace(plan, replay=str(folder / SCHEDULE), keep_going=False))
+    run.is_confirmation = True
     try:
-        await _perform_until_harmed(run, folder, progress.stop)
+        await unless_stopped(run.perform(folder, Progress(stop=progress.stop)), progress.stop)
     except (TargetError, ClusterNotReady, NodeNotStarted) as error:
         progress.say(f"the trial could not be repeated: {str(error).splitlines()[0]}")
         return
@@ -65,16 +65,3 @@ async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], comma
         write_sweep(run_folder, sweep.record)
     if sweep.record.confirmed:
         (run_folder / SCHEDULE).write_text(text, encoding="utf-8")
-
-
-async def _perform_until_harmed(run: SweepingRun, folder: Path, stop: asyncio.Event) -> None:
-    """Perform *run*, but skip its last stages, which would wait for a broken cluster."""
-    performing = asyncio.create_task(run.perform(folder, Progress()))
-    try:
-        while not (performing.done() or stop.is_set() or (run.sweep and run.sweep.symptom)):
-            await asyncio.wait([performing], timeout=POLL_SECONDS)
-    finally:
-        performing.cancel()
-        await asyncio.wait([performing])
-    if not performing.cancelled():
-        performing.result()

@@ -11,6 +11,7 @@ from typing import Final
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.proxy.links import CLIENTS
+from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.nemeses.messages.agenda import Agenda
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim, SweepRecord, write_sweep
 from jepsen_lite.nemeses.series import Series
@@ -24,6 +25,7 @@ from jepsen_lite.run.sweep.tracing import Tracing
 from jepsen_lite.run.sweep.trial import TrialRunner
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.stepping import Stepper
 
 _NO_CLIENTS: Final = Gap(
@@ -49,6 +51,7 @@ class Sweep:
     plan: RunPlan
     cluster: CommandCluster
     clients: Stepper
+    activity: Activity
     checkpoints: Checkpoints
     progress: Progress
     record: SweepRecord = field(default_factory=SweepRecord)
@@ -137,7 +140,7 @@ class Sweep:
         try:
             if not hasattr(self, "_bench"):
                 workload = self.checkpoints.load.workload
-                self._bench = Bench(self.cluster, self.clients, workload, series)
+                self._bench = Bench(self.cluster, self.clients, self.activity, workload, series)
                 self._tracing = Tracing(self._bench, is_brief=self.plan.replay is not None)
                 self.progress.phase = "watching the idle cluster"
                 await self._tracing.watch_idle()
@@ -177,8 +180,9 @@ class Sweep:
         try:
             await self._bench.series.recovery()
             await self._check(aim)
-        except ClusterNotReady:
-            self._blame(aim, "a failure to recover")
+        except ClusterNotReady as failure:
+            is_work = isinstance(failure, WorkUnfinished)
+            self._blame(aim, "unfinished work" if is_work else "a failure to recover")
             raise
         if (
             cluster.unexpected_ends[ends:]

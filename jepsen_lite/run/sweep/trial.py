@@ -10,7 +10,9 @@ from typing import Final
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Release, Search
 from jepsen_lite.nemeses.faults import AtMessage
+from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.parts import Cast
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arrow, Trial
 from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
@@ -27,6 +29,9 @@ DOUBTFUL_ATTEMPTS_MAX: Final = 4
 
 SEARCH_SECONDS: Final = 10.0
 """After this time, `DOUBTFUL_ATTEMPTS_MAX` attempts are enough for any message."""
+
+BLOCKED_FACTOR: Final = 3
+"""By how many times its length a fault is extended while it blocks all writes."""
 
 WORK_SECONDS: Final = 0.2
 REST_SECONDS: Final = 0.4
@@ -130,14 +135,21 @@ class TrialRunner:
         async with series.fault(EVERY_MESSAGE, fault, killed or ends) as active:
             working = asyncio.create_task(self._work(sending))
             try:
-                await asyncio.sleep(aim.seconds)
-                is_leader = active.record.leader in killed and not aim.is_alone
-                if is_leader and series.observer.can_spare(killed):
-                    await series.observer.failover(active, aim.seconds)
+                await self._outlast(active)
             finally:
                 working.cancel()
                 self.bench.clients.hold()
         return active.record
+
+    async def _outlast(self, active: ActiveFault) -> None:
+        """Wait for the fault's length. A slow one also lasts until the others have moved on."""
+        aim, observer, killed = self.aim, self.bench.series.observer, active.record.nodes
+        middle_ns = self.bench.cluster.now() + int(aim.seconds / 2 * 1e9)
+        await asyncio.sleep(aim.seconds)
+        is_slow = aim.seconds > BRIEF_SECONDS and not aim.is_alone
+        if is_slow and (not killed or observer.can_spare(killed)):
+            await self.bench.await_write(middle_ns, BLOCKED_FACTOR * aim.seconds)
+        observer.note_leader(active)
 
     async def _work(self, sending: dict[Process, asyncio.Task[Outcome]]) -> None:
         clients = self.bench.clients
