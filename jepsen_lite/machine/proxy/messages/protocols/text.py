@@ -21,7 +21,7 @@ CONTROL: Final = re.compile(rb"[\x00-\x08\x0e-\x1f\xf8-\xff]")
 """Matches a byte that text does not contain."""
 
 _VALUE: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[^\s,:{}\[\]()"]+')
-_EMPTY: Final = frozenset({b"null", b"none", b"nil", b"empty", b'""', b"-"})
+_EMPTY: Final = frozenset({b"null", b"none", b"nil", b"empty", b'""', b"-", b"$-1", b"*-1", b"*0"})
 _COMMAND: Final = re.compile(
     rb'(?:^\[|"(?:type|op|operation|cmd|command|method|action|kind|rpc|f|t|m)"\s*:)\s*"([^"]*)"'
 )
