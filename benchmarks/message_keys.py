@@ -14,7 +14,6 @@ import tempfile
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from functools import partial
 from http.client import HTTPConnection, HTTPSConnection
 from itertools import permutations
 from pathlib import Path
@@ -81,7 +80,7 @@ async def huffleraft(name: str, folder: Path) -> AsyncIterator[System]:
             body = response.read()
             assert response.status < 300, body
 
-        yield cluster.proxy, partial(asyncio.to_thread, put)
+        yield cluster.proxy, lambda value, reconnects: asyncio.to_thread(put, value, reconnects)
         http.close()
 
 

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import Final
 
+from jepsen_lite.nemeses.messages.parts import ENTRY
 from jepsen_lite.nemeses.messages.record import Action, Point, SweepRecord, Trial
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.report.data import ReportData
@@ -73,13 +74,15 @@ def points_section(data: ReportData) -> Iterator[Element]:
     if not operations:
         return
     yield el("h2", "Faults at messages", id="messages")
-    yield el("p", "Each mark is a trial. The entry is the node whose client sent the operation.")
+    yield el("p", "Each mark is a trial.")
     yield el("p", *(el("span", _mark(state), f" {state}") for state in _MARKS), class_="legend")
     for name, points in sorted(operations.items()):
         states = Counter(state for trials in points.values() for _, state in trials)
         totals = ", ".join(f"{states[state]:,} {state}" for state in _MARKS if states[state])
         ordered = sorted(points, key=lambda point: (point.key.link, str(point.key), point.is_later))
-        rows = [_row(point, points[point]) for point in ordered[:_POINTS_MAX]]
+        rows = [
+            _row(point, data.labels(point.entry), points[point]) for point in ordered[:_POINTS_MAX]
+        ]
         omitted = len(points) - len(rows)
         yield el(
             "details",
@@ -102,14 +105,14 @@ def _states(sweep: SweepRecord, culprit: Trial | None) -> Iterator[tuple[Point, 
     yield from ((aim.point, aim.action, "not tried") for aim in sweep.untried)
 
 
-def _row(point: Point, trials: list[tuple[Action, str]]) -> list[Child]:
-    key = point.key
+def _row(point: Point, entry: str, trials: list[tuple[Action, str]]) -> list[Child]:
+    key = point.key.renamed({ENTRY: entry})
     notes = (
         f" number {key.nth}" * (key.nth > 1),
         "" if key.after is None else f" after {key.after.label}",
         " (another node)" * point.is_later,
     )
-    message = el("span", el("code", key.label), el("span", *notes, class_="faint"), title=key)
+    message = el("span", el("code", key.label), el("span", *notes, class_="faint"), title=point.key)
     marks = ([_mark(state) for one, state in trials if one is action] for action in Action)
     cells = (el("span", *some) if some else "" for some in marks)
     return [key.link.source, key.link.target, message, *cells]

@@ -14,12 +14,12 @@ def describe_trial(trial: Trial) -> str:
     message, seconds = _message(trial), f"{round(trial.seconds, 2):g} s"
     match trial.action:
         case Action.KILL_SENDER:
-            fault = f"{sender} was killed just before sending {message} to {receiver}"
+            fault = f"{sender} was killed before {message} could reach {receiver}"
         case Action.KILL_RECEIVER:
             fault = f"{receiver} was killed just before receiving {message} from {sender}"
         case Action.RESET:
             fault = f"{message} from {sender} to {receiver} was lost in a connection reset"
-        case Action.DELAY | Action.HOLD:
+        case _:
             fault = f"{message} from {sender} to {receiver} was held for {seconds}"
     return f"{fault} during {trial.point.operation}"
 

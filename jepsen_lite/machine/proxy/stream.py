@@ -226,7 +226,7 @@ class Stream:
             return
         while self._waiting:
             due, data = self._waiting[0]
-            if not self._is_due(due) or self._sink_full or self._before_trap == 0:
+            if self._before_trap == 0 or not self._is_due(due) or self._sink_full:
                 return
             if self._before_trap is not None:
                 self._before_trap -= 1

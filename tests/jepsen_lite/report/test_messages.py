@@ -84,7 +84,7 @@ def test_the_headline_names_the_fault_the_message_and_the_promise(tmp_path):
     assert text(one(picture, "g[@class='expected']")) == "<script>x</script>"
     assert page.find(".//script") is None
     points = one(page, "details[@open]")
-    assert rows(points)[0][:3] == ["entry", "worker", "response to BRPOP"]
+    assert rows(points)[0][:3] == ["broker", "worker", "response to BRPOP"]
     marks = [mark.get("title") for mark in points.findall(".//td//b")]
     assert marks == ["tried", "not reached", "not tried", "failed"]
 

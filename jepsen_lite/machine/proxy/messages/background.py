@@ -92,7 +92,9 @@ class _Trace:
         if depth >= STEPS_MAX:
             return False
         if message.request is not None:
-            return message.request == cause.number
+            is_late = message.seconds - cause.seconds > NEXT_REQUEST_SECONDS
+            is_expired_poll = is_late and key.after is not None
+            return message.request == cause.number and not is_expired_poll
         if sender == CLIENTS or cause.number < self._previous[message.number]:
             return False
         limit = REACTION_SECONDS if cause.request is None else NEXT_REQUEST_SECONDS
