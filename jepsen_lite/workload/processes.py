@@ -70,8 +70,9 @@ class Process:
         self._next: Request | None = None
         self.kinds: Counter[str] = Counter()
         """How many requests of each kind the generator has made, in order of first use."""
-        self.is_held = False
-        """Whether `ClientProcesses` leaves this process to another caller."""
+        self.free = asyncio.Event()
+        """While this is cleared, `ClientProcesses` leaves the process to another caller."""
+        self.free.set()
         self.is_busy = False
 
     def peek(self) -> Request:
@@ -170,6 +171,8 @@ class ClientProcesses:
                 tasks.create_task(self._work(number, placed, stop), name=f"process {number}")
             yield
             stop.set()
+            for process in self.running.values():
+                process.free.set()
 
     async def _work(self, number: int, placed: PlacedProcess, stop: asyncio.Event) -> None:
         """Run operations until *stop* is set.
@@ -191,11 +194,12 @@ class ClientProcesses:
                     continue
                 process = process or Process(number, client, placed.generator, self._recorder)
                 self.running[first] = process
-                if process.is_held or (placed.take_turn and not placed.take_turn()):
+                await process.free.wait()
+                if placed.take_turn and not placed.take_turn():
                     await asyncio.sleep(IDLE_SECONDS)
                     continue
                 await self._rate_limit.turn()
-                if not (stop.is_set() or process.is_held):
+                if process.free.is_set() and not stop.is_set():
                     outcome = await process.once()
                     if self._backoff and not outcome.is_response:
                         await asyncio.sleep(self._backoff)

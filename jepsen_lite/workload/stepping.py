@@ -23,6 +23,9 @@ STEPS_MAX: Final = 200
 CHOOSY_STEPS: Final = 12
 """For how many of them it insists that a success of another kind comes right before."""
 
+LIKELY_SHARE: Final = 0.2
+"""A process is not asked for a kind of request that it makes this much less often than another."""
+
 RIVAL_STEPS_MAX: Final = 40
 FOLLOW_UPS_MAX: Final = 3
 FAILURES_MAX: Final = 3
@@ -41,8 +44,12 @@ class Stepper:
 
     def resume(self, besides: Collection[Process] = ()) -> None:
         """Let the processes work by themselves."""
-        for process in self._processes:
-            process.is_held = process in besides
+        # Otherwise, the same ones would get all the turns of a short burst.
+        for process in self._rng.sample(list(self._processes), len(self._processes)):
+            if process in besides:
+                process.free.clear()
+            else:
+                process.free.set()
 
     def hold(self) -> None:
         """Let no process begin a request."""
@@ -81,14 +88,15 @@ class Stepper:
         local = [one for one in self._processes if one.client.node == node]
         if not local:
             return None
-        self._rng.shuffle(local)
-        process = max(local, key=lambda one: (kind in one.kinds) * STEPS_MAX or len(one.kinds))
+        shares = {one: one.kinds[kind] / (one.kinds.total() or 1) for one in local}
+        least = max(shares.values()) * LIKELY_SHARE
+        process = self._rng.choice([one for one in local if shares[one] >= least])
         failures = 0
         for step in range(STEPS_MAX):
             previous, outcome = process.peek(), await self._step(process)
             failures = 0 if outcome.is_response else failures + 1
             is_primed = previous.f != kind and outcome.type is EventType.OK
-            is_choosy = step < CHOOSY_STEPS and len(process.kinds) > 1
+            is_choosy = step < CHOOSY_STEPS and shares[process] < 1 - LIKELY_SHARE
             if process.peek().f == kind and (is_primed or not is_choosy):
                 return process
             if failures >= FAILURES_MAX and not is_choosy:

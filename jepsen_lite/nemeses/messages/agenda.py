@@ -9,7 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import Party
-from jepsen_lite.nemeses.messages.parts import FOLLOWER, ends_of
+from jepsen_lite.nemeses.messages.parts import ENTRY, FOLLOWER, LEADER, ends_of
 from jepsen_lite.nemeses.messages.points import Sighting
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Action, Aim, Point
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -46,7 +46,8 @@ class Agenda:
             for number, aim in enumerate(self._aims_at(point)):
                 if self.sightings[point].is_doubtful or self._essence(aim) in seen:
                     spare[aim] = number
-                elif aim.seconds > BRIEF_SECONDS:
+                    continue
+                if aim.seconds > BRIEF_SECONDS:
                     slow[aim] = turns[aim.action, point.key.link]
                     turns[aim.action, point.key.link] += 1
                 else:
@@ -93,9 +94,12 @@ class Agenda:
 
     def _essence(self, aim: Aim) -> Hashable:
         """Return a value that is equal for trials that probably test the same code."""
-        point, key = aim.point, aim.point.key
+        point = aim.point
+        # The leader does much the same, whichever node the client has called.
+        is_named = point.entry in {LEADER, FOLLOWER}
+        key = point.key.renamed({ENTRY: point.entry if is_named else f"{ENTRY} {point.entry}"})
         is_write = self.sightings[point].trace.is_write
-        context = (point.entry, is_write) if aim.is_alone or aim.action is Action.DELAY else None
+        context = is_write if aim.is_alone or aim.action is Action.DELAY else None
         is_later = point.is_later and FOLLOWER not in ends_of(key)  # Followers are all alike.
         message = key.link, key.label, key.nth, key.after is None, key.largest is None, is_later
         return aim.action, aim.is_alone, message, context
@@ -105,7 +109,8 @@ class Agenda:
         sighting = self.sightings[point]
         is_outside = any(party.of(point.key.link) == CLIENTS for party in Party)
         to_end = len(sighting.trace.keys) - sighting.at
-        return sighting.is_doubtful, is_outside, not sighting.trace.is_write, to_end
+        is_spare = sighting.is_doubtful or (point.is_later and FOLLOWER in ends_of(point.key))
+        return is_spare, is_outside, not sighting.trace.is_write, to_end
 
 
 def _ranked(ranks: Mapping[Aim, int]) -> list[Aim]:

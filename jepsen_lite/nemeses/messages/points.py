@@ -52,7 +52,9 @@ class Sighting:
     def is_doubtful(self) -> bool:
         """Whether the point may be background traffic that got into the traces by chance."""
         is_late = self.at >= len(self.trace.keys) - self.trace.late
-        return self.count < self.total and self.count < (max(2, self.total / 2) if is_late else 2)
+        looks_idle = self.trace.keys[self.at].after is not None
+        needed = max(2, self.total / 2) if is_late or looks_idle else 2
+        return self.count < min(needed, self.total)
 
     def keys_for(self, cast: Cast, caught: MessageKey) -> list[MessageKey]:
         """Return the trace with the nodes of a trial in which the point was *caught*."""
