@@ -47,7 +47,7 @@ Faults = Annotated[
         metavar="KIND,...",
         help="The faults to inject. 'all' selects the usual faults, without "
         f"{join_names(_NOT_IN_ALL, 'and')}. 'everything' selects each fault that the system and "
-        "this machine allow, and 'none' selects no fault. "
+        "this machine allow, except every-message, and 'none' selects no fault. "
         f"Groups: {', '.join(BUILT_IN.groups())}. "
         f"Single faults: {', '.join(row.name for row in BUILT_IN if not row.variant_of)}.",
     ),

@@ -55,7 +55,9 @@ def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
     match fault:
         case Terminate(nodes):
             return bool(nodes) and set(effect.gone or ()) == set(nodes)
-        case Kill(nodes) | AtMessage(nodes=(_,) as nodes):
+        case AtMessage(nodes=()):
+            return bool(effect.messages_lost or effect.messages_late)
+        case Kill(nodes):
             return bool(nodes) and effect.gone == dict.fromkeys(nodes, -SIGKILL)
         case PowerLoss():  # A careful system may have nothing to lose, but it must use its disk.
             has_stopped = effect.gone == dict.fromkeys(effect.losses or (), -SIGKILL)
@@ -70,7 +72,7 @@ def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
             return any((effect.clock_readings or {}).values())
         case Cut() | Loss():
             return bool(effect.bytes_held or effect.packets_dropped)
-        case Delay() | Disturb() | AtMessage():
+        case Delay() | Disturb():
             return bool(effect.bytes_delayed or effect.messages_lost or effect.messages_late)
         case _:
             return False

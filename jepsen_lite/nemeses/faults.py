@@ -107,12 +107,11 @@ class Disturb(msgspec.Struct, frozen=True, tag=True):
     how: Disturbance
 
 
-class AtMessage(msgspec.Struct, frozen=True, tag=True):
-    """Do what *aim* says to the message that the proxy has trapped on *link*, and kill *nodes*."""
+class AtMessage(Kill, frozen=True, tag=True):
+    """Do what *aim* says to the message that is trapped on *link*. *nodes* may be empty."""
 
     aim: Aim
     link: Link
-    nodes: tuple[str, ...] = ()
 
 
 class Custom(msgspec.Struct, frozen=True, tag=True):
@@ -134,15 +133,13 @@ DiskFault: TypeAlias = PowerLoss | DiskTrouble | BitFlip
 
 LinkFault: TypeAlias = Cut | Delay | Loss | Disturb
 
-Fault: TypeAlias = (
-    Kill | Pause | BreakDisk | DiskFault | ClockJump | LinkFault | AtMessage | Custom | Transfer
-)
+Fault: TypeAlias = Kill | Pause | BreakDisk | DiskFault | ClockJump | LinkFault | Custom | Transfer
 
 
 def stopped_nodes(fault: Fault) -> tuple[str, ...]:
     """Return the nodes whose processes *fault* stops, so that they are unavailable."""
     match fault:
-        case Kill(nodes) | Pause(nodes) | PowerLoss(nodes) | AtMessage(nodes=nodes):
+        case Kill(nodes) | Pause(nodes) | PowerLoss(nodes):
             return nodes
         case BreakDisk(node) | DiskTrouble(node) | BitFlip(node):
             return (node,)
@@ -179,7 +176,7 @@ def describe_undo(fault: Fault, fates: dict[Link, Fate]) -> str:
     match fault:
         case AtMessage(link=link, nodes=()):
             return f"release the message on {link}"
-        case Kill(nodes) | PowerLoss(nodes) | AtMessage(nodes=nodes):
+        case Kill(nodes) | PowerLoss(nodes):
             return f"restart {', '.join(nodes)}"
         case Pause(nodes):
             return f"resume {', '.join(nodes)}"

@@ -148,6 +148,10 @@ class Injector:
         match self.fault:
             case Terminate(nodes, grace):
                 active.gone = await self.cluster.terminate(nodes, grace)
+            case AtMessage(nodes=nodes) if isinstance(network, TraceableNetwork):
+                if nodes:
+                    active.gone = await self.cluster.kill(nodes)
+                    await network.release(Release.RESET)
             case Kill(nodes):
                 active.gone = await self.cluster.kill(nodes)
                 active.gone |= {
@@ -155,10 +159,6 @@ class Injector:
                     for node in nodes
                     if node in self.still_down
                 }
-            case AtMessage(nodes=nodes) if isinstance(network, TraceableNetwork):
-                if nodes:
-                    active.gone = await self.cluster.kill(nodes)
-                    await network.release(Release.RESET)
             case Pause(nodes):
                 active.stood_still = await self.cluster.pause(nodes)
             case ClockJump(offsets):
@@ -183,7 +183,9 @@ class Injector:
         """Undo the fault and return its effect. The fault may have been applied only in part."""
         measured: dict[str, object]
         match self.fault:
-            case Kill(nodes) | AtMessage(nodes=(_,) as nodes):
+            case AtMessage(nodes=()):
+                measured = await self._restore_links(active.before)
+            case Kill(nodes):
                 await self.cluster.restart(node for node in nodes if node not in self.keep_down)
                 measured = {"gone": active.gone}
             case ClockJump() if active.clock_change is not None:
@@ -221,7 +223,7 @@ class Injector:
                     "messages_lost" if how.resets else "messages_late": sum(hits.values()),
                     "links_hit": tuple(link for link, count in hits.items() if count),
                 }
-            case AtMessage(aim) if isinstance(network, TraceableNetwork):
+            case AtMessage(aim=aim) if isinstance(network, TraceableNetwork):
                 is_lost = aim.action is Action.RESET
                 caught = await network.release(Release.RESET if is_lost else Release.DELIVER)
                 return {"messages_lost" if is_lost else "messages_late": int(caught is not None)}

@@ -11,7 +11,7 @@ import msgspec
 
 from jepsen_lite.machine.disks.values import FlippedBit, Losses
 from jepsen_lite.machine.proxy.links import Link
-from jepsen_lite.nemeses.faults import Fault, MemberChange, Terminate
+from jepsen_lite.nemeses.faults import AtMessage, Fault, MemberChange, Terminate
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.support.jsonl import Lines, read_lines
 
@@ -109,7 +109,7 @@ class FaultRecord(msgspec.Struct, frozen=True):
     end_ns: int | None = None
     bit: FaultEffect = FaultEffect()
     did_bite: bool = False
-    fault: Fault | Terminate | MemberChange | None = None
+    fault: Fault | Terminate | AtMessage | MemberChange | None = None
     leader: str | None = None
 
     def is_on(self, time_ns: int) -> bool:

@@ -81,7 +81,7 @@ def _words(record: FaultRecord, names: Names) -> Iterator[str]:
     match record.fault:
         case faults.Replace(node):
             yield f"replace-member {names.of_node(node)}"
-        case faults.AtMessage(aim):
+        case faults.AtMessage(aim=aim):
             yield line_of(aim)
         case faults.Join():
             yield "join"

@@ -55,10 +55,12 @@ class Checkpoints:
         async def latest() -> Check:
             return check
 
-        watch = LagWatch(model, latest)
+        watch, checked = LagWatch(model, latest), None
         while True:
             waited, results = now() - begin, await self._read(requests)
-            check, holds = await asyncio.to_thread(self._check)
+            if results != checked or waited >= self.within:
+                check, holds = await asyncio.to_thread(self._check)
+                checked = results
             if is_certain_violation(check, model):
                 return False
             if check.valid is not Verdict.FALSE and holds:

@@ -131,7 +131,7 @@ class TrialRunner:
         ends = [end for end in (link.source, link.target) if end != CLIENTS]
         if killed:
             await asyncio.sleep(QUIET_SECONDS)  # A premature acknowledgement reaches its client.
-        fault = AtMessage(aim, link, killed)
+        fault = AtMessage(killed, aim, link)
         async with series.fault(EVERY_MESSAGE, fault, killed or ends) as active:
             working = asyncio.create_task(self._work(sending))
             try:

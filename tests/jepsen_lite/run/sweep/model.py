@@ -232,7 +232,9 @@ def sweep(folder, service, workload="counter", *, stop_at=None, invariants=(), w
     target, progress = Model(), Progress()
     target.service, target.methods = service, METHODS.difference(without)
     faults = None if "replay" in given else "every-message"
-    run = new_run(target, workload=workload, **{"faults": faults, "seed": 1, "time_limit": 30, **given})
+    run = new_run(
+        target, workload=workload, **{"faults": faults, "seed": 1, "time_limit": 30, **given}
+    )
     run.invariants = invariants
     folder.mkdir(exist_ok=True)
     with asyncio.Runner(loop_factory=LoopWithoutThreads) as runner:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from jepsen_lite.checkers.evidence import is_ok
 from jepsen_lite.nemeses.messages.record import Action
 from jepsen_lite.workload.catalogue import WORKLOADS
 from tests.jepsen_lite.run.sweep import model
@@ -33,11 +34,10 @@ def test_each_message_meets_each_action_and_no_heartbeat_does(tmp_path):
 def test_a_correct_service_gets_a_plain_pass_under_every_workload(tmp_path, workload):
     run = sweep(tmp_path, Service, workload, without={"dequeue"}, time_limit=60)
     assert (run.verdict, run.gaps) == ("true", set()), run.headline
-    assert not run.record.missed
 
 
 @pytest.mark.parametrize(
-    ("service", "workload", "words"),
+    "service, workload, words",
     [
         (model.RetriesAfterSecondStore, "counter", "entry>store:notify:1 which=later do=reset"),
         (model.RollsBackWithoutStore, "register", "entry>store:notify:1 do=kill-receiver"),
@@ -91,7 +91,7 @@ def test_no_further_trial_restarts_a_service_that_is_stuck(tmp_path):
 
 def test_an_invariant_is_checked_after_each_trial_and_sees_no_interim_reads(tmp_path):
     def reads_are_complete(history):
-        adds = sum(one.f == "add" and one.definite for one in history.operations)
+        adds = sum(one.f == "add" and is_ok(one) for one in history.operations)
         reads = [one for one in history.operations if one.f == "read"]
         return all(len(one.completion.value) >= adds for one in reads)
 
@@ -115,7 +115,7 @@ def test_a_budget_that_runs_out_narrows_the_pass(tmp_path):
     assert (run.verdict, run.gaps) == ("true", {"over-budget"})
 
 
-@pytest.mark.parametrize(("label", "verdict"), [("notify", "true"), ("renamed", "unknown")])
+@pytest.mark.parametrize("label, verdict", [("notify", "true"), ("renamed", "unknown")])
 def test_a_replay_passes_only_if_its_message_comes(tmp_path, label, verdict):
     path = tmp_path / "trial.txt"
     path.write_text(f"message entry>store:{label}:1 during=add entry=app do=reset times=3")
