@@ -78,6 +78,7 @@ class Agenda:
             self._faults = usual.fault_names
             self._workload = usual.workload if isinstance(self._workload, str) else self._workload
         self._has_proxy = (given["network"] or target.network) == "proxy"
+        self._names_sweep = EVERY_MESSAGE in usual.kind_names()
         self._is_full = self._limit >= FULL_SECONDS
 
     def parts(self, others: Sequence[str] = ()) -> list[Part]:
@@ -94,9 +95,13 @@ class Agenda:
         ]
         if not self._is_full:
             return [usual, *further, *extra, *late]
-        messages = list(self._sweeps((first, *others)))
-        early = [*self._look(), *messages[:1], *further, *extra[:1], *messages[1:]]
-        return [*early, usual, *extra[1:], *late]
+        swept = (one for one in (first, *others) if not self._why_no_sweep(one))
+        sweeps = (
+            []
+            if self._names_sweep
+            else [Part(one, EVERY_MESSAGE, short, EVERY_MESSAGE) for one in swept]
+        )
+        return [*self._look(), *further, *extra[:1], *sweeps, usual, *extra[1:], *late]
 
     def run_of(self, part: Part) -> Run[Any]:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""
@@ -121,6 +126,10 @@ class Agenda:
             if part.kinds and not part.is_look:
                 reason = "only the first workload gets every kind of fault"
                 yield Gap(GapCode.SAMPLED, part.workload_name, reason, "choose it with --workload")
+            if not (part.added_fault or self._names_sweep) and (
+                why := self._why_no_sweep(part.workload)
+            ):
+                yield Gap(GapCode.NOT_SELECTED, f"{EVERY_MESSAGE} with {part.workload_name}", *why)
 
     def _look(self) -> Iterator[Part]:
         kinds = self._usual.kind_names()
@@ -132,10 +141,14 @@ class Agenda:
             return Part(workload, usual.label, usual.time_limit)
         return Part(workload, "main faults", self._short, kinds=MAIN_KINDS)
 
-    def _sweeps(self, workloads: Sequence[Any]) -> Iterator[Part]:
-        """Yield a part for each of *workloads* that can have a fault at every message."""
-        for workload in workloads:
-            run = self._usual if workload == self._workload else self._new_run(workload=workload)
-            kinds = run.kind_names()
-            if self._has_proxy and kinds >= BEFORE_MESSAGES and EVERY_MESSAGE not in kinds:
-                yield Part(workload, EVERY_MESSAGE, self._short, EVERY_MESSAGE)
+    def _why_no_sweep(self, workload: Any) -> tuple[str, str] | None:
+        """Return why *workload* gets no fault at every message and the remedy, or None."""
+        if not self._has_proxy:
+            return "this network cannot hold single messages", "use --network proxy"
+        if not self._is_full:
+            return "the time limit is too short", f"use --time-limit {FULL_SECONDS:g} or more"
+        run = self._usual if workload == self._workload else self._new_run(workload=workload)
+        if not run.kind_names() >= BEFORE_MESSAGES:
+            reason = f"its faults do not include both {' and '.join(sorted(BEFORE_MESSAGES))}"
+            return reason, f"use --faults {EVERY_MESSAGE}"
+        return None

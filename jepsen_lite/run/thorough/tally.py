@@ -131,7 +131,7 @@ class Tally:
 
         A part with an added fault lacks the usual ones, and the other parts lack the added fault.
         """
-        added = {part.added_fault for part in planned}
+        added = {EVERY_MESSAGE, *(part.added_fault for part in planned)}
 
         def still_holds(gap: Gap) -> bool:
             return not (gap.code is GapCode.MACHINE_CANNOT and gap.subject in added)
@@ -157,8 +157,8 @@ def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:
 
 
 def _as_sample(gap: Gap, part: Part) -> Gap:
-    """Return *gap* of a sweep. A thorough test promises only a sample of the trials."""
-    is_left_over = gap.code in {GapCode.OVER_BUDGET, GapCode.NOT_REACHED, GapCode.SAMPLED}
+    """Return *gap* of a sweep. A thorough test promises only the trials that it has time for."""
+    is_left_over = gap.code in {GapCode.OVER_BUDGET, GapCode.SAMPLED}
     if not (is_left_over and gap.subject == EVERY_MESSAGE):
         return gap
     remedy = f"for more trials, use --faults {EVERY_MESSAGE} in place of --thorough"

@@ -103,6 +103,10 @@ def names(result):
     return [one.headline for one in result.parts]
 
 
+def subjects(result, code):
+    return [gap.subject for gap in result.gaps if gap.code == code]
+
+
 def test_the_worst_part_decides_and_a_false_one_is_the_last(thorough):
     order = ("false", "unknown", "true")
     for endings, keep_going in product(product(order, repeat=3), (False, True)):
@@ -118,7 +122,7 @@ def test_further_workloads_get_the_main_faults_of_each_group(thorough):
     assert [name for name in names(result) if "reduced" in name] == [
         f"set {faults} reduced" for faults in ("usual", "power-loss", "clock-jump")
     ]
-    assert [(gap.code, gap.subject) for gap in result.gaps] == [("sampled", "set")]
+    assert subjects(result, "sampled") == ["set"]
 
 
 def test_every_workload_gets_all_faults_that_the_user_named(thorough):
@@ -141,7 +145,7 @@ def test_no_group_of_faults_is_reduced_to_nothing_and_own_faults_stay():
 def test_a_fault_that_is_not_possible_is_named(thorough, ending):
     result = thorough(["true", ending, "true"])
     assert result.passed
-    first, *_, row, last = str(result).splitlines()
+    first, *_, row, _, last = str(result).splitlines()
     assert "passed in part" in first
     assert row.startswith("gap: power-loss: ")
     assert last.startswith("verdict: true, passed in part")
@@ -157,7 +161,7 @@ def test_the_parts_fill_each_others_gaps_but_keep_their_own(thorough):
     usual = "true not-selected:power-loss not-selected:disk"
     result = thorough([usual, "true not-selected:kill out-of-reach:mmap", "true no-failover:x"])
 
-    assert [gap.subject for gap in result.gaps] == ["mmap", "disk"]
+    assert [gap.subject for gap in result.gaps] == ["mmap", "disk", "every-message with register"]
 
 
 @pytest.mark.parametrize(
@@ -199,17 +203,21 @@ REQUEST_FAULTS = ("lost-response", "kill-mid-request")
         {"time_limit": 10},
         {"network": "namespaces"},
         {"kinds": ["lost-response"]},
-        {"kinds": [*REQUEST_FAULTS, "every-message"]},
     ],
 )
 def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
     result = thorough(["true"] * 8, ["set"], **{"kinds": REQUEST_FAULTS, "time_limit": 60} | change)
     assert sum("every-message" in name for name in names(result)) == (0 if change else 2)
+    assert ("every-message with set" in subjects(result, "not-selected")) == bool(change)
 
 
-@pytest.mark.parametrize("code, passes", [("over-budget", True), ("out-of-reach", False)])
+def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
+    assert not thorough(["true"] * 4, kinds=[*REQUEST_FAULTS, "every-message"], time_limit=60).gaps
+
+
+@pytest.mark.parametrize("code, passes", [("over-budget", True), ("not-reached", False)])
 def test_a_sweep_may_be_a_sample_but_must_reach_the_messages(thorough, code, passes):
-    endings = [f"true {code}:every-message", *["true"] * 3]
+    endings = ["true", f"true {code}:every-message", "true", "true"]
     result = thorough(endings, kinds=REQUEST_FAULTS, time_limit=60, fail_on_gaps=True)
     assert (result.passed, len(result.gaps)) == (passes, 1)
 
@@ -219,7 +227,7 @@ def test_a_test_that_cannot_pass_looks_for_a_violation_for_a_bounded_time(thorou
     result = thorough(endings, ["set"])
     assert result.verdict is Verdict.UNKNOWN
     assert [one.repeat for one in result.parts] == [f"at most {n} s" for n in (600, 240, 140, 40)]
-    assert result.gaps[1].subject == "the remaining parts"
+    assert "the remaining parts" in subjects(result, "not-selected")
     assert len(thorough(endings, ["set"], keep_going=True).parts) == 6
 
 
