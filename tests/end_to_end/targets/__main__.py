@@ -7,6 +7,7 @@ different outcome, and 2 if a case could not run, for example because its system
 
 import argparse
 import json
+import os
 import secrets
 import shlex
 import shutil
@@ -36,7 +37,8 @@ def run(case, seed, runs):
     shutil.rmtree(runs, ignore_errors=True)
     arguments = [*case.command_line(), "--seed", str(seed)]
     command = [sys.executable, "-m", "jepsen_lite", "run", *arguments, "--runs", runs]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    environment = os.environ | ({"PYTHONPATH": str(case.library)} if case.library else {})
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     output = "\n" + textwrap.indent((done.stdout + done.stderr).strip(), "    | ")
     folder = runs / LATEST
     if done.returncode not in OUTCOMES or not (folder / "results.json").exists():
@@ -89,9 +91,8 @@ def run_all(cases, first_seed, jobs, runs):
     print()
     width = max(len(case.name) for case in cases)
     for case, outcomes in expected.items():
-        wanted = f"caught ({' or '.join(case.finds)})" if case.finds else "clean"
         verdict = "ok" if case.holds(outcomes) else "FAILED"
-        print(f"{case.name:{width}}  {verdict:6}  {sum(outcomes)} of {len(outcomes)} {wanted}")
+        print(f"{case.name:{width}}  {verdict:6}  {sum(outcomes)} of {len(outcomes)} {case.wanted}")
     return [case for case in cases if not case.holds(expected[case])]
 
 
@@ -136,7 +137,8 @@ def main(arguments=None):
     options, cases = parse(arguments)
     if options.list:
         for case in cases:
-            print(f"{case.name}: jepsen-lite run {shlex.join(case.command_line())}")
+            path = f"PYTHONPATH={case.library} " if case.library else ""
+            print(f"{case.name}: {path}jepsen-lite run {shlex.join(case.command_line())}")
         return 0
     if problems := install(cases):
         print(*problems, "To test the other systems, use --only.", sep="\n", file=sys.stderr)

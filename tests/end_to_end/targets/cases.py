@@ -6,8 +6,15 @@ from typing import NamedTuple
 
 OLD_PYSYNCOBJ = Path("build/pysyncobj-0.3.15")
 NEW_PYSYNCOBJ = Path("build/pysyncobj-current")
-LIBRARIES = {OLD_PYSYNCOBJ: "pysyncobj==0.3.15", NEW_PYSYNCOBJ: "pysyncobj"}
-"""The requirement to install into each folder."""
+OLD_CELERY = Path("build/celery-5.3.6")
+NEW_CELERY = Path("build/celery-5.7.0")
+LIBRARIES = {
+    OLD_PYSYNCOBJ: "pysyncobj==0.3.15",
+    NEW_PYSYNCOBJ: "pysyncobj",
+    OLD_CELERY: "celery==5.3.6 kombu==5.3.5 redis==5.0.1",
+    NEW_CELERY: "celery==5.7.0 kombu==5.7.0 redis==8.2.1",
+}
+"""The requirements to install into each folder."""
 
 
 class Release(NamedTuple):
@@ -28,6 +35,9 @@ class Case(NamedTuple):
     *seeds* is the number of runs. *finds* lists kinds of anomaly. If it is empty, every run must
     pass. Otherwise every run must find one of those anomalies, or at least one run if *once* is
     true. *release* is the version to test, if not the installed one.
+
+    *stuck* are the workers that every run must name as stuck, instead of passing. *library* is a
+    folder that the target imports from, and *server* is then the shipped target of its server.
     """
 
     name: str
@@ -37,6 +47,16 @@ class Case(NamedTuple):
     seeds: int = 1
     once: bool = False
     release: Release | None = None
+    stuck: tuple[str, ...] = ()
+    library: Path | None = None
+    server: str = ""
+
+    @property
+    def wanted(self):
+        """The expected outcome, in words."""
+        if self.stuck:
+            return "with stuck workers"
+        return f"caught ({' or '.join(self.finds)})" if self.finds else "clean"
 
     @property
     def cuts_power(self):
@@ -55,6 +75,9 @@ class Case(NamedTuple):
         """
         if self.cuts_power and not outages:
             return False
+        if self.stuck:
+            recovery = results["checks"]["recovery"]
+            return recovery["blamed"] == list(self.stuck) and "stuck worker" in recovery["message"]
         if not self.finds:
             return results["valid"] is True
         findings = [
@@ -91,6 +114,14 @@ def _write_skew(version, finds=()):
     return Case(f"postgres-{version}", "postgres", arguments, finds, seeds=3, release=release)
 
 
+def _celery(name, arguments, library=NEW_CELERY, **expected):
+    """Return a case for a command in docs/jepsen-lite/background-jobs.md."""
+    target = "examples/celery_jobs/target.py:CeleryJobs"
+    return Case(
+        f"jobs-celery-{name}", target, arguments, library=library, server="redis", **expected
+    )
+
+
 _KILL_ALL = "--faults kill-all --time-limit 20"
 _LOST = ("lost",)
 _LOST_OR_DOWN = ("lost", "no-recovery")
@@ -99,6 +130,20 @@ _ALWAYS = "--nodes 1 --option appendfsync=always --option repair=true"
 _EVERYSEC = "--nodes 1 --option appendfsync=everysec --option repair=true"
 _HUFFLERAFT = "--workload set --nodes 3 --crash-model strict"
 _JOURNAL = "examples/embedding/target.py:Board"
+_QUEUE = "examples/postgres_jobs/target.py:PostgresJobs"
+
+JOBS = (
+    Case("jobs-postgres-default", _QUEUE, ""),
+    Case("jobs-postgres-messages", _QUEUE, "--faults every-message"),
+    _celery("messages", "--faults every-message", finds=_LOST),
+    _celery(
+        "5.3.6",
+        "--replay examples/celery_jobs/broker-restart.txt --rate 5",
+        OLD_CELERY,
+        stuck=("n2", "n3"),
+    ),
+    _celery("no-faults", "--faults none --time-limit 10"),
+)
 
 POWER_LOSS = (  # etcd 3.4.3 loses a write in only some power losses, so its runs are longer.
     _power_loss("etcd-power-loss-default", "etcd", "--workload set --rate 40"),
@@ -148,6 +193,7 @@ POWER_LOSS = (  # etcd 3.4.3 loses a write in only some power losses, so its run
 )
 
 CASES = (  # The longest ones start first.
+    *JOBS,
     Case("etcd-default", "etcd", "--time-limit 30 --rate 40", seeds=5),
     Case(
         "pysyncobj-0.3.15",

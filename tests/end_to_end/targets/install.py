@@ -15,19 +15,22 @@ from tests.end_to_end.targets.cases import LIBRARIES
 def install(cases):
     """Install the libraries that *cases* need. Return a message for each missing system."""
     problems = []
-    for target in dict.fromkeys(case.target for case in cases if case.release is None):
+    needed = (case.server or case.target for case in cases if case.release is None)
+    for target in dict.fromkeys(needed):
         is_installed, message = try_target(target)
         if not is_installed:
             problems.append(f"{target}: {message}")
     for folder, requirement in LIBRARIES.items():
-        if problems or not any(str(folder) in case.arguments for case in cases):
+        is_used = any(folder == case.library or str(folder) in case.arguments for case in cases)
+        if problems or not is_used:
             continue
         print(f"installing {requirement} into {folder}", flush=True)
         pip = ["uv", "pip", "install", "--python", sys.executable]
         pip = pip if find_spec("uv") else ["pip", "install"]
-        command = [sys.executable, "-m", *pip, "--upgrade", "--target", folder, requirement]
+        command = [sys.executable, "-m", *pip, "--upgrade", "--target", folder]
+        command += requirement.split()
         done = subprocess.run(command, capture_output=True, text=True, check=False)
-        if done.returncode and (folder / "pysyncobj").is_dir():
+        if done.returncode and any(folder.glob("*.dist-info")):
             print("that failed, so the release that is already there is tested", flush=True)
         elif done.returncode:
             problems.append(f"cannot install {requirement}:\n{done.stderr.strip()}")
