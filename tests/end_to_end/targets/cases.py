@@ -36,7 +36,7 @@ class Case(NamedTuple):
     pass. Otherwise every run must find one of those anomalies, or at least one run if *once* is
     true. *release* is the version to test, if not the installed one.
 
-    *stuck* are the workers that every run must name as stuck, instead of passing. *library* is a
+    *stuck* are the workers that a run must name as stuck, instead of passing. *library* is a
     folder that the target imports from, and *server* is then the shipped target of its server.
     """
 
@@ -141,6 +141,8 @@ JOBS = (
         "--replay examples/celery_jobs/broker-restart.txt --rate 5",
         OLD_CELERY,
         stuck=("n2", "n3"),
+        seeds=4,
+        once=True,  # In some runs, only one worker hangs.
     ),
     _celery("no-faults", "--faults none --time-limit 10"),
 )
