@@ -62,6 +62,8 @@ class Readiness:
 
     async def serving(self, within: float, *, under_load: bool = False) -> str:
         """Wait until the nodes are ready, serve and listen. *under_load* means that clients run."""
+        if under_load:  # A write is usually in flight, and costs less than a probe.
+            await self._cluster.until(self._have_written, RETRY_SECONDS)
         problem = await self._become_ready(within, under_load=under_load)
         return problem or await self._await_ports(within)
 
@@ -71,14 +73,13 @@ class Readiness:
             return await await_return(self._cluster, self.serving, within)
         return await self.serving(within, under_load=under_load)
 
+    def _have_written(self) -> bool:
+        return len(self.writers()) >= self._load.serving
+
     async def _await_responses(self) -> None:
-        """Wait until enough nodes have accepted a write or served a probe, which costs more."""
-
-        def have_written() -> bool:
-            return len(self.writers()) >= self._load.serving
-
-        if not await self._cluster.until(have_written, RETRY_SECONDS):
-            await _unless(have_written, self._load.probe())
+        """Wait until enough nodes have accepted a write or served a probe."""
+        if not self._have_written():
+            await _unless(self._have_written, self._load.probe())
 
     async def _become_ready(
         self, within: float, *, set_up: bool = False, under_load: bool = False
