@@ -96,7 +96,8 @@ class TargetHealth:
 
     async def _require_work(self, when: str) -> None:
         cluster, background = self._cluster, self._background
-        within = max(self._job_seconds, 0 if self._started else self._target.start_seconds)
+        is_first_start = not (self._started or cluster.supervisor.unstable())
+        within = max(self._job_seconds, self._target.start_seconds if is_first_start else 0)
         async with self._reader as read:
             problem = await cluster.operator.attend(partial(background.wait, read), within)
         if problem:

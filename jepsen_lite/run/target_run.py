@@ -517,8 +517,9 @@ class TargetRun(ChaosRun[CommandCluster]):
         self.healed_ns = self.healed_ns or self.cluster.now()
         await self._after.await_nodes(self.healed_ns, has_failed=self._no_recovery is not None)
         self._after.stuck_workers = self._health.stuck
-        is_hopeless = self._after.unready and self.may_converge_late()
-        if not (is_hopeless or self._health.has_awaited_jobs):
+        missing = set(self._after.missing)
+        lacks_workers = missing and missing.isdisjoint(self.cluster.with_clients())
+        if not (lacks_workers or self._health.has_awaited_jobs):  # Those waits were long enough.
             await asyncio.sleep(self.target.settle_seconds)
 
     async def read_finally(self) -> None:

@@ -61,7 +61,9 @@ def check_load(
     addressed = len(during) * ending.writers / served if ending.writers else len(during)
     least = max(ending.responses_min, int(HANDLED_SHARE_MIN * addressed))
     if stop := interruption(ending):
-        return check_with_gaps("load", [stop], details=details)
+        check = check_with_gaps("load", [stop], details=details)
+        is_explained = ending.stuck_workers and ending.cut_short == ending.unwritten
+        return replace(check, message="the faults were stopped early") if is_explained else check
     if handled < least:
         cause = missing_failovers(faults, ending)
         reason = f", because {cause.reason}" if cause else _commonest_error(during)
