@@ -28,6 +28,9 @@ class _Service:
     is_starting: bool = False
     restart: asyncio.Task[None] | None = None
 
+    def is_down(self) -> bool:
+        return self.up_since is None
+
     def note_exit(self) -> None:
         if self.is_stable():
             self.crashes = 0
@@ -98,7 +101,7 @@ class Supervisor:
         deadline = _now() + within
         while unstable := self.unstable():
             services = {name: self._services[name] for name in unstable}
-            down = {name: one.crashes for name, one in services.items() if one.up_since is None}
+            down = {name: one.crashes for name, one in services.items() if one.is_down()}
             if down and (_now() >= deadline or self.failure):
                 return down
             await asyncio.sleep(POLL_SECONDS)
@@ -115,9 +118,9 @@ class Supervisor:
     async def _bring_up(self, node: str) -> None:
         assert self._start is not None, "only an active supervisor restarts nodes"
         service = self._services[node]
-        while service.up_since is None and self.failure is None:
+        while service.is_down() and self.failure is None:
             await asyncio.sleep(BACKOFF_SECONDS[min(service.crashes, len(BACKOFF_SECONDS)) - 1])
-            if service.up_since is None and not service.is_held:
+            if service.is_down() and not service.is_held:
                 service.is_starting = True
                 try:
                     await self._start(node)
