@@ -193,10 +193,10 @@ class Holds:
         self._set_timer(0 if self._held else inf)
 
     def _look_after_sync(self) -> None:
-        if self._after_sync:
+        if watch := self._after_sync:
             sleepers = self.observer.sleepers(set())
             self.read_output()  # The program may be idle because it has already printed.
-            if self._after_sync and self._after_sync.is_idle(time.monotonic(), sleepers):
+            if self._after_sync is watch and watch.is_idle(time.monotonic(), sleepers):
                 self._after_sync, self._is_idle_after_sync = None, True
         self._set_timer(inf)
 
