@@ -401,7 +401,7 @@ BUILT_IN: Final = FaultTable(
         groups=(),
         in_all=False,
         least_nodes=1,
-        needs=(Need.PROXY,),
+        needs=(Need.PROXY, Need.CUTS),
         works_on=Nodes.REAL,
         only_by_name=True,
     ),

@@ -103,8 +103,8 @@ class Aftermath:
         self, recorder: Recorder, within: float, watch: LagWatch | None
     ) -> tuple[str, ...]:
         """Send the final requests, note what *watch* saw, and return the standbys."""
-        if watch is None or self.earlier_wait:
-            self.catch_up = self.earlier_wait
+        self.catch_up = None if self.unready else self.earlier_wait
+        if watch is None or self.catch_up:
             standbys = await self.load.read_finally(recorder, within, repeats=not self.catch_up)
             await self._rule_out_crash_loops()
             return standbys

@@ -86,9 +86,7 @@ class Sweep:
                 if aim.point in missed:
                     continue
                 self.progress.phase = f"trial {len(tried)} of {self.record.planned}"
-                if await self._try(aim):
-                    agenda.done.add(aim)
-                else:
+                if not await self._try(aim):
                     agenda.missed.add(aim.point)
                     if all(one.point != aim.point for one in agenda.done):
                         missed.add(aim.point)
@@ -176,6 +174,8 @@ class Sweep:
             await self._check(None)
             return False
         self.record.trials.append(trial)
+        if self._agenda is not None:
+            self._agenda.done.add(aim)
         self.clients.resume()
         try:
             await self._bench.series.recovery()
@@ -199,7 +199,9 @@ class Sweep:
     def _stop(self, suspect: Aim | None, symptom: str) -> None:
         self._blame(suspect, symptom)
         if not self.plan.keep_going:
-            raise SweepStopped(symptom, self.checkpoints.catch_up)
+            # A node that has crashed may deliver the missing writes after its restart.
+            is_final = not self.cluster.unexpected_ends
+            raise SweepStopped(symptom, self.checkpoints.catch_up if is_final else None)
 
     def _blame(self, suspect: Aim | None, symptom: str) -> None:
         if not self.symptom:
