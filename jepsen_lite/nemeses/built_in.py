@@ -396,7 +396,7 @@ BUILT_IN: Final = FaultTable(
     ),
     Row(
         name="every-message",
-        source="jepsen_lite.nemeses.messages.kind:SWEEP",
+        source="jepsen_lite.nemeses.every_message:SWEEP",
         description="Each kind of operation is repeated with one fault at each of its messages.",
         groups=(),
         in_all=False,

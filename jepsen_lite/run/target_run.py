@@ -35,8 +35,8 @@ from jepsen_lite.nemeses.clock_jumps import (
     with_unread_jumps,
 )
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
+from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.nemeses.messages.kind import SWEEP
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power

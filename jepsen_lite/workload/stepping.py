@@ -80,17 +80,20 @@ class Stepper:
         """Close the clients of the paused processes. They connect again when they need to."""
         await asyncio.gather(*(process.client.close() for process in self._processes))
 
-    async def prepare(self, kind: str, node: str) -> Process | None:
+    async def prepare(self, kind: str, node: str, *, contended: bool = False) -> Process | None:
         """Return a connected process at *node* whose next request has *kind*, if there can be one.
 
         A success of another kind tends to give the request work, as an enqueue does for a dequeue.
+        If the data should be *contended*, avoid pure readers and writers, which use cold keys.
         """
         local = [one for one in self._processes if one.client.node == node]
         if not local:
             return None
         shares = {one: one.kinds[kind] / (one.kinds.total() or 1) for one in local}
         least = max(shares.values()) * LIKELY_SHARE
-        process = self._rng.choice([one for one in local if shares[one] >= least])
+        likely = [one for one in local if shares[one] >= least]
+        mixed = [one for one in likely if contended and len(one.kinds) > 1]
+        process = self._rng.choice(mixed or likely)
         failures = 0
         for step in range(STEPS_MAX):
             previous, outcome = process.peek(), await self._step(process)

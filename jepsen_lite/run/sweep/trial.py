@@ -21,6 +21,7 @@ from jepsen_lite.support.clock import seconds
 from jepsen_lite.workload.clients import Outcome
 from jepsen_lite.workload.processes import Process
 
+ATTEMPTS_MIN: Final = 10
 ATTEMPTS_MAX: Final = 24
 """How many operations may be sent for one trial, because each may take another path."""
 
@@ -28,7 +29,9 @@ DOUBTFUL_ATTEMPTS_MAX: Final = 4
 """The same for a message that may not belong to the operation."""
 
 SEARCH_SECONDS: Final = 10.0
-"""After this time, `DOUBTFUL_ATTEMPTS_MAX` attempts are enough for any message."""
+"""After this time, `ATTEMPTS_MIN` attempts are enough."""
+
+RIVAL_SEARCHES_MAX: Final = 3
 
 BLOCKED_FACTOR: Final = 3
 """By how many times its length a fault is extended while it blocks all writes."""
@@ -47,15 +50,20 @@ class TrialRunner:
     aim: Aim
     _first: MessageKey | None = field(default=None, init=False)
     """The message that came first in an earlier attempt, if the point is a later one."""
+    _takes_any_key: bool = field(default=False, init=False)
+    """Whether the search for contended data was given up. A message may need a cold key."""
 
     async def perform(self) -> Trial | None:
         """Return the trial once its fault is undone, or None if the message did not come."""
         bench, point, now = self.bench, self.aim.point, asyncio.get_running_loop().time
         sighting = self.tracing.points.sightings.get(point)
-        deadline = now() + (0 if sighting and sighting.is_doubtful else SEARCH_SECONDS)
+        least, deadline = ATTEMPTS_MIN, now() + SEARCH_SECONDS
+        if sighting and sighting.is_doubtful:
+            least, deadline = DOUBTFUL_ATTEMPTS_MAX, now()
         for attempt in range(ATTEMPTS_MAX):
-            if attempt >= DOUBTFUL_ATTEMPTS_MAX and now() >= deadline:
+            if attempt >= least and now() >= deadline:
                 break
+            self._takes_any_key = attempt >= least / 2
             await bench.clients.rest()
             parts = await bench.parts()
             part = parts.get(point.entry, point.entry)
@@ -70,10 +78,9 @@ class TrialRunner:
     async def _attempt(self, cast: Cast) -> Trial | None:
         bench, aim, network = self.bench, self.aim, self.bench.cluster.proxy
         keys = cast.concrete(aim.point.key)
-        process = await bench.clients.prepare(aim.point.operation, cast.entry) if keys else None
+        process, rival = await self._prepare(cast.entry) if keys else (None, None)
         if process is None:
             return None
-        rival = None if aim.is_alone else await bench.clients.rival(process, bench.is_write)
         requests = [one.peek() for one in (process, rival) if one]
         await bench.read_back(requests[0])
         await bench.fall_quiet()
@@ -111,6 +118,21 @@ class TrialRunner:
             begin_ns=record.begin_ns,
             end_ns=bench.cluster.now(),
         )
+
+    async def _prepare(self, entry: str) -> tuple[Process | None, Process | None]:
+        """Return the process that will send the operation, and one that will write the same key.
+
+        After a kill, such a write would only hide that the operation was lost.
+        """
+        aim, clients = self.aim, self.bench.clients
+        contended = not (aim.is_alone or aim.action in VICTIMS or self._takes_any_key)
+        for _ in range(RIVAL_SEARCHES_MAX):
+            process = await clients.prepare(aim.point.operation, entry, contended=contended)
+            if process is None or not contended or process.peek().key is None:
+                break
+            if rival := await clients.rival(process, self.bench.is_write):
+                return process, rival
+        return process, None
 
     async def _catch(self, operation: asyncio.Task[Outcome]) -> MessageKey | None:
         """Wait for the message until *operation* and the work that follows it are over."""

@@ -16,6 +16,7 @@ from jepsen_lite.targets.huffleraft.nemeses.choice import choose_faults
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from tests.jepsen_lite.nemeses.fakes import FakeLossyNetwork
 from tests.jepsen_lite.nemeses.test_any_target import target_with
+from tests.jepsen_lite.run.sweep.model import Network
 
 WITH_LEADER = target_with(leader=None)
 ROWS = (*BUILT_IN, *BUILT_IN.without_leader())
@@ -36,8 +37,11 @@ def subjects(gaps, code):
     return [gap.subject for gap in gaps if gap.code == code]
 
 
+class CapableNetwork(FakeLossyNetwork, Network): ...
+
+
 def code_of(kind, size, cannot_cut=None):
-    network = FakeLossyNetwork()
+    network = CapableNetwork()
     network.cannot_cut = cannot_cut
     cluster = SimpleNamespace(nodes=range(size), proxy=network, can_replace=True)
     gap = why_unusable(kind, cluster, size)
