@@ -348,7 +348,7 @@ class TargetRun(ChaosRun[CommandCluster]):
                 "thorough_faults if the system stores nothing"
             )
             return Gap(GapCode.OUT_OF_REACH, "disks", "no node wrote to its directory", remedy)
-        return unchangeable_clocks(self.cluster) if self.clocks and self.clocks.problem else None
+        return unchangeable_clocks(self.cluster) if self.clocks else None
 
     def _undisturbed_ns(self) -> int:
         """Return when the latest fault ended."""

@@ -73,3 +73,13 @@ def test_the_trial_has_the_disks_whose_process_outlives_a_killed_run(tmp_path):
     result = run(tmp_path, Lock(quirk="allergic"), faults="power-loss-one,clock-jump")
 
     assert read_settings(result.folder / "clock-trial")["crash_model"] == "ext4"
+
+
+def test_clocks_that_are_out_of_reach_only_narrow_a_thorough_test(tmp_path):
+    target = Lock("monotonic", script='exec env -u LD_PRELOAD "$@"')
+    target.thorough_faults = ("clock-jump",)
+
+    result = run(tmp_path, target, faults="none", thorough=True)
+
+    assert result.passed, result
+    assert (result.gaps[0].code, result.gaps[0].subject) == ("out-of-reach", "clock-jump")
