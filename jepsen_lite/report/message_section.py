@@ -21,7 +21,7 @@ _POINTS_MAX: Final = 200
 _CONFIRMATIONS: Final = {
     True: "That fault alone did the same to a new cluster.",
     False: "That fault alone did not do the same to a new cluster, so it may not be the cause.",
-    None: "That fault was not repeated on a new cluster.",
+    None: "This run did not try that fault again on a new cluster.",
 }
 _OUTCOMES: Final = {
     "ok": "The operation was acknowledged.",
