@@ -105,12 +105,12 @@ class Agenda:
         return aim.action, aim.is_alone, message, context
 
     def _dullness(self, point: Point) -> tuple[bool, bool, bool, int]:
-        """Prefer the messages between nodes, in writes, near the end, where a write commits."""
+        """Prefer the messages between nodes, in writes, near the response, where they commit."""
         sighting = self.sightings[point]
         is_outside = any(party.of(point.key.link) == CLIENTS for party in Party)
-        to_end = len(sighting.trace.keys) - sighting.at
+        distance = abs(len(sighting.trace.keys) - sighting.trace.late - 1 - sighting.at)
         is_spare = sighting.is_doubtful or (point.is_later and FOLLOWER in ends_of(point.key))
-        return is_spare, is_outside, not sighting.trace.is_write, to_end
+        return is_spare, is_outside, not sighting.trace.is_write, distance
 
 
 def _ranked(ranks: Mapping[Aim, int]) -> list[Aim]:

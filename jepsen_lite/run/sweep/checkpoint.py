@@ -51,11 +51,13 @@ class Checkpoints:
         self._number += 1
         model, now = resolve_model(self.model, self.options), asyncio.get_running_loop().time
         begin, pause, requests = now(), RETRY_SECONDS, self._new_requests()
+        check, holds = Check(self.model, Verdict.UNKNOWN, "nothing has been read"), True
+        checked: frozenset[int] | None = None
 
         async def latest() -> Check:
             return check
 
-        watch, checked = LagWatch(model, latest), None
+        watch = LagWatch(model, latest)
         while True:
             waited, results = now() - begin, await self._read(requests)
             if results != checked or waited >= self.within:

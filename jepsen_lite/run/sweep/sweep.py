@@ -13,7 +13,7 @@ from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.nemeses.messages.agenda import Agenda
-from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim, SweepRecord, write_sweep
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim, Point, SweepRecord, write_sweep
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
@@ -33,6 +33,11 @@ _NO_CLIENTS: Final = Gap(
     EVERY_MESSAGE,
     "no client used the public ports, so no client's message was hit",
     "connect the clients to node.public",
+)
+_UNTRACED: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    "a fault at each message of a handshake, an election or a recovery",
+    "only operations are traced, without the messages that look like idle traffic",
 )
 
 
@@ -79,7 +84,7 @@ class Sweep:
             if is_first:
                 end_ns = cluster.now() + OVERTIME_FACTOR_MAX * self.plan.time_limit * 1e9
             tried: set[Aim] = set()
-            missed = set()
+            missed: set[Point] = set()
             while aims := [one for one in agenda.aims() if one not in tried]:
                 aim, self.record.planned = aims[0], len(tried) + len(aims)
                 tried.add(aim)
@@ -118,7 +123,7 @@ class Sweep:
             remedy = f"find the present messages with --faults {EVERY_MESSAGE}"
             yield Gap(GapCode.NOT_REACHED, EVERY_MESSAGE, reason, remedy)
         if self._agenda is not None:
-            yield from (*self._tracing.gaps, *self._agenda.gaps())
+            yield from (*self._tracing.gaps, *self._agenda.gaps(), _UNTRACED)
             senders = {point.key.link.source for point in self._agenda.sightings}
             if CLIENTS not in senders:
                 yield _NO_CLIENTS
