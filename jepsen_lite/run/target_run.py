@@ -515,12 +515,19 @@ class TargetRun(ChaosRun[CommandCluster]):
         if self.is_confirmation:
             return
         self.healed_ns = self.healed_ns or self.cluster.now()
-        await self._after.await_nodes(self.healed_ns, has_failed=self._no_recovery is not None)
+        # A gate has already waited for such workers. They get a second wait only before a finding.
+        is_stuck = self._unwritten and self._lacks_only_workers() and not self.plan.thorough
+        await self._after.await_nodes(
+            self.healed_ns, has_failed=bool(self._no_recovery or is_stuck)
+        )
         self._after.stuck_workers = self._health.stuck
-        missing = set(self._after.missing)
-        lacks_workers = missing and missing.isdisjoint(self.cluster.with_clients())
-        if not (lacks_workers or self._health.has_awaited_jobs):  # Those waits were long enough.
+        if not (self._lacks_only_workers() or self._health.has_awaited_jobs):
             await asyncio.sleep(self.target.settle_seconds)
+
+    def _lacks_only_workers(self) -> bool:
+        """Return whether the latest wait for readiness failed only at nodes without clients."""
+        missing = set(self._readiness.missing)
+        return bool(missing) and missing.isdisjoint(self.cluster.with_clients())
 
     async def read_finally(self) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress."""
