@@ -20,7 +20,7 @@ from jepsen_lite.campaign.supervision import SupervisedRun
 
 ROOT = Path(__file__).resolve().parents[2]
 
-_RUN_SECONDS = 900
+_RUN_SECONDS = 1800
 # It also exits if its parent is killed.
 _BURN = "import os, sys\nwhile os.getppid() == int(sys.argv[1]): sum(range(100_000))"
 

@@ -5,6 +5,7 @@ A forked process needs no importable target, and shares no state of the target w
 
 from __future__ import annotations
 
+import logging
 import multiprocessing
 import os
 import pickle
@@ -144,6 +145,8 @@ def _serve(work: Callable[[Display], Ending], pipe: Connection, parent: int) -> 
     try:
         os.setsid()  # The parent passes Ctrl-C on, and it must not arrive twice.
         threading.Thread(target=_follow, args=(parent,), daemon=True).start()
+        # asyncio warns about a process that was just starting when the part was aborted.
+        logging.getLogger("asyncio").setLevel(logging.ERROR)
         signal.set_wakeup_fd(-1)
         for number in STOP_SIGNALS:
             signal.signal(number, signal.default_int_handler)
