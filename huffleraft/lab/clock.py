@@ -7,7 +7,8 @@ import itertools
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
-from huffleraft.lab.world import Action, ActionKind, Packet, Step, World
+from huffleraft.lab.links import Packet
+from huffleraft.lab.world import Action, ActionKind, Step, World
 
 LATENCY_MS: Final = (1.0, 10.0)
 """The shortest and the longest time that a message takes, unless a fault holds it back."""
@@ -26,6 +27,7 @@ class Clock:
         self._queue: list[tuple[float, int, int, str | Packet]] = []
         self._order = itertools.count()
         self._latest: dict[tuple[int, str], int] = {}
+        self._last_arrival: dict[tuple[int, int], float] = {}
         self._numbers = itertools.count(
             1 + max((one.action.number for one in world.steps), default=0)
         )
@@ -44,7 +46,7 @@ class Clock:
             self._set_timer(node, name, timers[name])
         for sent in step.packets:
             for delay in self._route(sent):
-                heapq.heappush(self._queue, (self.now + delay, next(self._order), sent.to, sent))
+                self._send(sent, self.now + delay)
         return step
 
     def advance(self) -> Step | None:
@@ -64,6 +66,12 @@ class Clock:
                 break
             self._set_timer(node, what, self.world.timers[node][what])
         return None
+
+    def _send(self, packet: Packet, arrival: float) -> None:
+        if self.world.design.has_ordered_network:
+            link = (packet.sender, packet.to)
+            arrival = self._last_arrival[link] = max(arrival, self._last_arrival.get(link, 0))
+        heapq.heappush(self._queue, (arrival, next(self._order), packet.to, packet))
 
     def _set_timer(self, node: int, name: str, milliseconds: float) -> None:
         order = self._latest[node, name] = next(self._order)

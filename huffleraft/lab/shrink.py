@@ -8,11 +8,12 @@ from itertools import combinations
 from typing import Final
 
 from huffleraft.lab.calm import PATIENT, Patience
+from huffleraft.lab.links import Packet
 from huffleraft.lab.programs.values import type_of
 from huffleraft.lab.rules import Hung, Rule
 from huffleraft.lab.search import Result, Run, Search
 from huffleraft.lab.storm import can_snapshot
-from huffleraft.lab.world import Action, Packet, World
+from huffleraft.lab.world import Action, World
 
 SHRINK_STEPS: Final = 120_000
 HUNG_STEPS: Final = 5_000

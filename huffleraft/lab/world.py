@@ -9,9 +9,11 @@ from random import Random
 from traceback import walk_tb
 from typing import Any, Literal, NamedTuple, TypeAlias
 
+from huffleraft.lab.design import design_of
 from huffleraft.lab.errors import NoServer
 from huffleraft.lab.host import Effect, RecordingHost
 from huffleraft.lab.interface import ServerClass
+from huffleraft.lab.links import OrderedLinks, Packet
 from huffleraft.lab.logs import Log
 from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.values import own_text
@@ -20,15 +22,6 @@ from huffleraft.lab.rules import NOT_WRITTEN, Broken, Hung, Rule, Stage
 from huffleraft.lab.watchdog import Endless, counting_lines, places_in
 
 ActionKind: TypeAlias = Literal["start", "timeout", "deliver", "command", "snapshot", "read"]
-
-
-class Packet(NamedTuple):
-    """A message in flight. *origin* is the number of the action that sent it, and its position."""
-
-    sender: int
-    to: int
-    message: object
-    origin: tuple[int, int]
 
 
 class Action(NamedTuple):
@@ -80,7 +73,7 @@ class World:
         detailed: bool = False,
         careful: bool = False,
     ) -> None:
-        self.stage = stage
+        self.stage, self.design = stage, design_of(server)
         self.referee = Referee(size, stage)
         self.nodes = tuple(self.referee.known)
         self.timers: dict[int, dict[str, float]] = {node: {} for node in self.nodes}
@@ -89,6 +82,7 @@ class World:
         """The step whose server is running right now, if one is."""
         self.without_timer: Step | None = None
         """The latest step that left its server with no timer at all."""
+        self._links = OrderedLinks() if self.design.has_ordered_network else None
         self._class = server
         self._servers: dict[int, Any] = {}
         self._hosts = {
@@ -101,15 +95,22 @@ class World:
         """The position in `steps` at which each read began."""
 
     def take(self, action: Action) -> Step:
-        """Let *action* happen, and carry out its effects. Raise `Broken` if that breaks a rule."""
+        """Let *action* happen, and carry out its effects. Raise `Broken` if that breaks a rule.
+
+        If the network could not deliver its packet, nothing happens, and no step is recorded.
+        """
         step = Step(action)
+        if self._links:
+            if action.packet and not self._links.admit(action.packet):
+                return Step(action._replace(packet=None))
+            self._links.on_action(action.number, action.node, is_start=action.kind == "start")
         self.steps.append(step)
         try:
             step.requested = self._react(step)
             for effect in step.requested:
                 step.effects.append(effect)
                 self._carry_out(step, effect)
-            step.packets = _packets(step)
+            step.packets = _packets(step, is_ordered=self.design.has_ordered_network)
             if not self.timers[action.node]:
                 self.without_timer = step
         finally:
@@ -228,11 +229,11 @@ class World:
             raise
 
 
-def _packets(step: Step) -> list[Packet]:
+def _packets(step: Step, *, is_ordered: bool) -> list[Packet]:
     """Return what *step* has sent, in an order that no loop over a hash map can change."""
     sends = [effect.arguments for effect in step.effects if effect.method == "send"]
     if len(sends) > 1:
-        sends.sort(key=lambda send: (send[0], own_text(send[1])))
+        sends.sort(key=lambda send: (send[0], b"" if is_ordered else own_text(send[1])))
     packets: list[Packet] = []
     for to, message in sends:
         position = packets[-1].origin[1] + 1 if packets and packets[-1].to == to else 0

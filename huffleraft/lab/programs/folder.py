@@ -7,11 +7,13 @@ import shutil
 import subprocess
 import tomllib
 from dataclasses import dataclass
+from importlib.util import find_spec
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
+from huffleraft.lab.design import Design
 from huffleraft.lab.errors import BuildFailed, NoServer
 from huffleraft.system.platforms import shell_command
 from huffleraft.system.text_files import read_text
@@ -22,6 +24,9 @@ MANIFEST: Final = "lab.toml"
 class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
     run: tuple[str, ...]
     build: tuple[str, ...] = ()
+    network: Literal["unordered", "ordered"] = "unordered"
+    compaction: Literal["requested", "own"] = "requested"
+    sources: tuple[str, ...] = ()
 
 
 def cannot_run(program: str, error: OSError) -> NoServer:
@@ -38,6 +43,8 @@ class Folder:
     path: Path
     run_command: tuple[str, ...]
     build_command: tuple[str, ...]
+    design: Design
+    sources: tuple[str, ...]
 
     @classmethod
     def read(cls, path: Path) -> Folder:
@@ -49,7 +56,8 @@ class Folder:
             raise NoServer(f"cannot read {file}: {error}") from None
         if not manifest.run:
             raise NoServer(f"set `run` in {file} to the command that starts your program")
-        return cls(path.resolve(), manifest.run, manifest.build)
+        design = Design(manifest.network == "ordered", manifest.compaction == "own")
+        return cls(path.resolve(), manifest.run, manifest.build, design, manifest.sources)
 
     def build(self) -> None:
         """Run the build command, if there is one. Raise `BuildFailed` with its output."""
@@ -71,6 +79,21 @@ class Folder:
                 f"{done.stdout.decode(errors='replace').rstrip()}\n\nThe build failed: "
                 f"`{shell_command(self.build_command)}` exited with code {done.returncode}."
             )
+
+    def source_folders(self) -> list[Path]:
+        """Return the folders whose lines a failure names. Raise `NoServer` if one is missing."""
+        folders = [self.path]
+        for name in self.sources:
+            if (folder := self.path / name).is_dir():
+                folders.append(folder.resolve())
+            elif name.isidentifier() and (package := find_spec(name)) and package.origin:
+                folders.append(Path(package.origin).parent)
+            else:
+                raise NoServer(
+                    f"{MANIFEST} lists {name!r} in `sources`, which is neither a folder nor an "
+                    "installed Python package"
+                )
+        return folders
 
     def locate(self, command: tuple[str, ...]) -> list[str]:
         """Return *command* with the full path of its program. Raise `NoServer` if there is none."""

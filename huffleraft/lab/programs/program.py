@@ -37,7 +37,7 @@ class Program:
     """The program in *folder*. Calling it starts a server. See `Process` for *is_attached*."""
 
     def __init__(self, folder: Folder, *, is_attached: bool = False) -> None:
-        self.folder = folder
+        self.folder, self.design = folder, folder.design
         self._is_attached = is_attached
         self._is_isolated = self._hangs = False
         self._processes: dict[int, Process] = {}
@@ -156,7 +156,7 @@ class Program:
             host.effects = _in_order(host.effects)
 
     def _places(self, stack: str | None) -> tuple[Place, ...]:
-        return places_in_stack(stack, self.folder.path) if stack else ()
+        return places_in_stack(stack, *self.folder.source_folders()) if stack else ()
 
 
 def _in_order(effects: list[Effect]) -> list[Effect]:

@@ -16,12 +16,12 @@ _PLACE: Final = re.compile(r'(?<![\w.-])([\w.-]+)(?::|"?,? line |:line )(\d{1,7}
 _GENERATED: Final = frozenset({"build", "target", "node_modules", "runs"})
 
 
-def places_in_stack(stack: str, folder: Path) -> tuple[Place, ...]:
-    """Return the lines that *stack* names in the sources in *folder*, with the innermost last."""
+def places_in_stack(stack: str, *folders: Path) -> tuple[Place, ...]:
+    """Return the lines that *stack* names in the files of *folders*, with the innermost last."""
     places: list[Place] = []
     for line in unquote(stack).replace("\\", "/").splitlines():
         for found in _PLACE.finditer(line):
-            candidates = _sources(folder).get(found[1], ())
+            candidates = (one for folder in folders for one in _sources(folder).get(found[1], ()))
             named = (one for one in candidates if _names(line[: found.end(1)], one))
             places += [(str(one), int(found[2])) for one in named][:1]
     return tuple(places if "most recent call last" in stack else reversed(places))
