@@ -115,9 +115,10 @@ class Sweep:
             self._unreached += [aim] * (not hits)
 
     def gaps(self) -> Iterator[Gap]:
-        """Yield what the trials have not reached. After a finding, that does not matter."""
-        if self.symptom:
-            return
+        """Yield what the trials have not reached."""
+        if self.symptom:  # The run has kept going, and a later trial may have hidden the damage.
+            reason = f"the trials after {self.symptom} were not checked one by one"
+            yield Gap(GapCode.PARTLY_CHECKED, EVERY_MESSAGE, reason, "leave out --keep-going")
         for aim in self._unreached[:1]:
             reason = f"the message {aim.point.key} did not come during {aim.point.operation}"
             remedy = f"find the present messages with --faults {EVERY_MESSAGE}"

@@ -80,7 +80,7 @@ def test_a_violation_without_a_fault_is_blamed_on_no_trial(tmp_path):
 
 def test_keep_going_performs_all_trials_and_blames_the_first_that_failed(tmp_path):
     run = sweep(tmp_path, model.RetriesAfterSecondStore, keep_going=True)
-    assert (run.verdict, run.record.untried) == ("false", [])
+    assert (run.verdict, run.record.untried, run.gaps) == ("false", [], {"partly-checked"})
     assert run.record.culprit == run.record.trials[0]
 
 
