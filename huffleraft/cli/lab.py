@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import sys
 import traceback
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from itertools import count
@@ -99,10 +100,14 @@ def run(
             min=1, max=60, help="Use this many processes. Default: one per core, up to 8."
         ),
     ] = None,
+    keep_going: Annotated[
+        bool,
+        typer.Option("--keep-going", help="Go on after a failure, and show one of each kind."),
+    ] = False,
 ) -> None:
     """Build a server and test it, repeat one run, or search for longer."""
     from huffleraft.lab.rules import Stage
-    from huffleraft.lab.stages import has_clients
+    from huffleraft.lab.stages import has_clients, total
     from huffleraft.lab.workers import Workers, default_jobs
 
     # The learner's program has its own process group, so it must be stopped however this one ends.
@@ -111,6 +116,7 @@ def run(
             signal.signal(number, signal.default_int_handler)
     seeds = None if seed is None and runs is None else range(seed or 0, (seed or 0) + (runs or 1))
     advised: set[str] = set()
+    has_failed = False
     with (
         _reporting_errors(),
         closing(Workers(server := _build(path), path, jobs or default_jobs())) as workers,
@@ -119,22 +125,43 @@ def run(
             name = f"stage {one.value}, {one.name.lower()}"
             if one is Stage.CLIENTS and stage is None and not has_clients(server):
                 print(f"{name}: not tested, because the class Server has no method on_read")
-                return
-            outcome = _test_stage(workers, one, seeds, name)
-            if outcome.explanation:
-                print(f"{name}: FAILED\n\n{outcome.explanation}")
-                raise typer.Exit(1)
+                break
+            with _performing(workers, one, seeds, name) as performed:
+                outcomes = list(performed) if keep_going else [total(performed)]
+            if (outcome := total(outcomes)).failure:
+                has_failed = True
+                if not keep_going:
+                    print(f"{name}: FAILED\n\n{outcome.explanation}")
+                    break
+                _print_failures(name, outcomes)
+                continue
             advice = [text for topic, text in outcome.advice.items() if topic not in advised]
             print(f"{name}: passed", *advice, sep="\n    Advice: ", flush=True)
             advised.update(outcome.advice)
+    if has_failed:
+        raise typer.Exit(1)
 
 
-def _test_stage(workers: Workers, stage: Stage, seeds: range | None, name: str) -> Outcome:
-    """Perform the runs of *stage*, and show their progress on a terminal."""
+def _print_failures(name: str, outcomes: list[Outcome]) -> None:
+    """Print how often each kind of failure happened, and the explanations of the new kinds."""
+    counts = Counter(one.failure for one in outcomes if one.failure)
+    explanations = {one.failure: one.explanation for one in outcomes if one.explanation}
+    print(f"{name}: FAILED in {counts.total()} of {len(outcomes)} runs")
+    for kind, runs in counts.items():
+        where = "below" if kind in explanations else "above"
+        print(f"    {runs} broke this rule, as shown {where}: {kind.rule.statement}")
+    print(*(f"\n{one}\n\n" for one in explanations.values()), sep="", end="", flush=True)
+
+
+@contextmanager
+def _performing(
+    workers: Workers, stage: Stage, seeds: range | None, name: str
+) -> Iterator[Iterator[Outcome]]:
+    """Provide the outcomes of the runs of *stage*, and show their progress on a terminal."""
     from rich.console import Console
     from rich.progress import Progress
 
-    from huffleraft.lab.stages import STEPS, total, usual_runs
+    from huffleraft.lab.stages import STEPS, usual_runs
 
     if seeds is None:
         outcomes, size = usual_runs(workers.outcomes(stage, count()), stage), STEPS[stage]
@@ -142,7 +169,8 @@ def _test_stage(workers: Workers, stage: Stage, seeds: range | None, name: str) 
         outcomes, size = workers.outcomes(stage, seeds), seeds.stop - seeds.start
     console = Console(file=sys.stderr)
     if size == 1 or not console.is_terminal:
-        return total(outcomes)
+        yield outcomes
+        return
     with Progress(console=console, transient=True) as progress:
         task = progress.add_task(name, total=size)
 
@@ -150,7 +178,7 @@ def _test_stage(workers: Workers, stage: Stage, seeds: range | None, name: str) 
             progress.advance(task, outcome.steps if seeds is None else 1)
             return outcome
 
-        return total(map(counted, outcomes))
+        yield map(counted, outcomes)
 
 
 def _build(path: Path) -> ServerClass:
@@ -176,6 +204,7 @@ def _build(path: Path) -> ServerClass:
         with Console(stderr=True).status("building", spinner="line"):
             server.folder.build()
         server.folder.locate(server.folder.run_command)
+        server.folder.source_folders()
     return server
 
 

@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import combinations
-from typing import Final
+from typing import Final, NamedTuple
 
 from huffleraft.lab.calm import PATIENT, Patience
 from huffleraft.lab.links import Packet
 from huffleraft.lab.programs.values import type_of
-from huffleraft.lab.rules import Hung, Rule
+from huffleraft.lab.rules import Broken, Hung, Rule
 from huffleraft.lab.search import Result, Run, Search
 from huffleraft.lab.storm import can_snapshot
+from huffleraft.lab.watchdog import Place
 from huffleraft.lab.world import Action, World
 
 SHRINK_STEPS: Final = 120_000
@@ -26,20 +27,36 @@ PAIRS_MAX: Final = 24
 """In a run of up to this many actions, every pair of them is tried for removal."""
 
 
+class FailureKind(NamedTuple):
+    """What tells failures apart: the *rule*, the class of the *error*, and the line that threw."""
+
+    rule: Rule
+    error: type[Broken]
+    thrown_at: tuple[Place, ...]
+
+
+def kind_of(broken: Broken) -> FailureKind:
+    """Return the kind of a failure in a world that is not detailed."""
+    has_thrown = broken.rule is Rule.RETURNS and not isinstance(broken, Hung)
+    return FailureKind(broken.rule, type(broken), broken.places[-1:] if has_thrown else ())
+
+
 def shrink(search: Search, failure: Result) -> Result | None:
     """Return a shorter run that breaks the same rule, with the details for a diagram.
 
     Return None if not even the whole run breaks it again.
     """
     assert failure.broken is not None
-    rule, kind = failure.broken.rule, type(failure.broken)
+    rule, error, thrown_at = kind_of(failure.broken)
 
     def replay(run: Run, patience: Patience, *, detailed: bool = False) -> Result | None:
-        world = search.new_world(run, detailed=detailed, hangs=kind is Hung)
+        world = search.new_world(run, detailed=detailed, hangs=error is Hung)
         search.steps += ISOLATED_STEPS * search.is_isolated
         again = search.perform(run, world, lambda: _replay(world, run.actions), patience)
         search.steps += HUNG_STEPS * isinstance(again.broken, Hung)
-        return again if type(again.broken) is kind and again.broken.rule is rule else None
+        if type(again.broken) is not error or again.broken.rule is not rule:
+            return None
+        return again if detailed or kind_of(again.broken).thrown_at == thrown_at else None
 
     def shortest(patience: Patience) -> Result | None:
         limit = search.steps + SHRINK_STEPS

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from itertools import count
 from typing import Final, NamedTuple
 
@@ -13,7 +13,7 @@ from huffleraft.lab.repeats import changed_class_attributes, find_difference, is
 from huffleraft.lab.report import explain
 from huffleraft.lab.rules import Hung, Stage
 from huffleraft.lab.search import Search
-from huffleraft.lab.shrink import shrink
+from huffleraft.lab.shrink import FailureKind, kind_of, shrink
 
 STEPS: Final = {
     Stage.ELECTIONS: 68_000,
@@ -25,6 +25,10 @@ STEPS: Final = {
 }
 """How many steps each stage takes by default. It counts steps, so that every machine agrees."""
 
+FAILED_RUN_STEPS: Final = 300
+HUNG_RUN_STEPS: Final = 30_000
+"""The least that such runs count for, so that a search soon ends if every run fails at once."""
+
 
 class Outcome(NamedTuple):
     """How many *steps* a run took, its *advice* by topic, and the *explanation* of its failure."""
@@ -32,6 +36,7 @@ class Outcome(NamedTuple):
     steps: int
     advice: dict[str, str]
     explanation: str | None = None
+    failure: FailureKind | None = None
 
 
 def check_stage(
@@ -60,20 +65,26 @@ def has_clients(server: ServerClass) -> bool:
     return isinstance(server, Program) or hasattr(server, "on_read")
 
 
-def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
-    """Perform one run. If it fails, shrink it and explain it."""
+def check_run(
+    server: ServerClass, stage: Stage, seed: int, explained: Container[FailureKind] = ()
+) -> Outcome:
+    """Perform one run. Shrink and explain its failure, unless that kind is already *explained*."""
     search = Search(server, stage)
     changed_class_attributes(server)  # The first call notes their original values.
     with search.guarded():
         result = again = search.try_seed(seed)
         steps, difference = search.steps, None
-        if is_worth_repeating(server, result):
+        is_known = result.broken and kind_of(result.broken) in explained
+        if not is_known and is_worth_repeating(server, result):
             search.is_isolated = True
             again = search.try_seed(seed)
             difference = find_difference(result, again)
-        if not (result.broken or again.broken):
+        if not (broken := result.broken or again.broken):
             advice = find_waste(result.world, result.calm)
             return Outcome(steps, advice | ({"repeats": difference} if difference else {}))
+        steps = max(steps, HUNG_RUN_STEPS if isinstance(broken, Hung) else FAILED_RUN_STEPS)
+        if (kind := kind_of(broken)) in explained:
+            return Outcome(steps, {}, failure=kind)
         notes = [
             f"All servers share {name}, which is set in the class. Set it in __init__."
             for name in changed_class_attributes(server)
@@ -86,7 +97,7 @@ def check_run(server: ServerClass, stage: Stage, seed: int) -> Outcome:
         notes.append("The same events had another result in a replay, so the run is not shrunk.")
         if isinstance(result.broken, Hung):
             notes.append("An overloaded machine can look like a hang, so try again.")
-    return Outcome(steps, {}, explain(server, shortest or result, notes))
+    return Outcome(steps, {}, explain(server, shortest or result, notes), kind)
 
 
 def usual_runs(outcomes: Iterable[Outcome], stage: Stage) -> Iterator[Outcome]:
@@ -103,7 +114,7 @@ def total(outcomes: Iterable[Outcome]) -> Outcome:
     steps = 0
     advice: dict[str, str] = {}
     for outcome in outcomes:
-        if outcome.explanation:
+        if outcome.failure:
             return outcome
         steps += outcome.steps
         for topic, sentence in outcome.advice.items():

@@ -22,6 +22,7 @@ from huffleraft.lab.files import load_server
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Stage
+from huffleraft.lab.shrink import FailureKind
 from huffleraft.lab.stages import Outcome, check_run
 
 FIRST_RUNS: Final = 10
@@ -33,7 +34,7 @@ AHEAD: Final = 8
 JOBS_MAX: Final = 8
 """The default number of workers on a large machine. More would take longer to start than to run."""
 
-_Task: TypeAlias = tuple[Stage, int]
+_Task: TypeAlias = tuple[Stage, int, frozenset[FailureKind]]
 
 
 def default_jobs() -> int:
@@ -55,16 +56,23 @@ class Workers:
         self._tasks: dict[Any, deque[_Task]] = {}
         """The unfinished tasks for each worker's connection."""
         self._done: dict[_Task, Outcome | NoServer] = {}
+        self._explained: frozenset[FailureKind] = frozenset()
 
     def outcomes(self, stage: Stage, seeds: Iterable[int]) -> Iterator[Outcome]:
-        """Yield the outcome of each of *seeds*, in their order."""
-        seeds = iter(seeds)
+        """Yield the outcome of each of *seeds*, in order. Explain each kind of failure once."""
+        for outcome in self._outcomes(stage, iter(seeds)):
+            is_known = outcome.failure in self._explained  # A worker may not have known that yet.
+            if outcome.failure:
+                self._explained |= {outcome.failure}
+            yield outcome._replace(explanation=None) if is_known else outcome
+
+    def _outcomes(self, stage: Stage, seeds: Iterator[int]) -> Iterator[Outcome]:
         if not self._processes:
             for seed in islice(seeds, FIRST_RUNS if self._jobs > 1 else None):
-                yield check_run(self._server, stage, seed)
+                yield check_run(self._server, stage, seed, self._explained)
         begun: deque[_Task] = deque()
         for seed in seeds:
-            begun.append((stage, seed))
+            begun.append((stage, seed, self._explained))
             self._submit(begun[-1])
             while begun and (begun[0] in self._done or len(begun) >= AHEAD * self._jobs):
                 yield self._outcome(begun.popleft())
@@ -114,7 +122,7 @@ class Workers:
     def _receive(self) -> None:
         ready: list[Any] = wait([one for one, tasks in self._tasks.items() if tasks])
         for connection in ready:
-            stage, seed = task = self._tasks[connection].popleft()
+            stage, seed, _ = task = self._tasks[connection].popleft()
             try:
                 self._done[task] = connection.recv()
             except (EOFError, OSError):

@@ -20,6 +20,9 @@ T = TypeVar("T")
 
 _TEXT: Final = "_json_text"
 _OWN: Final = "_json_own_fields"
+_NATIVE: Final = "raw"
+"""The field for a library's own encoding of a value, which means nothing to a reader."""
+
 _MESSAGES: Final = {kind.__name__.lower(): kind for kind in MESSAGES}
 _FIELDS: Final = {
     kind: tuple(one.name for one in fields(kind)) for kind in (*MESSAGES, Entry, Saved, Snapshot)
@@ -41,9 +44,9 @@ def type_of(message: object) -> str:
 
 
 def own_fields(value: object) -> dict[str, object]:
-    """Return the fields that a program has added to *value*."""
+    """Return the fields that a program has added to *value*, except for the native one."""
     own: dict[str, object] = getattr(value, "__dict__", {}).get(_OWN, {})
-    return own
+    return {name: one for name, one in own.items() if name != _NATIVE} if _NATIVE in own else own
 
 
 def own_text(value: object) -> bytes:
