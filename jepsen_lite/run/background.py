@@ -33,8 +33,15 @@ Group: TypeAlias = tuple[str, ...]
 
 PAUSE_SECONDS_MAX: Final = 0.5
 
-_IDLE: Final = "no work was seen between some faults, which is normal only for a standby"
+_IDLE: Final = "no work was seen for a long time, which is normal only for a standby"
+_STOPPED: Final = "it finished some jobs and then no more for a long time, so it may be stuck"
 _IDLE_REMEDY: Final = "read the log, unless this is a standby"
+NO_FAULT_IN_REDELIVERY: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    "a second fault while a job is delivered again",
+    "a fault waits for the outstanding jobs, unless it overlaps another",
+    "write a schedule with both faults for --replay",
+)
 _OVERLOADED: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the jobs between faults",
@@ -200,7 +207,8 @@ class Background:
                     "workers shared the jobs before, so a worker may be stuck"
                 )
             self._at_work[group] = min(len(nodes), self._at_work.get(group, len(group)))
-            self.narrow(idle, _IDLE, _IDLE_REMEDY)
+            for node in idle:
+                self.narrow([node], _STOPPED if node in self._workers else _IDLE, _IDLE_REMEDY)
         return ""
 
     def _note_unproven(self, traffic: Traffic, *, has_jobs: bool) -> None:

@@ -50,6 +50,7 @@ from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
 from jepsen_lite.run.aftermath import Aftermath
+from jepsen_lite.run.background import NO_FAULT_IN_REDELIVERY
 from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
@@ -83,6 +84,7 @@ from jepsen_lite.user_code.roles import node_roles
 from jepsen_lite.workload import ClientProcesses, RateLimit, Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
+from jepsen_lite.workload.catalogue.jobs import Jobs
 from jepsen_lite.workload.choice import checked, model_options_of, workload_named, workloads_for
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.opening_balances import adopt_opening_balances
@@ -504,6 +506,8 @@ class TargetRun(ChaosRun[CommandCluster]):
         if not self.replay:
             report = await self.cluster.proxy.report()
             self.gaps += missed_links(faults, roles, report, self.plan.nodes)
+            if issubclass(self.kind, Jobs):
+                self.gaps.append(NO_FAULT_IN_REDELIVERY)
 
     async def _pass_last_gate(self) -> str:
         requests = min(REQUESTS, int(self.plan.rate))

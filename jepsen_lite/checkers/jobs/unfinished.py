@@ -87,7 +87,13 @@ class Unfinished:
     def findings(self, listings: Sequence[Listing]) -> Iterator[Finding]:
         """Yield a finding for each kind of unfinished job. *listings* are all reads and polls."""
         wording = {
-            "lost": ("lost", "lists it neither as finished nor as pending."),
+            "lost": (
+                "lost",
+                (
+                    "lists it neither as finished nor as pending. Check the queue's failed jobs, "
+                    "and that finished() includes every worker."
+                ),
+            ),
             "stuck": (
                 f"stuck in the queue {self._period('for')}",
                 "lists it as pending, but the workers had stopped finishing jobs.",

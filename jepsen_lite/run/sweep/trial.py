@@ -126,6 +126,7 @@ class TrialRunner:
         """
         aim, clients = self.aim, self.bench.clients
         contended = not (aim.is_alone or aim.action in VICTIMS or self._takes_any_key)
+        process = None
         for _ in range(RIVAL_SEARCHES_MAX):
             process = await clients.prepare(aim.point.operation, entry, contended=contended)
             if process is None or not contended or process.peek().key is None:
