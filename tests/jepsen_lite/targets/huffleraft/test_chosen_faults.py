@@ -50,7 +50,12 @@ def test_every_fault_that_mixed_accepts_keeps_its_checks_without_naming_it(base,
 
 @pytest.mark.parametrize(
     "arguments",
-    [{"network": "namespaces"}, {"faults": "kill,loss"}, {"faults": "kill", "rate": 50}],
+    [
+        {"network": "namespaces"},
+        {"faults": "kill,loss"},
+        {"faults": "every-message"},
+        {"faults": "kill", "rate": 50},
+    ],
 )
 def test_a_command_that_only_register_accepts_gets_it_and_passes_only_in_part(arguments):
     run = new_run("huffleraft", **arguments)

@@ -45,12 +45,13 @@ def names_of(plan):
     return {kind.name for kind in plan.fault_choice().kinds}
 
 
-@pytest.mark.parametrize("name", sorted(CATALOGUE.keys() - {"loss"}))
+@pytest.mark.parametrize("name", sorted(CATALOGUE.keys() - {"loss", "every-message"}))
 def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machine, tmp_path, name):
     plan = Plan(seed=1, faults=[name])
     write_plan(plan, tmp_path, plan.config, clients=3, demands=None)
     needs_real_nodes = CATALOGUE[name].needs_disks or name in {
         "clock-jump",
+        "graceful-restart",
         "lost-response",
         "late-request",
     }
