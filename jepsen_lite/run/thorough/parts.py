@@ -88,20 +88,22 @@ class Agenda:
         usual = Part(first, f"faults {','.join(self._faults)}", self._limit)
         further = [self._further(workload, usual) for workload in others]
         extra = [Part(first, fault, short, fault) for fault in self._added]
-        late = [
+        extra += [
             Part(workload, fault, min(short, ROUND_SECONDS), fault, MAIN_KINDS)
             for fault in self._added
             for workload in others
         ]
         if not self._is_full:
-            return [usual, *further, *extra, *late]
+            return [usual, *further, *extra]
         swept = (one for one in (first, *others) if not self._why_no_sweep(one))
         sweeps = (
             []
             if self._names_sweep
             else [Part(one, EVERY_MESSAGE, short, EVERY_MESSAGE) for one in swept]
         )
-        return [*self._look(), *further, *extra[:1], *sweeps, usual, *extra[1:], *late]
+        early = [one for one in extra if one.added_fault == self._added[0]]
+        last = [one for one in extra if one not in early]
+        return [*self._look(), *further, *early, *sweeps[:1], usual, *sweeps[1:], *last]
 
     def run_of(self, part: Part) -> Run[Any]:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""

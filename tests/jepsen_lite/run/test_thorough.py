@@ -211,6 +211,17 @@ def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow
     assert ("every-message with set" in subjects(result, "not-selected")) == bool(change)
 
 
+def test_the_short_parts_come_before_the_long_ones(thorough):
+    result = thorough(["true"] * 9, ["set"], kinds=(*REQUEST_FAULTS, "churn"), time_limit=60)
+    assert names(result)[:5] == [
+        "set usual reduced",
+        "register power-loss",
+        "set power-loss reduced",
+        "register every-message",
+        "register usual",
+    ]
+
+
 def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
     assert not thorough(["true"] * 4, kinds=[*REQUEST_FAULTS, "every-message"], time_limit=60).gaps
 
