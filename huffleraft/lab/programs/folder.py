@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import shutil
 import subprocess
+import sys
 import tomllib
 from dataclasses import dataclass
 from importlib.util import find_spec
@@ -19,6 +20,8 @@ from huffleraft.system.platforms import shell_command
 from huffleraft.system.text_files import read_text
 
 MANIFEST: Final = "lab.toml"
+PYTHON: Final = "{python}"
+"""The name of a program that stands for the Python which runs the labs."""
 
 
 class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
@@ -98,6 +101,7 @@ class Folder:
     def locate(self, command: tuple[str, ...]) -> list[str]:
         """Return *command* with the full path of its program. Raise `NoServer` if there is none."""
         name, *arguments = command
+        name = sys.executable if name == PYTHON else name
         is_path = Path(name).name != name
         wanted = str(self.path / name) if is_path else name
         if found := shutil.which(wanted) or shutil.which(f"{wanted}.exe"):
