@@ -157,7 +157,7 @@ properties: with-proof with-spec ## run the CPU-bound deep tests, and check that
 realtime: with-embeddings with-etcd3gw with-targets ## run the deep tests that depend on real time: clusters, commands and browsers
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m 'deep and not repeat' tests $(addprefix --ignore=,$(COMPUTING) $(OWN_TARGET)) $(ARGS)
 
-repeats: with-etcd3gw with-spec ## run the deep tests that repeat another test or stage, most of them on trio
+repeats: with-etcd3gw with-spec with-targets ## run the deep tests that repeat another test or stage, most of them on trio
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m repeat tests $(addprefix --ignore=,$(OWN_TARGET) $(EXAMPLES)) $(ARGS)
 
 examples: with-targets ## run the slow examples of the README and of --help, and check their exit codes (needs etcd and Redis)

@@ -16,7 +16,7 @@ nav:
       - Running a cluster:
           [operate/deploy.md, operate/cluster.md, operate/recovery.md, operate/upgrading.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
       - Embedding: [embed/index.md, embed/node.md, embed/replicated-class.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/journal.md, embed/snapshots.md, embed/identities.md, embed/existing-data.md, embed/core-reference.md, embed/conformance.md]
-      - Learning: [learn/playground.md, learn/scripts.md]
+      - Learning: [learn/playground.md, learn/scripts.md, learn/test-your-library.md]
       - public-api.md
       - limitations.md
       - platforms.md
@@ -26,7 +26,7 @@ nav:
       - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/crash-test.md, jepsen-lite/background-jobs.md, jepsen-lite/targets.md, jepsen-lite/workloads.md, jepsen-lite/choosing-faults.md, jepsen-lite/every-message.md, jepsen-lite/reports.md, jepsen-lite/gaps.md, jepsen-lite/replay.md, jepsen-lite/pytest.md, jepsen-lite/campaigns.md, jepsen-lite/maelstrom.md]
       - Testing huffleraft: [jepsen-lite/testing-huffleraft.md, jepsen-lite/simulated-runs.md]
       - Reference: [jepsen-lite/target-reference.md, jepsen-lite/faults.md, jepsen-lite/networks.md, jepsen-lite/clocks.md, jepsen-lite/power-loss.md, jepsen-lite/crash-model.md, jepsen-lite/recorders.md, jepsen-lite/checking-histories.md, jepsen-lite/models.md, jepsen-lite/isolation-levels.md, jepsen-lite/extending.md]
-      - What it finds: [jepsen-lite/known-anomalies.md, jepsen-lite/crash-defects.md, jepsen-lite/detection.md]
+      - What it finds: [defects.md, jepsen-lite/detection.md]
   - Internals:
       - architecture.md
       - learn/reading-the-code.md

@@ -30,7 +30,9 @@ from huffleraft.lab.logs import (
     last_saved_index,
     shared_length,
     starts_with,
+    state_after,
 )
+from huffleraft.lab.programs.values import own_fields
 from huffleraft.lab.rules import Broken, Rule, Stage
 from huffleraft.lab.saves import check_saved
 
@@ -115,7 +117,7 @@ class Referee:
                 f"{known.heard}.",
             )
         if isinstance(message, InstallSnapshot):
-            self.commits.check_snapshot(node, "sent", message.snapshot)
+            self.commits.check_snapshot(node, "sent", _whole_snapshot(message))
         elif self._stage >= Stage.REPLICATION:
             log = self._check_entries(node, message)
             if len(log) > len(known.holds):
@@ -310,6 +312,14 @@ class Referee:
                 f"state machine had already applied index {known.applied}.",
             )
         known.applied = _index_of(snapshot)
+
+
+def _whole_snapshot(request: InstallSnapshot) -> Snapshot:
+    """Return the snapshot that *request* carries, or of which it carries a piece."""
+    if not hasattr(request, "done") and "done" not in own_fields(request):
+        return request.snapshot
+    index = _index_of(request.snapshot)
+    return Snapshot(index, request.snapshot.last_included_term, state_after(index))
 
 
 def _index_of(snapshot: Snapshot) -> int:

@@ -1,4 +1,4 @@
-"""etcd, through its JSON gateway. See docs/jepsen-lite/known-anomalies.md.
+"""etcd, through its JSON gateway. See docs/defects.md.
 
 To try it:
 

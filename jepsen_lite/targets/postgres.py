@@ -1,6 +1,6 @@
 """One PostgreSQL server, at an isolation level of your choice.
 
-See docs/jepsen-lite/known-anomalies.md. To try it:
+See docs/defects.md. To try it:
 
     jepsen-lite run --target postgres --option isolation=read-committed
     jepsen-lite run --target postgres --option isolation=repeatable-read --workload list-append

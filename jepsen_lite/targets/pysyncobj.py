@@ -1,6 +1,6 @@
 """PySyncObj, a Raft library. pysyncobj_node.py makes a server of it.
 
-See docs/jepsen-lite/known-anomalies.md. To try it:
+See docs/defects.md. To try it:
 
     pip install --target old pysyncobj==0.3.15
     jepsen-lite run --target pysyncobj --option folder=old --faults kill-all

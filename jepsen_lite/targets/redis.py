@@ -1,6 +1,6 @@
 """Redis with Sentinel. Each node runs a server and a Sentinel.
 
-See docs/jepsen-lite/known-anomalies.md. To try it:
+See docs/defects.md. To try it:
 
     jepsen-lite run --target redis --time-limit 10
     jepsen-lite run --target redis --nodes 1 --option repair=true --faults power-loss

@@ -1,1 +1,1 @@
-"""Check that a crash test finds the defects in docs/jepsen-lite/crash-defects.md, and no others."""
+"""Check that a crash test finds the defects in docs/defects.md, and no others."""

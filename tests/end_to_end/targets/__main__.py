@@ -1,6 +1,6 @@
 """Test systems with known anomalies, and compare the outcomes with the documented ones.
 
-The expected outcomes are in docs/jepsen-lite/known-anomalies.md. The exit code is 1 if a case has a
+The expected outcomes are in docs/defects.md. The exit code is 1 if a case has a
 different outcome, and 2 if a case could not run, for example because its system is not installed.
 """
 # ruff: noqa: T201  # it prints a table

@@ -1,4 +1,4 @@
-"""The runs behind docs/jepsen-lite/known-anomalies.md, and the outcome that each must have."""
+"""The runs behind docs/defects.md, and the outcome that each must have."""
 
 import shlex
 from pathlib import Path
