@@ -10,7 +10,7 @@ import tomllib
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final
 
 import msgspec
 
@@ -27,9 +27,15 @@ PYTHON: Final = "{python}"
 class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
     run: tuple[str, ...]
     build: tuple[str, ...] = ()
-    network: Literal["unordered", "ordered"] = "unordered"
-    compaction: Literal["requested", "own"] = "requested"
+    network: str = "unordered"
+    compaction: str = "requested"
     sources: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        if self.network not in {"unordered", "ordered"}:
+            raise ValueError('`network` must be "unordered" or "ordered"')
+        if self.compaction not in {"requested", "own"}:
+            raise ValueError('`compaction` must be "requested" or "own"')
 
 
 def cannot_run(program: str, error: OSError) -> NoServer:
@@ -37,6 +43,11 @@ def cannot_run(program: str, error: OSError) -> NoServer:
     is_script = error.errno in {errno.ENOENT, errno.ENOEXEC}
     hint = "; a script needs a valid #! line, and Unix line endings" * is_script
     return NoServer(f"cannot run {program!r}: {error.strerror}{hint}")
+
+
+def _package_folders(name: str) -> list[Path]:
+    spec = find_spec(name) if name.isidentifier() else None
+    return [Path(one) for one in spec.submodule_search_locations or ()] if spec else []
 
 
 @dataclass(frozen=True)
@@ -89,8 +100,8 @@ class Folder:
         for name in self.sources:
             if (folder := self.path / name).is_dir():
                 folders.append(folder.resolve())
-            elif name.isidentifier() and (package := find_spec(name)) and package.origin:
-                folders.append(Path(package.origin).parent)
+            elif package := _package_folders(name):
+                folders += package
             else:
                 raise NoServer(
                     f"{MANIFEST} lists {name!r} in `sources`, which is neither a folder nor an "
