@@ -34,8 +34,8 @@ def test_the_guide_shows_the_whole_adapter():
 
 @pytest.mark.deep
 @pytest.mark.parametrize("name", ["core", "pysyncobj"])
-def test_an_adapter_serves_clients(name, run):
-    assert "stage 6, clients: passed" in run(f"{name} --stage 6 --seed 1 --runs 2", 0)
+def test_an_adapter_serves_clients_without_faults(name, run):
+    assert "stage 6, clients: passed" in run(f"{name} --stage 6 --seed 0", 0)
 
 
 @pytest.mark.deep

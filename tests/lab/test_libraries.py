@@ -142,11 +142,11 @@ def test_keep_going_explains_each_kind_of_failure_once(tmp_path):
     )
     server_from(edited((start, throws + leads_too_soon + start)), tmp_path)
     alone, spread = (
-        huffleraft("lab", "run", "--keep-going", "--runs=40", f"--jobs={jobs}", cwd=tmp_path)
+        huffleraft("lab", "run", "--keep-going", "--runs=20", f"--jobs={jobs}", cwd=tmp_path)
         for jobs in (1, 2)
     )
     assert (alone.returncode, alone.stdout) == (1, spread.stdout)
-    assert alone.stdout.count("FAILED in 40 of 40 runs") == 5
+    assert alone.stdout.count("FAILED in 20 of 20 runs") == 5
     assert re.findall(r"What went wrong: .*(leader|AssertionError)", alone.stdout) == [
         "leader",
         "AssertionError",

@@ -10,7 +10,7 @@ import (
 	"math/rand"
 	"strconv"
 	"sync"
-	_ "unsafe" // for go:linkname
+	"unsafe"
 
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
@@ -21,7 +21,9 @@ var followerReads = flag.Bool("follower-reads", false, "let followers accept rea
 // The library draws its timeouts from a private generator, which it seeds from the clock.
 //
 //go:linkname timeouts go.etcd.io/etcd/raft.globalRand
-var timeouts *struct {
+var timeouts unsafe.Pointer
+
+type generator struct {
 	sync.Mutex
 	random *rand.Rand
 }
@@ -50,7 +52,7 @@ func (s *Server) handle(event Event) (accepted bool) {
 	if event.Event == "start" {
 		s.random = rand.New(rand.NewSource(event.Seed))
 	}
-	timeouts.random = s.random
+	(*generator)(timeouts).random = s.random
 	switch event.Event {
 	case "start":
 		s.start(event)

@@ -11,12 +11,11 @@ from pysyncobj.journal import MemoryJournal
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-TICK_MS = 50
 SETTINGS = SyncObjConf(
     autoTick=False,
-    appendEntriesPeriod=0.04,
-    raftMinTimeout=0.15,
-    raftMaxTimeout=0.35,
+    appendEntriesPeriod=0.05,
+    raftMinTimeout=0.2,
+    raftMaxTimeout=0.4,
     logCompactionMinTime=math.inf,
 )
 
@@ -34,7 +33,7 @@ class Server(Transport):
     def __init__(self, host, saved):
         super().__init__(None, None, None)
         self.host, self.now, self.applied = host, 0.0, 1
-        self.snapshot = self.disk = None
+        self.snapshot = self.disk = self.deadline = None
         self.journal, dump = unpack(saved) if "raw" in saved else (MemoryJournal(), None)
         self.enter()
         peers = [Node(one) for one in host.peers]
@@ -45,11 +44,10 @@ class Server(Transport):
             self.store._SyncObj__loadDumpFile(clearJournal=False)
         for peer in peers:
             self._onNodeConnected(peer)
-        self.on_timeout("tick")
+        self.run()
 
-    def on_timeout(self, timer):
-        self.now += TICK_MS / 1000
-        self.host.emit("set_timer", timer=timer, milliseconds=TICK_MS)
+    def on_timeout(self, _timer):
+        self.now = math.nextafter(self.deadline, math.inf)
         self.run()
 
     def on_message(self, sender, message):
@@ -88,9 +86,17 @@ class Server(Transport):
         syncobj.createJournal = lambda _file: self.journal
 
     def run(self):
+        """Let the library work, and set a timer for the moment at which it has more to do."""
         self.enter()
         self.store.doTick()
         self.report()
+        if self.store._isLeader():
+            deadline = self.store._SyncObj__newAppendEntriesTime
+        else:
+            deadline = self.store._SyncObj__raftElectionDeadline
+        if deadline != self.deadline:
+            self.deadline, milliseconds = deadline, max(1000 * (deadline - self.now), 1)
+            self.host.emit("set_timer", timer="next", milliseconds=milliseconds)
 
     def report(self):
         """Emit what the library has saved, restored and applied since the last call."""
