@@ -103,7 +103,7 @@ class Agenda:
         )
         early = [one for one in extra if one.added_fault == self._added[0]]
         last = [one for one in extra if one not in early]
-        return [*self._look(), *further, *early, *sweeps[:1], usual, *sweeps[1:], *last]
+        return [*self._look(), *further, *early, usual, *sweeps, *last]
 
     def run_of(self, part: Part) -> Run[Any]:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""

@@ -217,8 +217,8 @@ def test_the_short_parts_come_before_the_long_ones(thorough):
         "set usual reduced",
         "register power-loss",
         "set power-loss reduced",
-        "register every-message",
         "register usual",
+        "register every-message",
     ]
 
 
@@ -228,7 +228,7 @@ def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
 
 @pytest.mark.parametrize("code, passes", [("over-budget", True), ("not-reached", False)])
 def test_a_sweep_may_be_a_sample_but_must_reach_the_messages(thorough, code, passes):
-    endings = ["true", f"true {code}:every-message", "true", "true"]
+    endings = ["true", "true", f"true {code}:every-message", "true"]
     result = thorough(endings, kinds=REQUEST_FAULTS, time_limit=60, fail_on_gaps=True)
     assert (result.passed, len(result.gaps)) == (passes, 1)
 
