@@ -41,7 +41,7 @@ BUGS = (
         *playground("E04")),
     bug("E04b", "a voter does not compare logs", safety("paper, §5.4.1"),
         RuleTest("§3.6.1", "beginnings", "3_6_1_a_cand"), Schedules("plain", "VoteForUpToDate"),
-        Spec("RV.2"), History(seed=132),
+        Spec("RV.2"), History(seed=319),
         *playground("E04b")),
     bug("E04c", "a voter compares the last term and the last index separately",
         liveness("openraft a48a328"),

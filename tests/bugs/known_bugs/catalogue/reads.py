@@ -23,7 +23,7 @@ BUGS = (
         History(seed=162),
         *playground("Q01")),
     bug("Q03", "a read is confirmed by one response too few", safety("openraft d60f1e8"),
-        History(seed=685),
+        History(seed=841),
         *playground("Q03")),
     bug("Q04", "a response from an earlier term confirms a read", safety("ra #340; etcd #20418"),
         core("rules",

@@ -22,7 +22,7 @@ BUGS = (
         core("log", "return self.term_at(prev.index) == prev.term",
              "return self.term_at(prev.index) in (None, prev.term)")),
     bug("R04", "the consistency check ignores the previous entry's term",
-        safety("paper, Figure 2"), Spec("AE.2"), History(seed=99),
+        safety("paper, Figure 2"), Spec("AE.2"), History(seed=142),
         *playground("R04")),
     bug("R05", "a follower acknowledges its whole log", safety("etcd #1366; CCF #6001"),
         RuleTest("W3", "durability", "w3_a_follower_does"), Spec("L.3"),
@@ -54,7 +54,7 @@ BUGS = (
              "\n"
              "def last_possible")),
     bug("R09", "the match index covers entries that were only sent", safety("PySyncObj c80901d"),
-        History(seed=1205),
+        History(seed=1277),
         core("replication",
              "        table[response.source] = agreed(progress, match, server.log)\n    else",
              "        match = max(match, progress.next_index - 1)\n"
