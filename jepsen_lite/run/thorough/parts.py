@@ -95,12 +95,11 @@ class Agenda:
         ]
         if not self._is_full:
             return [usual, *further, *extra]
-        swept = (one for one in (first, *others) if not self._why_no_sweep(one))
-        sweeps = (
-            []
-            if self._names_sweep
-            else [Part(one, EVERY_MESSAGE, short, EVERY_MESSAGE) for one in swept]
-        )
+        sweeps = [
+            Part(workload, EVERY_MESSAGE, short, EVERY_MESSAGE)
+            for workload in (first, *others)
+            if not (self._names_sweep or self._why_no_sweep(workload))
+        ]
         early = [one for one in extra if one.added_fault == self._added[0]]
         last = [one for one in extra if one not in early]
         return [*self._look(), *further, *early, usual, *sweeps, *last]
@@ -128,9 +127,9 @@ class Agenda:
             if part.kinds and not part.is_look:
                 reason = "only the first workload gets every kind of fault"
                 yield Gap(GapCode.SAMPLED, part.workload_name, reason, "choose it with --workload")
-            if not (part.added_fault or self._names_sweep) and (
-                why := self._why_no_sweep(part.workload)
-            ):
+            if part.added_fault or self._names_sweep:
+                continue
+            if why := self._why_no_sweep(part.workload):
                 yield Gap(GapCode.NOT_SELECTED, f"{EVERY_MESSAGE} with {part.workload_name}", *why)
 
     def _look(self) -> Iterator[Part]:
