@@ -100,6 +100,7 @@ def _before_the_forks(tmp_path):
         pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
     ],
 )
+@pytest.mark.timeout(600)  # Each state opens a database.
 def test_no_acknowledged_step_is_lost(crash_test, model, states):
     result = crash_test.assert_passes(run, check, crash_model=model, states=states)
 

@@ -558,7 +558,9 @@ def test_leak_detection_is_turned_off_and_other_options_are_kept(trace, monkeypa
 
 
 def test_the_directory_itself_cannot_be_moved_or_removed(trace):
-    assert calls(trace('! rmdir "$PWD" && ! mv "$PWD" "$PWD.old" && : > f')) == "create"
+    take = trace('! rmdir "$PWD" && ! mv "$PWD" "$PWD.old" && : > f')
+    assert [gap.code for gap in take.gaps] == [GapCode.EDGE_CROSSED]
+    assert calls(take._replace(gaps=())) == "create"
 
 
 def test_the_directory_seems_to_be_on_ext4_so_that_no_program_skips_its_syncs(trace):

@@ -22,7 +22,8 @@ def test_the_default_round_starts_with_short_faults_and_hits_each_node(
 ):
     result = run_model(tmp_path, "all", Behavior(names_leader=names_leader, start=0.3))
 
-    assert list(dict.fromkeys(one.kind for one in result.faults))[:2] == ["lost-response", "crash"]
+    first = ["lost-response", *["isolate-leader"] * names_leader, "crash"]
+    assert list(dict.fromkeys(one.kind for one in result.faults))[: len(first)] == first
     assert result.seconds < seconds  # of virtual time, which a round took in 0.4.0
     for kind in ("cut-mid-request", "kill-mid-request"):
         assert set(EACH) <= set(targets(result, kind))
