@@ -78,7 +78,11 @@ def build(path: _Lab = Path()) -> None:
 
 @app.command(
     epilog=exit_codes_text(
-        {0: "no rule was broken", 1: "a rule was broken, or the build failed", 2: "a usage error"}
+        {
+            0: "no rule was broken",
+            1: "a rule was broken, or the build failed",
+            2: "a usage error, or a gap with --fail-on-gaps",
+        }
         | _INTERRUPTED
     )
 )
@@ -104,8 +108,12 @@ def run(
         bool,
         typer.Option("--keep-going", help="Go on after a failure, and show one of each kind."),
     ] = False,
+    fail_on_gaps: Annotated[
+        bool, typer.Option("--fail-on-gaps", help="Exit with 2 if a stage passes only in part.")
+    ] = False,
 ) -> None:
     """Build a server and test it, repeat one run, or search for longer."""
+    from huffleraft.lab.reached import find_gaps
     from huffleraft.lab.rules import Stage
     from huffleraft.lab.stages import has_clients, total
     from huffleraft.lab.workers import Workers, default_jobs
@@ -116,7 +124,8 @@ def run(
             signal.signal(number, signal.default_int_handler)
     seeds = None if seed is None and runs is None else range(seed or 0, (seed or 0) + (runs or 1))
     advised: set[str] = set()
-    has_failed = False
+    is_replay = seed is not None and runs is None and not fail_on_gaps
+    has_failed = has_gaps = False
     with (
         _reporting_errors(),
         closing(Workers(server := _build(path), path, jobs or default_jobs())) as workers,
@@ -125,6 +134,7 @@ def run(
             name = f"stage {one.value}, {one.name.lower()}"
             if one is Stage.CLIENTS and stage is None and not has_clients(server):
                 print(f"{name}: not tested, because the class Server has no method on_read")
+                has_gaps = True
                 break
             with _performing(workers, one, seeds, name) as performed:
                 outcomes = list(performed) if keep_going else [total(performed)]
@@ -135,11 +145,18 @@ def run(
                     break
                 _print_failures(name, outcomes)
                 continue
-            advice = [text for topic, text in outcome.advice.items() if topic not in advised]
-            print(f"{name}: passed", *advice, sep="\n    Advice: ", flush=True)
+            gaps = [] if is_replay else find_gaps(one, outcome.reached)
+            has_gaps |= bool(gaps)
+            advice = [
+                f"Advice: {text}" for topic, text in outcome.advice.items() if topic not in advised
+            ]
+            verdict = "passed in part" if gaps else "passed"
+            print(f"{name}: {verdict}", *gaps, *advice, sep="\n    ", flush=True)
             advised.update(outcome.advice)
     if has_failed:
         raise typer.Exit(1)
+    if has_gaps and fail_on_gaps:
+        raise typer.Exit(2)
 
 
 def _print_failures(name: str, outcomes: list[Outcome]) -> None:

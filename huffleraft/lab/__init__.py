@@ -12,10 +12,12 @@ modules, from the bottom up:
 - `host` records a server's calls, and `programs` passes on those of a server in another language.
 - `world` runs the servers one step at a time, `prints` captures their output, and `watchdog`
   interrupts an endless step.
-- `clock` puts the steps in order, `storm` adds faults, and `calm` checks for progress.
+- `clock` puts the steps in order, `faults` disturbs them, and `reigns` scripts the leaders.
+- `storm` combines those into scenarios, and `calm` then checks for progress.
 - `search` performs a run, `shrink` shortens one that fails, and `repeats` checks that it repeats.
 - `report` explains a failure, with `diagram`, `descriptions` and `stalls`. `advice` finds waste.
 - `stages` performs the runs of a stage, and `workers` spreads them over several processes.
+  `reached` counts the situations in those runs, and finds the gaps.
 
 `node` runs a server as a real process.
 """

@@ -1,4 +1,4 @@
-"""Find waste and risks in a run that broke no rule. They are reported, but fail no stage."""
+"""Find waste, risks and departures from convention. They are reported, but fail no stage."""
 
 from __future__ import annotations
 
@@ -28,6 +28,11 @@ def find_waste(world: World, calm: Calm | None) -> dict[str, str]:
         advice["duplicates"] = (
             f"{twice} The network duplicates forwarded commands, and stage 6 does not allow that "
             "to have an effect."
+        )
+    if success := world.referee.empty_success:
+        advice["empty success"] = (
+            f"{success} That is safe only if it ignored the request. Figure 2 responds to an old "
+            "leader with a failure."
         )
     if step := world.without_timer:
         advice["no timer"] = (

@@ -7,8 +7,8 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from huffleraft.lab.clock import LATENCY_MS, Clock
+from huffleraft.lab.faults import CLIENTS, COMMANDS_MAX
 from huffleraft.lab.rules import Rule, Stage, Stalled
-from huffleraft.lab.storm import CLIENTS
 from huffleraft.lab.world import ActionKind, Step, World
 
 STABLE_MS: Final = 2_000
@@ -58,7 +58,9 @@ class Calm:
         referee, clock = self._world.referee, self._clock
         term, since = -1, 0.0
         demands: Iterator[bool] | None = None
-        while clock.now < patience.limit * self._stable_ms() and (step := clock.advance()):
+        # Even one entry for each heartbeat must be enough to catch up.
+        limit = patience.limit * max(1, len(referee.commands) / COMMANDS_MAX)
+        while clock.now < limit * self._stable_ms() and (step := clock.advance()):
             self._count_messages(step)
             if (highest := max(referee.known[node].term for node in self._connected)) != term:
                 term, since, demands = highest, clock.now, None
@@ -137,6 +139,8 @@ class Calm:
         return unapplied and (behind or unapplied)
 
     def _not_compacted(self) -> str:
+        if self._world.design.has_own_compaction:
+            return ""
         known = self._world.referee.known
         return next(filter(None, (known[node].not_compacted() for node in self._connected)), "")
 

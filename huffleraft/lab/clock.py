@@ -7,11 +7,14 @@ import itertools
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
+from huffleraft.lab.interface import AppendEntriesResponse, RequestVoteResponse
 from huffleraft.lab.links import Packet
 from huffleraft.lab.world import Action, ActionKind, Step, World
 
 LATENCY_MS: Final = (1.0, 10.0)
 """The shortest and the longest time that a message takes, unless a fault holds it back."""
+
+_RESPONSES: Final = (RequestVoteResponse, AppendEntriesResponse)
 
 
 class Clock:
@@ -22,7 +25,9 @@ class Clock:
         self.stopped: Collection[int] = ()
         """The nodes that take no more steps."""
         self.dozing: Collection[int] = ()
-        """The nodes whose timers start again instead of expiring."""
+        """The nodes whose timers start again instead of expiring, unless they owe a response."""
+        self._owing: set[int] = set()
+        """The nodes that have sent nothing since a request. They may wait for a disk or a tick."""
         self._route = route
         self._queue: list[tuple[float, int, int, str | Packet]] = []
         self._order = itertools.count()
@@ -39,6 +44,10 @@ class Clock:
         """Take a step now, and schedule its timers and packets."""
         step = self.world.take(Action(next(self._numbers), kind, node, timer, **details))
         step.time = self.now
+        if step.packets or kind == "start":
+            self._owing.discard(node)
+        elif (got := step.action.packet) and not isinstance(got.message, _RESPONSES):
+            self._owing.add(node)
         timers = {
             one.arguments[0]: one.arguments[1] for one in step.effects if one.method == "set_timer"
         }
@@ -60,11 +69,11 @@ class Clock:
                 return self.take("deliver", node, packet=what)
             if self._latest[node, what] != order or what not in self.world.timers[node]:
                 continue
-            if node not in self.dozing:
+            if node not in self.dozing or node in self._owing:
                 return self.take("timeout", node, what)
+            self._set_timer(node, what, self.world.timers[node][what])
             if self.now > give_up:
                 break
-            self._set_timer(node, what, self.world.timers[node][what])
         return None
 
     def _send(self, packet: Packet, arrival: float) -> None:

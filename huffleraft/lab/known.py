@@ -54,6 +54,18 @@ class Known:
     """A sentence on entries that it had no reason to reject, which may explain a stall."""
     refusal: str = ""
     """The same for a vote."""
+    has_truncated: bool = False
+    """Whether it has ever replaced entries that conflicted with those of a leader."""
+
+    @property
+    def is_leading(self) -> bool:
+        """Whether it has led a term, and has shown no sign of knowing a later one."""
+        return self.leads >= max(self.term, self.heard, 1)
+
+    @property
+    def first_saved_index(self) -> int:
+        """The index at which the log on its disk begins."""
+        return self.saved.log[0].index if self.saved.log else last_saved_index(self.saved) + 1
 
     def crash(self) -> None:
         """Note that the server has lost its memory. It may forget whatever it has not promised."""

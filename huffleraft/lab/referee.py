@@ -45,12 +45,15 @@ class Referee:
         self.commands: dict[tuple[int, int], str | None] = {}
         self.accepted: set[str | None] = {None}
         """The commands that a server has accepted from a client."""
+        self.entries_sent = 0
         self._stage = stage
         self._logs = Logs()
         self.commits = Commits(size, self._logs)
         self.clients = Clients(self.commits, self.commands)
         self.applied_twice = ""
         """A sentence on a command that was applied twice, which only stage 6 forbids."""
+        self.empty_success = ""
+        """A sentence on a success that claimed no entry, and could only depose its receiver."""
         self._elections = Elections(self.known, self._logs, stage)
         self.leaders = self._elections.leaders
 
@@ -145,6 +148,7 @@ class Referee:
                 f"{sent} {name} as the previous entry, but given the log that it was elected with, "
                 f"that entry can only be {last_of(log[:previous])}.",
             )
+        self.entries_sent += len(request.entries)
         for index, entry in enumerate(request.entries, previous + 1):
             if (entry.index, entry.term) != (index, log[index - 1]):
                 raise Broken(
@@ -157,22 +161,27 @@ class Referee:
 
     def _check_command(self, node: int, verb: str, entry: Entry) -> None:
         first = self.commands.setdefault((entry.index, entry.term), entry.command)
+        if first == entry.command and first in self.accepted:
+            return
         act = f"n{node} {verb} entry {entry.index}:{entry.term} with the command {entry.command!r}"
         if first != entry.command:
             raise Broken(Rule.ENTRY_NAMES, f"{act}, but that entry has the command {first!r}.")
-        if entry.command not in self.accepted:
-            raise Broken(
-                Rule.ACCEPTS_COMMANDS, f"{act}, which no server had accepted by returning true."
-            )
+        raise Broken(
+            Rule.ACCEPTS_COMMANDS, f"{act}, which no server had accepted by returning true."
+        )
 
     def _on_acknowledgement(self, node: int, leader: int, response: AppendEntriesResponse) -> None:
         known, term, index = self.known[node], response.term, response.match_index
         if self.leaders.get(term) != leader:
-            raise Broken(
-                Rule.OLD_LEADER,
+            sentence = (
                 f"n{node}, which is in term {term}, reported success to n{leader}, which is not "
-                "the leader of that term.",
+                "the leader of that term."
             )
+            has_led = any(one == leader and led < term for led, one in self.leaders.items())
+            if index or not has_led:
+                raise Broken(Rule.OLD_LEADER, sentence)
+            self.empty_success = sentence
+            return
         if self._stage < Stage.REPLICATION:
             return
         log = self._logs.of_leader(term, max(0, min(index, INDEX_MAX)))
@@ -183,7 +192,9 @@ class Referee:
                     f"n{node} reported that its log matches that of n{leader} up to index {index}, "
                     f"but it has never received an entry {last_of(log[:at])}.",
                 )
-        known.shown = known.shown if starts_with(known.shown, log) else log
+        if not starts_with(known.shown, log):
+            known.has_truncated |= not starts_with(log, known.shown)
+            known.shown = log
         log = known.surviving(log, self._logs)
         if len(log) > len(known.holds):
             known.holds, known.denial = log, ""

@@ -9,16 +9,19 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, redirect_stdout
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 from huffleraft.lab.calm import PATIENT, Calm, Patience
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Broken, Stage, Stalled
-from huffleraft.lab.storm import Storm
+from huffleraft.lab.storm import BACKLOGS, Storm
 from huffleraft.lab.watchdog import watching
 from huffleraft.lab.world import Action, World
+
+ENTRIES_PER_STEP: Final = 50
+"""So many entries in messages count as one step, because they take about as long."""
 
 
 @dataclass(frozen=True)
@@ -120,12 +123,15 @@ class Search:
         finally:
             active = sum(bool(step.packets or step.action.packet) for step in world.steps)
             self.steps += active + (len(world.steps) - active) // 10 + 1
+            self.steps += world.referee.entries_sent // ENTRIES_PER_STEP
         return Result(run, world, calm)
 
     def try_seed(self, seed: int) -> Result:
         """Perform the run that *seed* stands for. The first runs are the simplest."""
         random = Random(seed)
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
+        has_backlog = self.stage >= Stage.REPLICATION and seed % 16 == 13
+        size = 4 if has_backlog else size
         nodes = range(1, size + 1)
         length = min(10 * seed, random.choice((100, 200, 400, 800)))
         majority = sorted(random.sample(nodes, size // 2 + 1)) if seed else nodes
@@ -137,8 +143,12 @@ class Search:
         world = self.new_world(run)
 
         def rage() -> None:
-            storm = Storm(world, random)
-            storm.rage(length)
+            storm = Storm(world, random, has_reigns=has_backlog or random.choice((True, False)))
+            if has_backlog:
+                is_long = self.stage == Stage.COMMITMENT and seed % 64 == 13
+                storm.hand_over_backlog(BACKLOGS if is_long else BACKLOGS[:-1])
+            else:
+                storm.rage(length)
             if is_bare and seed % 2 == 0:
                 storm.split_vote(majority)
 

@@ -8,11 +8,11 @@ from itertools import combinations
 from typing import Final, NamedTuple
 
 from huffleraft.lab.calm import PATIENT, Patience
+from huffleraft.lab.faults import can_snapshot
 from huffleraft.lab.links import Packet
 from huffleraft.lab.programs.values import type_of
 from huffleraft.lab.rules import Broken, Hung, Rule
 from huffleraft.lab.search import Result, Run, Search
-from huffleraft.lab.storm import can_snapshot
 from huffleraft.lab.watchdog import Place
 from huffleraft.lab.world import Action, World
 

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from huffleraft.lab.advice import find_waste
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.programs.program import Program
+from huffleraft.lab.reached import Situation, find_gaps, reached_in
 from huffleraft.lab.repeats import changed_class_attributes, find_difference, is_worth_repeating
 from huffleraft.lab.report import explain
 from huffleraft.lab.rules import Hung, Stage
@@ -37,6 +38,7 @@ class Outcome(NamedTuple):
     advice: dict[str, str]
     explanation: str | None = None
     failure: FailureKind | None = None
+    reached: tuple[Situation, ...] = ()
 
 
 def check_stage(
@@ -45,11 +47,13 @@ def check_stage(
     seeds: Iterable[int] | None = None,
     *,
     advise: Callable[[str], object] | None = None,
+    fail_on_gaps: bool = False,
 ) -> str | None:
     """Test the class *server* in the lab *stage*, from 1 to 6. Explain its failure, or return None.
 
     *seeds* are the runs to try instead of the usual ones. *advise* is called once for each kind of
-    waste that the runs show.
+    waste that the runs show, and once if the usual runs pass only in part. With *fail_on_gaps*,
+    any runs that pass only in part count as a failure.
     """
     stage = Stage(stage)
     outcomes = (check_run(server, stage, one) for one in (count() if seeds is None else seeds))
@@ -57,6 +61,12 @@ def check_stage(
     if advise:
         for sentence in outcome.advice.values():
             advise(sentence)
+    if not outcome.failure and (gaps := find_gaps(stage, outcome.reached)):
+        in_part = "\n".join([f"Stage {stage.value} passed in part.", *map(str, gaps)])
+        if fail_on_gaps:
+            return in_part
+        if advise and seeds is None:
+            advise(in_part)
     return outcome.explanation
 
 
@@ -81,7 +91,8 @@ def check_run(
             difference = find_difference(result, again)
         if not (broken := result.broken or again.broken):
             advice = find_waste(result.world, result.calm)
-            return Outcome(steps, advice | ({"repeats": difference} if difference else {}))
+            advice |= {"repeats": difference} if difference else {}
+            return Outcome(steps, advice, reached=reached_in(result.world))
         steps = max(steps, HUNG_RUN_STEPS if isinstance(broken, Hung) else FAILED_RUN_STEPS)
         if (kind := kind_of(broken)) in explained:
             return Outcome(steps, {}, failure=kind)
@@ -113,10 +124,12 @@ def total(outcomes: Iterable[Outcome]) -> Outcome:
     """Return the first of *outcomes* that is a failure, or else their sum."""
     steps = 0
     advice: dict[str, str] = {}
+    reached: list[Situation] = []
     for outcome in outcomes:
         if outcome.failure:
             return outcome
         steps += outcome.steps
+        reached += outcome.reached
         for topic, sentence in outcome.advice.items():
             advice.setdefault(topic, sentence)
-    return Outcome(steps, advice)
+    return Outcome(steps, advice, reached=tuple(reached))

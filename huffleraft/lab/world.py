@@ -117,9 +117,7 @@ class World:
             if self._detailed:
                 known = self.referee.known
                 step.logs = {node: one.shown for node, one in known.items()}
-                step.leaders = frozenset(
-                    node for node, one in known.items() if one.leads >= max(one.term, one.heard, 1)
-                )
+                step.leaders = frozenset(node for node, one in known.items() if one.is_leading)
         return step
 
     def _react(self, step: Step) -> list[Effect]:

@@ -67,11 +67,11 @@ MISTAKES = {
     "ignores-the-term-of-responses": (1, Rule.OLD_LEADER,
         "if term > self.current_term:",
         "if term > self.current_term and not isinstance(message, AppendEntriesResponse):"),
-    "obeys-an-old-leader": (1, Rule.OLD_LEADER,
-        "if request.term < self.current_term:", "if False:"),
     "old-leader-keeps-its-heartbeats": (1, Rule.MAJORITY_OF_VOTES,
         'timer == "heartbeat" and self.role is Role.LEADER', 'timer == "heartbeat"'),
     # Replication.
+    "obeys-an-old-leader": (2, Rule.OLD_LEADER,
+        "if request.term < self.current_term:", "if False:"),
     "heartbeats-truncate": (2, Rule.KEEPS_ENTRIES,
         "        # The request may be late.",
         "        if not request.entries:\n"

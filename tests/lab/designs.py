@@ -1,0 +1,155 @@
+"""Correct designs of real libraries, which could hide a mistake from the labs.
+
+Each function extends any version of the solution, so that it can be crossed with every mistake.
+"""
+
+import math
+from typing import NamedTuple
+
+from huffleraft.lab import RequestVote, Snapshot
+from huffleraft.lab.design import Design
+from huffleraft.lab.logs import state_after
+
+
+class Poll(NamedTuple):
+    next_term: int
+    last: tuple[int, int]
+
+
+class PollResponse(NamedTuple):
+    term: int
+    next_term: int
+    is_granted: bool
+
+
+def sticky_pre_vote(base):
+    class Server(base):
+        is_sticky, supporters = False, None
+
+        def last(self):
+            return self.term_at(self.last_index()), self.last_index()
+
+        def start_election(self):
+            self.supporters = {self.host.id}
+            self.reset_election_timer()
+            for peer in self.host.peers:
+                self.host.send(peer, Poll(self.current_term + 1, self.last()))
+
+        def accepts_leader(self, request):
+            if accepts := super().accepts_leader(request):
+                self.is_sticky, self.supporters = True, None
+                self.host.set_timer("sticky", 140)
+            return accepts
+
+        def on_timeout(self, timer):
+            self.is_sticky &= timer != "sticky"
+            super().on_timeout(timer)
+
+        def on_message(self, sender, message):
+            has_leader = self.is_sticky or self.role.name == "LEADER"
+            if has_leader and isinstance(message, Poll | RequestVote):
+                return
+            super().on_message(sender, message)
+            match message:
+                case Poll(term, last):
+                    grants = term > self.current_term and last >= self.last()
+                    self.host.send(sender, PollResponse(self.current_term, term, grants))
+                case PollResponse(_, term, True) if self.supporters and not has_leader:
+                    if term == self.current_term + 1:
+                        self.supporters.add(sender)
+                    if len(self.supporters) >= self.majority:
+                        self.supporters = None
+                        super().start_election()
+
+    return Server
+
+
+def large_batches(base):
+    base.send_to.__globals__["BATCH_MAX"] = 64  # Each edited solution is a module of its own.
+    return base
+
+
+class WrappedHost:
+    def __init__(self, real):
+        self.real = real
+
+    def __getattr__(self, name):
+        return getattr(self.real, name)
+
+
+def ticks(base):
+    class Host(WrappedHost):
+        def __init__(self, real):
+            super().__init__(real)
+            self.left = {}
+            real.set_timer("tick", 10)
+
+        def set_timer(self, name, milliseconds):
+            self.left[name] = math.ceil(milliseconds / 10)
+
+    class Server(base):
+        def __init__(self, host, saved):
+            super().__init__(Host(host), saved)
+
+        def on_timeout(self, timer):
+            self.host.real.set_timer(timer, 10)
+            for name in list(self.host.left):
+                self.host.left[name] -= 1
+                if not self.host.left[name]:
+                    super().on_timeout(name)
+
+    return Server
+
+
+def late_disk(base):
+    class Host(WrappedHost):
+        """Holds back all that a server does, and then saves only its latest state, first."""
+
+        def __init__(self, real):
+            super().__init__(real)
+            self.calls = []
+
+        def __getattr__(self, name):
+            if name not in {"save", "send", "apply", "restore", "reply", "serve_read"}:
+                return getattr(self.real, name)
+            if not self.calls:
+                self.real.set_timer("flush", 2)
+            return lambda *arguments: self.calls.append((name, arguments))
+
+        def flush(self):
+            saves = [one for one in self.calls if one[0] == "save"]
+            for name, arguments in saves[-1:] + [one for one in self.calls if one[0] != "save"]:
+                getattr(self.real, name)(*arguments)
+            self.calls = []
+
+    class Server(base):
+        def __init__(self, host, saved):
+            super().__init__(Host(host), saved)
+
+        def on_timeout(self, timer):
+            if timer == "flush":
+                self.host.flush()
+            super().on_timeout(timer)
+
+        def on_snapshot(self, _):
+            self.host.flush()  # The state machine has to catch up with the sessions.
+            index = self.last_applied
+            super().on_snapshot(Snapshot(index, self.term_at(index), state_after(index)))
+
+    return Server
+
+
+def own_compaction(base):
+    class Server(base):
+        design = Design(has_own_compaction=True)
+
+        def on_snapshot(self, snapshot):
+            if snapshot.last_included_index >= self.snapshot.last_included_index + 12:
+                super().on_snapshot(snapshot)
+
+    return Server
+
+
+DESIGNS = {
+    one.__name__: one for one in (sticky_pre_vote, large_batches, ticks, late_disk, own_compaction)
+}
