@@ -39,7 +39,7 @@ IN_MEMORY := $(addprefix tests/huffleraft/,client codec core driver http kv runt
 	$(addprefix tests/jepsen_lite/,checkers history workload/catalogue)
 
 # `make properties` runs the deep tests in these paths. They must not depend on real time.
-COMPUTING := tests/lab/test_stages.py tests/project/site tests/verification \
+COMPUTING := tests/lab/test_stages.py tests/lab/test_designs.py tests/project/site tests/verification \
 	$(addprefix tests/bugs/,detection known_bugs mutmut) \
 	$(addprefix tests/end_to_end/,crash_defects ext4) \
 	$(addprefix tests/huffleraft/,codec core driver kv scripts store/test_damage.py) \

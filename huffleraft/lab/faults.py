@@ -60,7 +60,7 @@ class Faults:
         self._last_sent: dict[tuple[int, int, object], Packet] = {}
         self.history: dict[tuple[int, int], dict[str, list[Packet]]] = defaultdict(dict)
         self.rejections = random.choice((1, 18) if self._has_reigns else (1, 1, 4))
-        self._rejected: set[tuple[int, int]] = set()
+        self.rejected: set[tuple[int, int]] = set()
         self._commands = self._elections = 0
         self._is_jammed = False
         self.taken = 0
@@ -128,8 +128,8 @@ class Faults:
         response = packet.message
         if not isinstance(response, AppendEntriesResponse) or response.success:
             return 1
-        is_first = (packet.sender, response.term) not in self._rejected
-        self._rejected.add((packet.sender, response.term))
+        is_first = (packet.sender, response.term) not in self.rejected
+        self.rejected.add((packet.sender, response.term))
         return self.rejections if is_first else 1
 
     def leader(self) -> int:

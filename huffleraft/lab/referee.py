@@ -235,7 +235,7 @@ class Referee:
         known, commits = self.known[node], self.commits
         if starts_with(commits.log, log):
             return
-        if self.leaders.get(known.term) != node:
+        if self.leaders.get(known.term) != node or known.heard > known.term:
             rival = commits.log[: len(log)]
             instead = f"; entry {last_of(rival)} is" if len(rival) == len(log) else ""
             sentence = f"n{node} {act}, which is not committed{instead}."

@@ -79,9 +79,14 @@ class Storm:
         if self._world.stage >= Stage.SNAPSHOTS and self._random.choice((True, False)):
             reigns.compact(2, [3])
         faults.rejections = faults.largest_batch + 8
-        if reigns.elect(3, [1, 4], [1, 2, 4]):
-            faults.run(2 * faults.rejections)
-            reigns.spread(3, [1, 2, 4])
+        if not reigns.elect(3, [1, 4], [1, 2, 4]):
+            return
+        # The leader backs up as far as it will, before another of its requests arrives.
+        term = max(self._world.referee.leaders)
+        faults.run(50, until=lambda: (1, term) in faults.rejected)
+        reigns.gather(3, [2, 4])
+        faults.run(faults.rejections + 10)
+        reigns.spread(3, [1, 2, 4])
 
     def split_vote(self, candidates: Sequence[int]) -> None:
         """Let each of *candidates* time out and vote for itself, before it hears the others."""

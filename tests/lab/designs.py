@@ -153,3 +153,17 @@ def own_compaction(base):
 DESIGNS = {
     one.__name__: one for one in (sticky_pre_vote, large_batches, ticks, late_disk, own_compaction)
 }
+
+FIRST_STAGES = {"large_batches": 2, "own_compaction": 5}
+"""Before these stages, the design makes no difference."""
+
+HARMLESS = {
+    "sticky_pre_vote": {
+        "no-timer-after-starting-an-election",  # The poll has set the timer.
+        "heartbeats-do-not-reset-the-timer",  # Sticky servers ignore the needless polls.
+        "leader-times-out",  # The same.
+    },
+    "late_disk": {"votes-before-it-saves"},  # The vote waits for the disk anyway.
+    "own_compaction": {"ignores-its-snapshots"},  # That is a policy, which leaves a gap.
+}
+"""The edits that are not mistakes in a design."""

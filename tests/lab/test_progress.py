@@ -5,6 +5,7 @@ import re
 import pytest
 
 from huffleraft.lab import check_stage
+from tests.lab.designs import ticks
 from tests.lab.edits import edited, mistaken, server_from
 from tests.lab.mistakes import MISTAKES, SEND_VOTE
 from tests.lab.variants import FORWARDS, VARIANTS
@@ -15,16 +16,18 @@ TIMEOUT = "self.host.random.uniform(*ELECTION_MS)"
 
 
 @pytest.mark.parametrize(
-    "design",
+    "edits, design",
     [
-        *((TIMEOUT, f"self.host.random.randint({low}, {2 * low})") for low in (150, 500)),
-        *(VARIANTS[name] for name in ("slow-timers", "ticks", "pre-vote")),
+        *(((TIMEOUT, f"self.host.random.randint({low}, {2 * low})"), None) for low in (150, 500)),
+        *((VARIANTS[name], None) for name in ("slow-timers", "pre-vote")),
+        ((), ticks),
     ],
 )
-def test_a_split_vote_is_forced_whatever_the_timers(design, tmp_path, monkeypatch):
+def test_a_split_vote_is_forced_whatever_the_timers(edits, design, tmp_path, monkeypatch):
     monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
-    source = edited(design, mistaken(MISTAKES["asks-again-in-the-same-term"]))
-    explanation = check_stage(server_from(source, tmp_path), 1, range(10, 30, 2))
+    source = edited(edits, mistaken(MISTAKES["asks-again-in-the-same-term"]))
+    server = server_from(source, tmp_path)
+    explanation = check_stage(design(server) if design else server, 1, range(10, 30, 2))
     assert "asks for votes again without starting a new term" in explanation
 
 
@@ -61,6 +64,7 @@ WASTE = {
     "when it refuses a vote": (SEND_VOTE, SEND_VOTE + "        self.reset_election_timer()\n"),
     "terms without faults": ("(150, 300)", "(150, 153)"),
     "duplicates forwarded commands": FORWARDS,
+    "an old leader with a failure": ("False, index=self.last_index()", "True, index=0"),
     "does not repeat": ("self.host.random.uniform", "__import__('random').Random().uniform"),
 }
 

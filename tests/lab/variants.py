@@ -52,21 +52,6 @@ VARIANTS = {
     ),
     "slow-timers": ("(150, 300)", "(1500, 3000)", "HEARTBEAT_MS = 50", "HEARTBEAT_MS = 500"),
     "fixed-but-different-timers": ("self.host.random.uniform(*ELECTION_MS)", "100 + 70 * self.host.id"),
-    "ticks": (
-        'self.host.set_timer("election", self.host.random.uniform(*ELECTION_MS))',
-        'self.ticks["election"] = self.host.random.randint(15, 30)',
-        'self.host.set_timer("heartbeat", HEARTBEAT_MS)', 'self.ticks["heartbeat"] = 5',
-        "        self.host = host\n",
-        '        self.host, self.ticks = host, {}\n        host.set_timer("tick", 10)\n',
-        "    def on_timeout(",
-        "    def on_timeout(self, _):\n"
-        '        self.host.set_timer("tick", 10)\n'
-        "        for name in list(self.ticks):\n"
-        "            self.ticks[name] -= 1\n"
-        "            if not self.ticks[name]:\n"
-        "                self.expire(name)\n\n"
-        "    def expire(",
-    ),
     "saves-as-late-as-it-may": (
         "term, None\n        self.persist()\n", "term, None\n",
         "{self.host.id}\n        self.persist()\n", "{self.host.id}\n",
@@ -104,34 +89,6 @@ VARIANTS = {
         "        copies = sorted(", "        self.persist()\n        copies = sorted(",
         "        self.host.send(request.leader_id,",
         "        self.persist()\n        self.host.send(request.leader_id,",
-    ),
-    "group-commit": (
-        "        self.host = host\n", "        self.host = host = Queued(host)\n",
-        '        if timer == "election"', '        if timer == "flush":\n            self.host.flush()\n        elif timer == "election"',
-        "class Server:",
-        "class Queued:\n"
-        "    def __init__(self, host):\n"
-        "        self.real, self.saved, self.calls, self.is_due = host, None, [], False\n\n"
-        "    def __getattr__(self, name):\n"
-        "        if name not in ('send', 'apply', 'restore', 'save'):\n"
-        "            return getattr(self.real, name)\n"
-        "        if not self.is_due:\n"
-        "            self.is_due = True\n"
-        "            self.real.set_timer('flush', 2)\n"
-        "        if name == 'save':\n"
-        "            return lambda saved: setattr(self, 'saved', saved)\n"
-        "        return lambda *arguments: self.calls.append((name, arguments))\n\n"
-        "    def flush(self):\n"
-        "        if self.saved:\n"
-        "            self.real.save(self.saved)\n"
-        "        for name, arguments in self.calls:\n"
-        "            getattr(self.real, name)(*arguments)\n"
-        "        self.saved, self.calls, self.is_due = None, [], False\n\n\n"
-        "class Server:",
-        "        self.log = self.entries_after(snapshot.last_included_index)\n",
-        "        if snapshot.last_included_index <= self.snapshot.last_included_index:\n"
-        "            return\n"
-        "        self.log = self.entries_after(snapshot.last_included_index)\n",
     ),
     "sends-ahead": (
         "        entries = self.entries_after(previous)[:BATCH_MAX]\n",
