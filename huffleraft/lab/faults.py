@@ -63,6 +63,8 @@ class Faults:
         self.rejected: set[tuple[int, int]] = set()
         self._commands = self._elections = 0
         self._is_jammed = False
+        self.jammed: dict[object, Packet] = {}
+        """The latest message of each link, type and term that the jam has held back."""
         self.taken = 0
         """How many steps that involve a message `run` has taken."""
         self.largest_batch = 0
@@ -74,7 +76,8 @@ class Faults:
         self._faults, self._loss, self._delays = [], 0, 0
 
     def jam(self) -> None:
-        """Lose the messages in flight, and from now on every message of Figure 2."""
+        """Lose the messages in flight, and from now on hold back every message of Figure 2."""
+        self.cease()
         self._is_jammed = True
         self.clock = Clock(self._world, self._route)
 
@@ -104,6 +107,7 @@ class Faults:
 
     def _route(self, packet: Packet) -> list[float]:
         if self._is_jammed and isinstance(packet.message, MESSAGES):
+            self.jammed[packet[:2], type(packet.message), packet.message.term] = packet
             return []  # Other messages pass, so that a server with PreVote becomes a candidate too.
         if self.next_side and self.next_side[0] == len(self._world.referee.leaders):
             self.split(self.next_side[1])  # Even a new leader's first message may carry an entry.

@@ -151,5 +151,7 @@ class Search:
                 storm.rage(length)
             if is_bare and seed % 2 == 0:
                 storm.split_vote(majority)
+            elif seed > 10 and seed % 4 == 3:
+                storm.shuffle_votes()
 
         return self.perform(run, world, rage)

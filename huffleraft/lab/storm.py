@@ -90,24 +90,39 @@ class Storm:
 
     def split_vote(self, candidates: Sequence[int]) -> None:
         """Let each of *candidates* time out and vote for itself, before it hears the others."""
-        faults, nodes = self._faults, self._world.nodes
-        faults.cease()
+        self._faults.jam()
+        for node in candidates:
+            self._nominate(node)
+
+    def shuffle_votes(self) -> None:
+        """Let rivals campaign, which PreVote makes rare, and deliver their messages at random."""
+        faults, random, nodes = self._faults, self._random, self._world.nodes
         faults.jam()
+        for _ in range(3):
+            for node in random.sample(nodes, 2):
+                self._nominate(node)
+            faults.wake()
+            for _ in range(3):
+                recent = list(faults.jammed.values())[-5 * len(nodes) :]
+                for packet in random.choices(recent, k=len(recent) * 2 // 3):
+                    faults.clock.take("deliver", packet.to, packet=packet)
+                faults.run(len(nodes))
+
+    def _nominate(self, node: int) -> None:
+        """Run the clock of *node* until it asks for votes, and the others' too if that fails."""
+        faults, nodes, steps = self._faults, self._world.nodes, self._world.steps
 
         def has_asked() -> bool:
-            latest = self._world.steps[begun:][-1:]
-            return any(
-                isinstance(sent.message, RequestVote) for one in latest for sent in one.packets
-            )
+            sent = steps[-1].packets if len(steps) > begun else ()
+            return any(isinstance(one.message, RequestVote) for one in sent)
 
-        for node in candidates:
-            for voters in ((), set(nodes) - {node}):
-                self._reigns.end_stickiness(voters)
-                begun, faults.cut = len(self._world.steps), set()
-                faults.wake(node)
-                faults.run(3 * len(nodes), until=has_asked)
-                if has_asked() or self._world.referee.known[node].is_leading:
-                    break
+        for voters in ((), set(nodes) - {node}):
+            self._reigns.end_stickiness(voters)
+            begun, faults.cut = len(steps), set()
+            faults.wake(node)
+            faults.run(3 * len(nodes), until=has_asked)
+            if has_asked() or self._world.referee.known[node].is_leading:
+                return
 
     def _random_reign(self) -> Reign:
         world, random = self._world, self._random
