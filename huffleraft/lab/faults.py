@@ -98,12 +98,21 @@ class Faults:
                         fault()
 
     def echo(self, leader: int) -> None:
-        """Deliver to *leader* the last messages that it was sent in its previous reign."""
+        """Deliver the last messages of the previous reign of *leader* once more."""
         terms = [term for term, one in self._world.referee.leaders.items() if one == leader]
         for term in terms[-2:-1]:
             for peer in self._world.nodes:
                 if packet := self._last_sent.get((peer, leader, term)):
                     self.clock.take("deliver", leader, packet=packet)
+                if self._world.stage >= Stage.CLIENTS and (leader, peer) not in self.cut:
+                    self._repeat_requests(leader, peer, term)
+
+    def _repeat_requests(self, leader: int, peer: int, term: int) -> None:
+        """Let *peer* respond to requests from an old *term*, just as *leader* begins a read."""
+        for packets in list(self.history[leader, peer].values()):
+            if old := [one for one in packets if getattr(one.message, "term", 0) == term]:
+                self.clock.take("deliver", peer, packet=old[-1])
+        self.clock.take("read", leader)
 
     def _route(self, packet: Packet) -> list[float]:
         if self._is_jammed and isinstance(packet.message, MESSAGES):

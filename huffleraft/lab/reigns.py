@@ -89,6 +89,9 @@ class Reigns:
     def _campaign(self, ruler: int, voters: Collection[int], audience: Collection[int]) -> bool:
         faults, before = self._faults, len(self._leaders)
         if self._may_be_sticky:
+            # A leader's heartbeats would make the others sticky again.
+            followers = [one for one in voters if not self._known[one].is_leading]
+            voters = followers if len(followers) >= len(self._known) // 2 else voters
             self.end_stickiness(voters)
         faults.wake(ruler)
         faults.split({ruler, *voters})
@@ -170,6 +173,12 @@ class Reigns:
             self.spread(leader, [follower])
             if self._faults.largest_batch < backlog:
                 return
+
+    def fill_logs(self, leader: int) -> None:
+        """Add entries, so that a server with its own policy is likely to take the next snapshot."""
+        if self._world.design.has_own_compaction and self._known[leader].is_leading:
+            self.strand(leader, self._random.choice(COMPACTION_BURSTS[-2:]))
+            self.spread(leader, set(self._world.nodes) - {leader})
 
     def compact(self, leader: int, nodes: Collection[int]) -> None:
         """Give *nodes* a snapshot. If their policy ignores it, try again after more commands."""

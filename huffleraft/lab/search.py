@@ -131,23 +131,29 @@ class Search:
         random = Random(seed)
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
         has_backlog = self.stage >= Stage.REPLICATION and seed % 16 == 13
-        size = 4 if has_backlog else size
+        has_snapshot = self.stage >= Stage.SNAPSHOTS and seed > 10 and seed % 8 == 4
+        size = 4 if has_backlog else 3 if has_snapshot else size
         nodes = range(1, size + 1)
         length = min(10 * seed, random.choice((100, 200, 400, 800)))
         majority = sorted(random.sample(nodes, size // 2 + 1)) if seed else nodes
         calm = random.choice((nodes, majority)) if seed else nodes
-        has_calm = seed < 10 or random.random() < 0.2
+        has_calm = seed < 10 or has_snapshot or random.random() < 0.2
         # In a bare majority, no healthy server can cover for one that is stuck.
         is_bare = not has_calm and (self.stage == Stage.ELECTIONS or seed % 3 == 0)
+        # A sticky leader can keep rivals from campaigning.
+        is_leaderless = self.stage == Stage.ELECTIONS and seed >= 10 and seed % 8 in {2, 3}
         run = Run(seed, size, calm=tuple(calm if has_calm else majority if is_bare else ()))
         world = self.new_world(run)
 
         def rage() -> None:
-            storm = Storm(world, random, has_reigns=has_backlog or random.choice((True, False)))
+            has_reigns = has_backlog or has_snapshot or random.choice((True, False))
+            storm = Storm(world, random, has_reigns=has_reigns)
             if has_backlog:
                 is_long = self.stage == Stage.COMMITMENT and seed % 64 == 13
                 storm.hand_over_backlog(BACKLOGS if is_long else BACKLOGS[:-1])
-            else:
+            elif has_snapshot:
+                storm.misplace_snapshot()
+            elif not is_leaderless:
                 storm.rage(length)
             if is_bare and seed % 2 == 0:
                 storm.split_vote(majority)

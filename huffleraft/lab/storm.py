@@ -8,6 +8,7 @@ from typing import Final
 
 from huffleraft.lab.faults import BURSTS, Faults
 from huffleraft.lab.interface import RequestVote
+from huffleraft.lab.links import Packet
 from huffleraft.lab.reigns import Reign, Reigns
 from huffleraft.lab.rules import Stage
 from huffleraft.lab.world import World
@@ -88,27 +89,78 @@ class Storm:
         faults.run(faults.rejections + 10)
         reigns.spread(3, [1, 2, 4])
 
+    def misplace_snapshot(self) -> None:
+        """Among three servers, send a snapshot to one whose log goes on beyond it."""
+        self._faults.cease()
+        if self._reigns.elect(1, [2, 3], [2, 3]):
+            self._reigns.fill_logs(1)
+            self._reigns.spread(1, [2, 3])
+            self._faults.run(12)
+            if self._random.random() < 1 / 3:
+                self._cover_conflict()
+            else:
+                self._cover_acknowledged(is_late=self._random.choice((True, False)))
+            self._outrun_leader()
+
+    def _cover_conflict(self) -> None:
+        """Let n1 campaign against empty logs, and then get a snapshot that ends inside its tail."""
+        faults, reigns = self._faults, self._reigns
+        reigns.strand(1, 6)
+        if reigns.elect(2, [3], [3]):
+            reigns.spread(2, [3])
+            faults.run(12)
+            reigns.compact(2, [2, 3])
+            reigns.end_stickiness([3])
+            reigns.elect(1, [3], [])
+            reigns.elect(3, [1, 2], [1, 2])
+            reigns.spread(leader := reigns.latest_leader(), {1, 2, 3} - {leader})
+
+    def _cover_acknowledged(self, *, is_late: bool) -> None:
+        """Let n1 send n3 a snapshot only because the acknowledgements of n3 are delayed."""
+        faults = self._faults
+        for link in (3, 1), (1, 2):  # n3 gets both commands, and n2 only the first.
+            faults.cut.add(link)
+            faults.send_command(1)
+            faults.run(4, until=lambda: bool(self._world.steps[-1].packets))
+        faults.cut.add((1, 3))
+        faults.wake(1)
+        faults.run(8)
+        faults.snapshot(1)
+        faults.cut = {(3, 1), (1, 3)} if is_late else {(3, 1)}
+        faults.run(8)
+        self._deliver([packets[-1] for packets in faults.history[3, 1].values()])
+        for _ in range(2):
+            self._reigns.spread(1, [2, 3])
+        faults.run(12)
+        self._deliver([packets[0] for packets in faults.history[1, 3].values()])
+
     def split_vote(self, candidates: Sequence[int]) -> None:
         """Let each of *candidates* time out and vote for itself, before it hears the others."""
         self._faults.jam()
-        for node in candidates:
-            self._nominate(node)
+        for at, node in enumerate(candidates):
+            self._nominate(node, candidates[:at])
 
     def shuffle_votes(self) -> None:
         """Let rivals campaign, which PreVote makes rare, and deliver their messages at random."""
         faults, random, nodes = self._faults, self._random, self._world.nodes
-        faults.jam()
-        for _ in range(3):
-            for node in random.sample(nodes, 2):
-                self._nominate(node)
-            faults.wake()
-            for _ in range(3):
+        for _ in range(2):
+            self.split_vote(random.sample(nodes, 2))
+            for _ in range(4):
                 recent = list(faults.jammed.values())[-5 * len(nodes) :]
-                for packet in random.choices(recent, k=len(recent) * 2 // 3):
-                    faults.clock.take("deliver", packet.to, packet=packet)
-                faults.run(len(nodes))
+                self._deliver(random.choices(recent, k=len(recent)))
+            self._reigns.end_stickiness(set(nodes) - {self._reigns.latest_leader()})
+            self._deliver(
+                [one for one in faults.jammed.values() if isinstance(one.message, RequestVote)]
+            )
 
-    def _nominate(self, node: int) -> None:
+    def _deliver(self, packets: Sequence[Packet]) -> None:
+        """Deliver *packets* at once, and give their receivers the time to respond."""
+        for packet in packets:
+            self._faults.clock.take("deliver", packet.to, packet=packet)
+        self._faults.wake()
+        self._faults.run(len(self._world.nodes))
+
+    def _nominate(self, node: int, rivals: Sequence[int]) -> None:
         """Run the clock of *node* until it asks for votes, and the others' too if that fails."""
         faults, nodes, steps = self._faults, self._world.nodes, self._world.steps
 
@@ -116,9 +168,10 @@ class Storm:
             sent = steps[-1].packets if len(steps) > begun else ()
             return any(isinstance(one.message, RequestVote) for one in sent)
 
-        for voters in ((), set(nodes) - {node}):
+        for voters in ((), set(nodes) - {node, *rivals}):
             self._reigns.end_stickiness(voters)
-            begun, faults.cut = len(steps), set()
+            begun = len(steps)
+            faults.split(set(rivals))
             faults.wake(node)
             faults.run(3 * len(nodes), until=has_asked)
             if has_asked() or self._world.referee.known[node].is_leading:
@@ -153,12 +206,13 @@ class Storm:
         faults, nodes, leader = self._faults, self._world.nodes, self._faults.leader()
         follower = self._random.choice([one for one in nodes if one != leader])
         faults.cease()
+        self._reigns.fill_logs(leader)
         self._reigns.gather(leader, nodes)
         faults.run(4 * len(nodes))
         faults.cut = {(follower, leader)}
         faults.send_command(leader)
         faults.run(6 * len(nodes))
-        self._reigns.compact(leader, [follower])
+        faults.snapshot(follower)
 
     def _visit_old_leader(self) -> None:
         """Let clients use a leader that has been replaced without noticing, until it does."""

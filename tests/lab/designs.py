@@ -4,10 +4,12 @@ Each function extends any version of the solution, so that it can be crossed wit
 """
 
 import math
+from copy import copy
 from typing import NamedTuple
 
 from huffleraft.lab import RequestVote, Snapshot
 from huffleraft.lab.design import Design
+from huffleraft.lab.host import RecordingHost
 from huffleraft.lab.logs import state_after
 
 
@@ -27,7 +29,15 @@ def sticky_pre_vote(base):
         is_sticky, supporters = False, None
 
         def last(self):
-            return self.term_at(self.last_index()), self.last_index()
+            return self.last_index(), self.term_at(self.last_index())
+
+        def would_vote(self, candidate, term, last):
+            """Ask a copy, so that a poll has any mistake that a vote has."""
+            twin = copy(self)
+            twin.host = RecordingHost(self.host.id, len(self.host.peers) + 1, self.host.random)
+            twin.current_term, twin.voted_for = term, None
+            twin.on_request_vote(RequestVote(term, candidate, *last))
+            return twin.voted_for == candidate
 
         def start_election(self):
             self.supporters = {self.host.id}
@@ -52,7 +62,7 @@ def sticky_pre_vote(base):
             super().on_message(sender, message)
             match message:
                 case Poll(term, last):
-                    grants = term > self.current_term and last >= self.last()
+                    grants = term > self.current_term and self.would_vote(sender, term, last)
                     self.host.send(sender, PollResponse(self.current_term, term, grants))
                 case PollResponse(_, term, True) if self.supporters and not has_leader:
                     if term == self.current_term + 1:
@@ -162,6 +172,7 @@ HARMLESS = {
         "no-timer-after-starting-an-election",  # The poll has set the timer.
         "heartbeats-do-not-reset-the-timer",  # Sticky servers ignore the needless polls.
         "leader-times-out",  # The same.
+        "refusals-restart-a-fixed-timer",  # A server that cannot win does not ask for votes.
     },
     "late_disk": {"votes-before-it-saves"},  # The vote waits for the disk anyway.
     "own_compaction": {"ignores-its-snapshots"},  # That is a policy, which leaves a gap.
