@@ -7,7 +7,12 @@ import itertools
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
-from huffleraft.lab.interface import AppendEntriesResponse, RequestVoteResponse
+from huffleraft.lab.interface import (
+    MESSAGES,
+    AppendEntriesResponse,
+    RequestVote,
+    RequestVoteResponse,
+)
 from huffleraft.lab.links import Packet
 from huffleraft.lab.world import Action, ActionKind, Step, World
 
@@ -25,7 +30,7 @@ class Clock:
         self.stopped: Collection[int] = ()
         """The nodes that take no more steps."""
         self.dozing: Collection[int] = ()
-        """The nodes whose timers start again instead of expiring, unless they owe a response."""
+        """The nodes whose clocks run only while they owe a response. Their campaigns are lost."""
         self._owing: set[int] = set()
         """The nodes that have sent nothing since a request. They may wait for a disk or a tick."""
         self._route = route
@@ -53,6 +58,8 @@ class Clock:
         }
         for name in sorted(timers):
             self._set_timer(node, name, timers[name])
+        if timer and node in self.dozing and self.is_campaign(step):
+            return step
         for sent in step.packets:
             for delay in self._route(sent):
                 self._send(sent, self.now + delay)
@@ -75,6 +82,15 @@ class Clock:
             if self.now > give_up:
                 break
         return None
+
+    def is_campaign(self, step: Step) -> bool:
+        """Return whether a timer made a server ask all peers for votes, or perhaps for PreVotes."""
+        asked = {
+            one.to
+            for one in step.packets
+            if isinstance(one.message, RequestVote) or not isinstance(one.message, MESSAGES)
+        }
+        return bool(step.action.timer) and len(asked) == len(self.world.nodes) - 1
 
     def _send(self, packet: Packet, arrival: float) -> None:
         if self.world.design.has_ordered_network:

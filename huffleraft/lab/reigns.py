@@ -9,8 +9,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from huffleraft.lab.faults import Faults
-from huffleraft.lab.interface import MESSAGES, RequestVote
-from huffleraft.lab.world import Step, World
+from huffleraft.lab.world import World
 
 LONELY_HEARTBEATS: Final = 22
 """A leader with CheckQuorum steps down within two election timeouts, often of ten heartbeats."""
@@ -101,7 +100,7 @@ class Reigns:
 
         def is_decided() -> bool:
             steps = self._world.steps
-            if len(steps) > begun and steps[-1].action.timer and self._is_campaign(steps[-1]):
+            if len(steps) > begun and faults.clock.is_campaign(steps[-1]):
                 campaigns.add(len(steps))
             return len(self._leaders) > before or len(campaigns) > 3
 
@@ -124,22 +123,13 @@ class Reigns:
                 return
             if step.action.timer and step.packets:
                 sent[node := step.action.node] += 1
-                if self._is_campaign(step) or sent[node] == LONELY_HEARTBEATS:
+                if faults.clock.is_campaign(step) or sent[node] == LONELY_HEARTBEATS:
                     waiting.discard(node)
 
     def _depose(self, old: int, new: int) -> None:
         self._faults.split({old, new})
         self._faults.wake(old)
         self._faults.run(8, until=lambda: not self._known[old].is_leading)
-
-    def _is_campaign(self, step: Step) -> bool:
-        """Return whether *step* asks all peers for votes, or sends them what may be a PreVote."""
-        asked = {
-            one.to
-            for one in step.packets
-            if isinstance(one.message, RequestVote) or not isinstance(one.message, MESSAGES)
-        }
-        return len(asked) == len(self._world.nodes) - 1
 
     # Logs.
 

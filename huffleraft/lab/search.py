@@ -152,7 +152,7 @@ class Search:
                 is_long = self.stage == Stage.COMMITMENT and seed % 64 == 13
                 storm.hand_over_backlog(BACKLOGS if is_long else BACKLOGS[:-1])
             elif has_snapshot:
-                storm.misplace_snapshot()
+                storm.misplace_snapshot(seed % 3)
             elif not is_leaderless:
                 storm.rage(length)
             if is_bare and seed % 2 == 0:

@@ -23,8 +23,16 @@ _PLOTS: Final = (
     (5, [Reign(1, [2, 3], [2], 1), Reign(5, [3, 4], [], 1), Reign(1, [2, 3], [2, 3], 0)]),
     # A leader returns after its entries were overwritten, and one follower still has them.
     (5, [Reign(1, [2, 3], [2], 2), Reign(3, [4, 5], [1], 1), Reign(1, [4, 5], [4], 2)]),
-    # A server has a long tail that conflicts with what the others have committed since.
-    (3, [Reign(1, [2], [], 9), Reign(2, [3], [3], 6), Reign(3, [2], [1, 2], 1)]),
+    # A server campaigns with a long tail that conflicts with what the others have committed since.
+    (
+        3,
+        [
+            Reign(1, [2], [], 9),
+            Reign(2, [3], [3], 6),
+            Reign(1, [3], [], 0),
+            Reign(3, [2], [1, 2], 1),
+        ],
+    ),
 )
 """Beginnings that tangle the logs in ways that chance rarely does, each for a number of servers."""
 
@@ -89,17 +97,17 @@ class Storm:
         faults.run(faults.rejections + 10)
         reigns.spread(3, [1, 2, 4])
 
-    def misplace_snapshot(self) -> None:
-        """Among three servers, send a snapshot to one whose log goes on beyond it."""
+    def misplace_snapshot(self, way: int) -> None:
+        """Among three servers, send a snapshot to one with a longer log, in *way* 0, 1 or 2."""
         self._faults.cease()
         if self._reigns.elect(1, [2, 3], [2, 3]):
             self._reigns.fill_logs(1)
             self._reigns.spread(1, [2, 3])
             self._faults.run(12)
-            if self._random.random() < 1 / 3:
+            if way == 0:
                 self._cover_conflict()
             else:
-                self._cover_acknowledged(is_late=self._random.choice((True, False)))
+                self._cover_acknowledged(is_late=way == 1)
             self._outrun_leader()
 
     def _cover_conflict(self) -> None:
@@ -236,3 +244,6 @@ class Storm:
         reigns.gather(new, nodes)
         clock.take("read", old)
         faults.run(6 * len(nodes))
+        if self._random.choice((True, False)) and reigns.elect(old, others, nodes):
+            faults.echo(old)
+            faults.run(6 * len(nodes))
