@@ -132,7 +132,7 @@ class Search:
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
         has_backlog = self.stage >= Stage.REPLICATION and seed % 16 == 13
         has_snapshot = self.stage >= Stage.SNAPSHOTS and seed > 10 and seed % 8 == 4
-        size = 4 if has_backlog else 3 if has_snapshot else size
+        size = 5 if has_backlog else 3 if has_snapshot else size
         nodes = range(1, size + 1)
         length = min(10 * seed, random.choice((100, 200, 400, 800)))
         majority = sorted(random.sample(nodes, size // 2 + 1)) if seed else nodes

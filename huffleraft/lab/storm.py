@@ -23,7 +23,7 @@ _PLOTS: Final = (
     (5, [Reign(1, [2, 3], [2], 1), Reign(5, [3, 4], [], 1), Reign(1, [2, 3], [2, 3], 0)]),
     # A leader returns after its entries were overwritten, and one follower still has them.
     (5, [Reign(1, [2, 3], [2], 2), Reign(3, [4, 5], [1], 1), Reign(1, [4, 5], [4], 2)]),
-    # A server campaigns with a long tail that conflicts with what the others have committed since.
+    # A server campaigns with a long tail that conflicts with what the others have committed.
     (
         3,
         [
@@ -70,9 +70,10 @@ class Storm:
             self._visit_old_leader()
 
     def hand_over_backlog(self, backlogs: Sequence[int]) -> None:
-        """Among four servers, let a leader inherit more uncommitted entries than fit into a batch.
+        """Among five servers, let a leader inherit more uncommitted entries than fit into a batch.
 
         The old leader then has to be repaired, and has a conflicting tail after those entries.
+        n5 hears of them only once they are committed.
         """
         faults, reigns = self._faults, self._reigns
         faults.cease()
@@ -95,7 +96,8 @@ class Storm:
         faults.run(50, until=lambda: (1, term) in faults.rejected)
         reigns.gather(3, [2, 4])
         faults.run(faults.rejections + 10)
-        reigns.spread(3, [1, 2, 4])
+        faults.rejections = 1
+        reigns.spread(3, [1, 2, 4, 5])
 
     def misplace_snapshot(self, way: int) -> None:
         """Among three servers, send a snapshot to one with a longer log, in *way* 0, 1 or 2."""
@@ -245,5 +247,6 @@ class Storm:
         clock.take("read", old)
         faults.run(6 * len(nodes))
         if self._random.choice((True, False)) and reigns.elect(old, others, nodes):
+            reigns.spread(old, others)
             faults.echo(old)
             faults.run(6 * len(nodes))

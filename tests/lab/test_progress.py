@@ -62,7 +62,7 @@ WASTE = {
     "heartbeats a second": ("HEARTBEAT_MS = 50", "HEARTBEAT_MS = 10"),
     "saved an unchanged state": ("has lost.\n", "has lost.\n        self.persist()\n"),
     "when it refuses a vote": (SEND_VOTE, SEND_VOTE + "        self.reset_election_timer()\n"),
-    "terms without faults": ("(150, 300)", "(150, 153)"),
+    "terms without faults": ("(150, 300)", "(150, 152)"),
     "duplicates forwarded commands": FORWARDS,
     "an old leader with a failure": ("False, index=self.last_index()", "True, index=0"),
     "does not repeat": ("self.host.random.uniform", "__import__('random').Random().uniform"),

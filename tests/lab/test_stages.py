@@ -20,9 +20,9 @@ IN_CI = bool(os.environ.get("HUFFLERAFT_CI"))
 
 
 @pytest.mark.parametrize("stage", Stage)
-def test_the_solution_passes_without_advice(stage):
+def test_the_solution_passes_without_advice_or_gaps(stage):
     module = solution_with_clients if stage is Stage.CLIENTS else solution
-    assert check_stage(module.Server, stage, advise=pytest.fail) is None
+    assert check_stage(module.Server, stage, advise=pytest.fail, fail_on_gaps=True) is None
 
 
 @pytest.mark.parametrize("name", CLIENT_VARIANTS)
