@@ -22,6 +22,9 @@ CLIENTS: Final = ("ada", "bob", "eve")
 
 BURSTS: Final = (1, 1, 1, 2, 3, 6)
 
+STALLS: Final = (0.1, 0.1, 0.3, 1, 2, 8)
+"""How long a connection stalls, as multiples of the longest timer, which may be only a tick."""
+
 
 class Faults:
     """Random faults. Each storm has its own mix, because a bug may need one fault to be absent.
@@ -130,6 +133,9 @@ class Faults:
         if random.random() < self._copies and not (is_cut and self._has_reigns):
             self._held.append(packet)
         if random.random() < self._delays:
+            if self._world.design.has_ordered_network and not is_cut:
+                # A held message would be overtaken, and so lost. Stall its connection instead.
+                return [random.choice(STALLS) * self.clock.longest_timer]
             self._held.append(packet)
             return []
         if is_cut or random.random() < self._loss:

@@ -45,6 +45,10 @@ class Reigns:
         faults, ruler, size = self._faults, reign.ruler, len(self._world.nodes)
         if not self.elect(ruler, reign.voters, reign.audience):
             return
+        is_minority = len(reign.audience) < size // 2
+        if self._world.design.has_ordered_network and is_minority and self._random.random() < 0.5:
+            # No response can arrive twice, so `echo` needs some that have not arrived yet.
+            faults.cut |= {(one, ruler) for one in reign.audience}
         faults.command(ruler, reign.commands)
         if self._random.choice((True, True, False)):
             faults.echo(ruler)

@@ -19,7 +19,8 @@ from huffleraft.lab.programs.values import as_written, decode
 from huffleraft.lab.rules import Broken, Stage
 from huffleraft.lab.search import Search
 from huffleraft.lab.solution import Server
-from tests.lab.edits import edited, server_from
+from tests.lab.edits import edited, mistaken, server_from
+from tests.lab.mistakes import MISTAKES
 from tests.lab.test_messages import huffleraft
 
 
@@ -102,6 +103,17 @@ def test_an_ordered_network_holds_across_restarts_and_under_shrinking(is_ordered
 
     assert "planted" in check_stage(Numbering, Stage.CRASHES, range(10, 60))
     assert [count > 0 for count in seen.values()] == [not is_ordered] * 2
+
+
+@pytest.mark.deep
+@pytest.mark.repeat
+@pytest.mark.parametrize("what", ["vote", "response"])
+def test_an_ordered_network_still_delivers_messages_from_an_old_term(what, tmp_path, monkeypatch):
+    monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
+    stage, rule, *_ = mistake = MISTAKES[f"counts-a-{what}-from-an-old-term"]
+    server = server_from(mistaken(mistake), tmp_path)
+    server.design = Design(has_ordered_network=True)
+    assert rule.statement in check_stage(server, stage)
 
 
 def test_native_bytes_reach_the_peer_but_not_the_diagram():
