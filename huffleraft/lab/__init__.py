@@ -10,6 +10,7 @@ modules, from the bottom up:
   and `clients` checks replies and reads.
 - `referee` checks every action of a server, with the help of those.
 - `host` records a server's calls, and `programs` passes on those of a server in another language.
+- `design` has what a server declares about itself, and `links` the rules of an ordered network.
 - `world` runs the servers one step at a time, `prints` captures their output, and `watchdog`
   interrupts an endless step.
 - `clock` puts the steps in order, `faults` disturbs them, and `reigns` scripts the leaders.

@@ -56,6 +56,7 @@ def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
     [
         ("etcd_follower_reads --stage 6", r"(?s)gets MsgReadIndex.*the read may be stale"),
         ("pysyncobj --stage 5", r"gets InstallSnapshot.*done=False.*\n.* applies "),
+        ("pysyncobj --stage 3", r"in this term only .* vouched for"),
     ],
 )
 def test_a_listed_defect_is_found_with_the_default_seeds(arguments, finding, run):
