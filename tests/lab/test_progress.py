@@ -62,7 +62,7 @@ WASTE = {
     "heartbeats a second": ("HEARTBEAT_MS = 50", "HEARTBEAT_MS = 10"),
     "saved an unchanged state": ("has lost.\n", "has lost.\n        self.persist()\n"),
     "when it refuses a vote": (SEND_VOTE, SEND_VOTE + "        self.reset_election_timer()\n"),
-    "terms without faults": ("(150, 300)", "(150, 152)"),
+    "terms without faults": ("(150, 300)", "(150, 153)"),
     "duplicates forwarded commands": FORWARDS,
     "an old leader with a failure": ("False, index=self.last_index()", "True, index=0"),
     "does not repeat": ("self.host.random.uniform", "__import__('random').Random().uniform"),
@@ -75,5 +75,7 @@ def test_waste_gets_its_own_advice_and_passes(words, tmp_path):
     server = server_from(edited(WASTE[words]), tmp_path)
     # Few commands go to followers, so only some runs duplicate a forwarded one.
     stage, seeds = (3, range(45, 55)) if "forwarded" in words else (4, range(12))
+    if "terms" in words:  # About one run in ten needs that many.
+        seeds = range(24, 36)
     assert check_stage(server, stage, seeds, advise=advice.append) is None
     assert [words in one for one in advice] == [True], advice
