@@ -155,6 +155,7 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
         self._ended = False
         self._failure: Exception | None = None
         self._closed = False
+        self._remote_port: int | None = None
 
     # Protocol callbacks, which the event loop invokes.
 
@@ -164,6 +165,8 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
         # `asyncio.Transport` interface without being a subclass.
         self._transport = cast("asyncio.Transport", transport)
         self._transport.set_write_buffer_limits(0)
+        if peer := transport.get_extra_info("peername"):  # It has none if it was already reset.
+            self._remote_port = peer[1]
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002  # `receive` chooses the size
         """Return the buffer that the event loop should read into."""
@@ -268,7 +271,7 @@ class AsyncioStream(asyncio.BufferedProtocol, ByteStream):
         return {
             StreamAttribute.is_quiet: lambda: not (self._received or self._ended or self._closed),
             SocketAttribute.raw_socket: lambda: extra("socket"),
-            SocketAttribute.remote_port: lambda: extra("peername")[1],
+            SocketAttribute.remote_port: lambda: self._remote_port,
         }
 
     def _require_open(self) -> None:

@@ -54,6 +54,20 @@ def reset(caller: SocketStream) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("anyio_backend", ["asyncio", UVLOOP])
+async def test_a_connection_that_was_reset_early_has_no_remote_port(anyio_backend) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        caller = socket.create_connection(listener.getsockname())
+        accepted, _ = listener.accept()
+    caller.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    caller.close()
+    await anyio.wait_readable(accepted)
+    async with await wrap_accepted(accepted) as stream:
+        assert stream.extra(SocketAttribute.remote_port, None) is None
+    assert stream.extra(SocketAttribute.remote_port, None) is None
+
+
+@pytest.mark.slow
 async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> None:
     async with both_ends() as (stream, caller):
         await caller.send(b"0123456789")
