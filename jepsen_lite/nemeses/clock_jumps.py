@@ -1,13 +1,14 @@
-"""The fault `clock-jump`: a series of jumps that break leases, locks and timestamps."""
+"""The faults `clock-jump` and `restart-in-the-past`, which break leases, locks and timestamps."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import replace
 from random import Random
 from typing import Final
 
-from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause, isolation
+from jepsen_lite.nemeses.faults import ClockJump, Cut, Kill, Pause, isolation
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
@@ -48,6 +49,45 @@ async def jump_clocks(series: Series) -> None:
     await _repeat_time(series)
     await _jump_about(series)
     await _disagree(series)
+
+
+async def restart_in_the_past(series: Series) -> None:
+    """Restart all nodes at a time at which they served, as a reboot with a wrong clock may.
+
+    If the start takes up most of that time, try again from so much earlier.
+    """
+    startup = await _serve_in_the_past(series, series.seconds)
+    if startup is not None and startup > series.seconds / 2:
+        await _serve_in_the_past(series, series.seconds + startup)
+
+
+async def _serve_in_the_past(series: Series, seconds: float) -> float | None:
+    """Restart all nodes *seconds* earlier. Return how long they took to serve, unless one exited.
+
+    A careful node refuses to start then, so no exit counts until the clocks are right again.
+    """
+    cluster, nodes = series.cluster, series.nodes
+
+    def has_exited() -> bool:
+        return len(cluster.running()) < len(nodes)
+
+    await series.hold(1)
+    fault = ClockJump(tuple((node, -round(seconds, 3)) for node in nodes))
+    cluster.may_exit = True
+    try:
+        async with series.fault(NAME, fault, nodes) as jump:
+            await _await_reading(series, jump)  # Only the present processes are watched.
+            async with series.fault(series.kind, Kill(nodes)):
+                pass
+            await series.service(unless=has_exited)
+            startup = (cluster.now() - jump.record.begin_ns) / 1e9
+            if was_refused := await cluster.until(has_exited, series.seconds):
+                await cluster.kill(nodes)  # The others may be about to exit too.
+    finally:
+        cluster.may_exit = False
+        await cluster.restart(nodes)
+    await series.recovery()
+    return None if was_refused else startup
 
 
 async def _repeat_time(series: Series) -> None:
@@ -198,3 +238,15 @@ CLOCK_JUMP: Final = Kind(
     obstacle=needs_of(NAME),
     series=jump_clocks,
 )
+RESTART_IN_THE_PAST: Final = replace(
+    CLOCK_JUMP,
+    name="restart-in-the-past",
+    obstacle=needs_of("restart-in-the-past"),
+    series=restart_in_the_past,
+)
+"""This is not a step of `clock-jump`, which also suits a system that keeps its data in memory."""
+
+
+def changes_clocks(kinds: Collection[Kind]) -> bool:
+    """Return whether the nodes need clocks of their own for one of *kinds*."""
+    return CLOCK_JUMP in kinds or RESTART_IN_THE_PAST in kinds

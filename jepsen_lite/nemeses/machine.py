@@ -8,7 +8,7 @@ from typing import Final
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.clocks.library import adapted_library
 from jepsen_lite.machine.disks.client import why_unavailable, why_untraceable
-from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
+from jepsen_lite.nemeses.clock_jumps import changes_clocks
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
@@ -32,12 +32,13 @@ def beyond_the_machine(
             if kind.needs_disks and (kind not in named or why_no_disks([kind])):
                 remedy = "" if kind.needs_fuse or kind in named else _NAME_IT
                 gaps.append(Gap(GapCode.MACHINE_CANNOT, kind.name, reason, remedy))
-    if CLOCK_JUMP in wanted:
+    if changes_clocks(wanted):
         try:
             adapted_library()
         except FaultUnavailable:
             reason = "this machine has no usable libfaketime"
-            gaps.append(Gap(GapCode.MACHINE_CANNOT, CLOCK_JUMP.name, reason))
+            names = (kind.name for kind in wanted if changes_clocks([kind]))
+            gaps += (Gap(GapCode.MACHINE_CANNOT, name, reason) for name in names)
     return {gap.subject: gap for gap in gaps}
 
 
@@ -52,7 +53,7 @@ def why_no_disks(kinds: Sequence[Kind]) -> str | None:
 
 def why_refused(kind: Kind) -> str:
     """Return in full why this machine cannot inject *kind* and how to change that, or ""."""
-    if kind is CLOCK_JUMP:
+    if changes_clocks([kind]):
         try:
             adapted_library()
         except FaultUnavailable as error:

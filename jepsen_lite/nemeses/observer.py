@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
@@ -167,6 +168,20 @@ class Observer:
                 lambda: unless() or (activity.writes >= goal and has_written()), within
             )
         return has_written()
+
+    async def writes(self, count: int, within: float) -> None:
+        """Wait until *count* more writes have been acknowledged, or for *within* seconds."""
+        goal = self._activity.writes + count
+        await self._cluster.until(lambda: self._activity.writes >= goal, within)
+
+    @contextmanager
+    def only_reads(self) -> Iterator[None]:
+        """During the block, let only the workload's readers send requests, if it has any."""
+        self._activity.wants_writes = False
+        try:
+            yield
+        finally:
+            self._activity.wants_writes = True
 
     async def acknowledgement(self, within: float) -> None:
         """Return right after a write has been acknowledged, or after *within* seconds."""

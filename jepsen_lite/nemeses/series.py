@@ -181,7 +181,7 @@ async def freeze(series: Series) -> None:
         return
     async with AsyncExitStack() as awake:
         async with series.fault("freeze", Pause((leader,))) as paused:
-            async with series.fault("freeze", _severed(leader, series), (leader,)):
+            async with series.fault("freeze", severed(leader, series), (leader,)):
                 await _await_successor(series, paused)
             if (successor := series.cluster.leader()) is not None:
                 cut = Cut(isolation(leader, (leader, successor)))
@@ -203,7 +203,8 @@ async def churn(series: Series) -> None:
     Each step leaves the nodes with different logs. A node that repaired its log wrongly does no
     visible harm as a follower, so a deposed leader is made to lead again.
     """
-    await _depose_and_reelect(series, absence=2 / 3)  # long enough to need a snapshot
+    await _depose_and_reelect(series, absence=1 / 6)
+    await _deafen_follower(series)
     delays = tuple((link, DELAY_SECONDS[1]) for link in links_between(series.nodes))
     async with series.fault("slow", Delay(delays), series.nodes):
         await _churn_over_slow_links(series)
@@ -216,7 +217,7 @@ async def churn_without_elections(series: Series) -> None:
     async with series.fault("slow", Delay(delays), series.nodes):
         for node in series.nodes:
             await series.hold(1 / 12)
-            async with series.fault("churn", _severed(node, series), (node,)):
+            async with series.fault(series.kind, severed(node, series), (node,)):
                 await series.hold(1 / 4)
     await series.recovery()
 
@@ -224,7 +225,7 @@ async def churn_without_elections(series: Series) -> None:
 async def _churn_over_slow_links(series: Series) -> None:
     """Run the steps that need slow links. Give up if the system accepts no writes over them."""
     if await _depose_and_reelect(series, absence=0) and await _hide_acknowledgements(series):
-        await _elect_with_a_lagging_voter(series)
+        await elect_with_a_lagging_voter(series)
         await _depose(series, await series.leader())  # before the old leader has caught up
         if await series.recovery():
             await _hide_acknowledgements(series)
@@ -240,20 +241,20 @@ async def _depose_and_reelect(series: Series, absence: float) -> bool:
     if not await series.recovery():
         return False
     await series.hold(1 / 6)
-    await _elect_with_a_lagging_voter(series, favorite=old)
+    await elect_with_a_lagging_voter(series, favorite=old)
     has_recovered = await series.recovery()
     await series.hold(1 / 4)
     return has_recovered
 
 
-async def _elect_with_a_lagging_voter(series: Series, favorite: str | None = None) -> None:
+async def elect_with_a_lagging_voter(series: Series, favorite: str | None = None) -> None:
     """Let a follower fall behind, and reconnect it at the moment when the leader is cut off.
 
     That follower must lose the election. With three nodes, the winner is therefore *favorite*.
     """
     leader = await series.leader()
     follower = series.rng.choice([one for one in series.nodes if one not in {leader, favorite}])
-    async with series.fault("churn", _severed(follower, series), (follower,)):
+    async with series.fault(series.kind, severed(follower, series), (follower,)):
         await series.hold(1 / 4)
         await series.acknowledgement()
     await _depose(series, leader)
@@ -261,9 +262,19 @@ async def _elect_with_a_lagging_voter(series: Series, favorite: str | None = Non
 
 async def _depose(series: Series, leader: str, absence: float = 0) -> None:
     """Isolate *leader* until it is replaced, and for a further share *absence* of a fault."""
-    async with series.fault("churn", _severed(leader, series), (leader,)) as active:
+    async with series.fault(series.kind, severed(leader, series), (leader,)) as active:
         await series.failover(active)
         await series.hold(absence)
+
+
+async def _deafen_follower(series: Series) -> None:
+    """Let a follower pass requests on without hearing back, until it gives up on the leader."""
+    leader = await series.leader()
+    follower = series.rng.choice([one for one in series.nodes if one != leader])
+    links = inbound_links(follower, series.nodes)
+    async with series.fault(series.kind, Cut(links, resets=links), (follower,)):
+        await series.hold(1 / 2)
+    await series.recovery()
 
 
 async def _hide_acknowledgements(series: Series) -> bool:
@@ -273,14 +284,14 @@ async def _hide_acknowledgements(series: Series) -> bool:
     """
     leader = await series.leader()
     await series.acknowledgement()
-    async with series.fault("churn", Cut(inbound_links(leader, series.nodes)), (leader,)):
+    async with series.fault(series.kind, Cut(inbound_links(leader, series.nodes)), (leader,)):
         await series.hold(1 / 3)
     async with series.fault("restart", Kill((leader,))):
         pass
     return await series.recovery()
 
 
-def _severed(node: str, series: Series) -> Cut:
+def severed(node: str, series: Series) -> Cut:
     """Return an isolation of *node* whose held data is dropped, so that nobody catches up on it."""
     links = isolation(node, series.nodes)
     return Cut(links, resets=links)

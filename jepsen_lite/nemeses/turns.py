@@ -27,12 +27,16 @@ ORDER: Final = (
     ("late-request",),
     ("isolate-one",),
     ("cut-mid-request", "kill-mid-request", "freeze"),
+    ("restart-in-the-past",),  # After a jump forwards, a node may not start for a long time.
     ("clock-jump", "power-loss-one"),
     ("churn",),
     (),  # every other kind
     ("power-loss-majority", "power-loss-partitioned", "power-loss-restarting"),
 )
 """The groups of kinds in the first round. Short ones that find different bugs come first."""
+
+ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("isolate-one",), ("churn",), *ORDER[3:])
+"""The same if the leader is known. Faults on elections then find more, and take less time."""
 
 BRIEF: Final = {
     "kill-one": 1 / 2,
@@ -77,8 +81,9 @@ class TargetPolicy(Policy):
         self._may_elect = fails_over and (cluster.names_leader or has_voters)
 
     def rank(self, kind: Kind) -> int:
-        """Return the position of *kind* in `ORDER`."""
-        return next((at for at, names in enumerate(ORDER) if kind.name in names), ORDER.index(()))
+        """Return the position of *kind* in the first round."""
+        order = ORDER_WITH_LEADER if self.cluster.names_leader else ORDER
+        return next((at for at, names in enumerate(order) if kind.name in names), order.index(()))
 
     def adapted(self, planned: PlannedFault, *, is_first: bool) -> PlannedFault:
         """Spread the fault over the nodes, and leave out what earlier faults have done."""

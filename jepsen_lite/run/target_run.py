@@ -31,6 +31,7 @@ from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, heal_all, kinds_n
 from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import (
     CLOCK_JUMP,
+    changes_clocks,
     unnoticed_jumps,
     with_unread_jumps,
 )
@@ -153,7 +154,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         """Measurements that a subclass wants to show in the report."""
         self.clocks: Clocks | None = None
         verbs = self.replay.verbs if self.replay else ()
-        self._jumps_clocks = CLOCK_JUMP in self.faults or CLOCK_JUMP.name in verbs
+        self._jumps_clocks = changes_clocks(self.faults) or CLOCK_JUMP.name in verbs
         if self._jumps_clocks:
             adapted_library()  # It raises now if libfaketime is missing.
         self._sweeps = SWEEP in self.faults or MESSAGE in verbs
@@ -562,7 +563,7 @@ class TargetRun(ChaosRun[CommandCluster]):
             if members.isdisjoint(names):
                 kept |= members
         self.faults = tuple(kind for kind in self.faults if kind.name in kept)
-        self._jumps_clocks = CLOCK_JUMP in self.faults
+        self._jumps_clocks = changes_clocks(self.faults)
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the names of the other workloads that the client supports."""

@@ -35,6 +35,8 @@ class Activity:
         self._written = asyncio.Event()
         self.completed = 0
         self.writes = 0
+        self.wants_writes = True
+        """False while a fault needs the clients to leave the data alone."""
         self._error = ""
 
     def sent(self, process: int) -> None:

@@ -70,9 +70,9 @@ class TargetWorkload:
         """A hash of each result in the latest round of final reads."""
         self._rounds = 0
 
-    def client(self, node: str) -> TargetClient:
+    def client(self, node: str, timeout_factor: float = 1) -> TargetClient:
         """Return a new client of *node*."""
-        timeout = self._target.operation_seconds
+        timeout = timeout_factor * self._target.operation_seconds
         return TargetClient(self._target, self._members[node], self._perform, timeout)
 
     def patient_client(self, node: str, perform: Perform | None = None) -> TargetClient:
@@ -186,28 +186,32 @@ class TargetWorkload:
         return nodes if self.serving == len(self._members) else []
 
     def place_processes(self, seed: int) -> list[PlacedProcess]:
-        """Return the client processes of all nodes."""
+        """Return the client processes of all nodes.
+
+        A writer waits longer than the others, because a node that has been cut off may give a
+        wrong response only once it is back.
+        """
         placed: list[PlacedProcess] = []
         suspects = Suspects(self.workload, self._members, asyncio.get_running_loop().time)
 
-        def place(node: str, generator: Generator, share: float) -> None:
+        def place(client: TargetClient, generator: Generator, share: float, yields: bool) -> None:
             rolls = derive_rng(seed, "read back", str(len(placed)))
-            reading = ReadingBack(generator, suspects, node, rolls, share)
+            reading = ReadingBack(generator, suspects, client.node, rolls, share)
             take_turn = generator.take_turn if isinstance(generator, Paced) else None
-            placed.append(PlacedProcess(_Source(self.client(node)), reading, take_turn))
+            placed.append(PlacedProcess(_Source(client), reading, take_turn, yields))
 
         for node in self._members:
             reader = self.workload.reader(derive_rng(seed, "reader", node))
-            if reader is not None:
-                place(node, reader, READER_SHARE)
+            if has_readers := reader is not None:
+                place(self.client(node), reader, READER_SHARE, yields=False)
             for _ in range(self._target.clients_per_node):
                 rolls = derive_rng(seed, "client", str(len(placed)))
                 generator = self.workload.generator(rolls, len(placed))
-                place(node, generator, CLIENT_SHARE if reader is None else 0)
+                place(self.client(node), generator, 0 if has_readers else CLIENT_SHARE, has_readers)
         for node in self._members:
             writer = added(self.workload).writer(derive_rng(seed, "writer", node))
             if writer is not None:
-                place(node, writer, 0)
+                place(self.client(node, PATIENT_FACTOR), writer, 0, has_readers)
         return placed
 
     async def read_finally(

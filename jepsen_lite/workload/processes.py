@@ -42,6 +42,8 @@ class PlacedProcess:
     generator: Generator
     take_turn: Callable[[], bool] | None = None
     """Returns whether the process may send a request now, if it may not always."""
+    yields_to_readers: bool = False
+    """Whether the process idles while a fault wants only reads."""
 
     diet = former_attribute("generator")
 
@@ -174,6 +176,12 @@ class ClientProcesses:
             for process in self.running.values():
                 process.free.set()
 
+    def _must_idle(self, placed: PlacedProcess) -> bool:
+        activity = self._recorder.activity
+        if placed.yields_to_readers and activity and not activity.wants_writes:
+            return True
+        return placed.take_turn is not None and not placed.take_turn()
+
     async def _work(self, number: int, placed: PlacedProcess, stop: asyncio.Event) -> None:
         """Run operations until *stop* is set.
 
@@ -195,7 +203,7 @@ class ClientProcesses:
                 process = process or Process(number, client, placed.generator, self._recorder)
                 self.running[first] = process
                 await process.free.wait()
-                if placed.take_turn and not placed.take_turn():
+                if self._must_idle(placed):
                     await asyncio.sleep(IDLE_SECONDS)
                     continue
                 await self._rate_limit.turn()

@@ -70,6 +70,8 @@ class BaseCluster(ABC):
         """The nodes whose disks have misbehaved. They may stop, or refuse to start."""
         self.excused_ends: list[UnexpectedEnd] = []
         """The exits of `damaged` nodes, which do not count against the system."""
+        self.may_exit = False
+        """Whether a fault gives every node a good reason to exit at the moment."""
         self.supervisor = Supervisor()
         """Restarts the nodes that crash. By default, it does nothing."""
         self.operator = Operator(self, Target())
@@ -258,7 +260,10 @@ class BaseCluster(ABC):
 
     def _note_end(self, end: UnexpectedEnd) -> None:
         """Record that a node has exited by itself."""
-        (self.excused_ends if end.node in self.damaged else self.unexpected_ends).append(end)
+        if end.node in self.damaged:
+            self.excused_ends.append(end)
+        elif not self.may_exit:
+            self.unexpected_ends.append(end)
 
     def _may_restart(self, node: str) -> bool:  # noqa: ARG002  # subclasses need it
         """Return whether *node* still belongs to the cluster."""

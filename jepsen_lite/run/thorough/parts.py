@@ -7,13 +7,17 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.catalogue import CHURN, CRASH
+from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP, RESTART_IN_THE_PAST
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import fault_names
 from jepsen_lite.run import Run
 from jepsen_lite.run.chaos_run import ChaosRun
-from jepsen_lite.target import Target
+from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
+from jepsen_lite.user_code.roles import node_count
 
 SHORT_SHARE: Final = 1 / 3
 """The share of the time limit that most parts get."""
@@ -34,6 +38,11 @@ LOOK_KINDS: Final = frozenset(
 
 MAIN_KINDS: Final = LOOK_KINDS | {"kill-mid-request", "pause-one"}
 """The faults for further workloads, which share their elections and recovery with the first."""
+
+ELECTION_KINDS: Final = frozenset({"freeze", "churn"})
+"""If the target names its leader, these join the first look, and `REELECTION` follows them."""
+
+REELECTION: Final = "reelection"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,11 +83,16 @@ class Agenda:
         skipped = {gap.subject for gap in usual.gaps if gap.code is GapCode.MACHINE_CANNOT}
         covered = set(self._faults) - skipped
         self._added = [name for name in added(target).thorough_faults if name not in covered]
+        if CLOCK_JUMP.name in self._added and CRASH.name in usual.kind_names():
+            self._added.append(RESTART_IN_THE_PAST.name)
         if isinstance(usual, ChaosRun):  # The target may have chosen others for these arguments.
             self._faults = usual.fault_names
             self._workload = usual.workload if isinstance(self._workload, str) else self._workload
         self._has_proxy = (given["network"] or target.network) == "proxy"
         self._names_sweep = EVERY_MESSAGE in usual.kind_names()
+        nodes = node_count(target, given["nodes"])
+        has_elections = defines(target, "leader") and nodes >= BUILT_IN[CHURN.name].least_nodes
+        self._elections = ELECTION_KINDS & usual.kind_names() if has_elections else frozenset()
         self._is_full = self._limit >= FULL_SECONDS
 
     def parts(self, others: Sequence[str] = ()) -> list[Part]:
@@ -102,7 +116,7 @@ class Agenda:
         ]
         early = [one for one in extra if one.added_fault == self._added[0]]
         last = [one for one in extra if one not in early]
-        return [*self._look(), *further, *early, usual, *sweeps, *last]
+        return [*self._look(), *further, *early, usual, *self._reelection(), *sweeps, *last]
 
     def run_of(self, part: Part) -> Run[Any]:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""
@@ -135,7 +149,12 @@ class Agenda:
     def _look(self) -> Iterator[Part]:
         kinds = self._usual.kind_names()
         if kinds & LOOK_KINDS and kinds - MAIN_KINDS and not self._new_run.keywords["keep_going"]:
-            yield Part(self._workload, "first look", ROUND_SECONDS, kinds=LOOK_KINDS, is_look=True)
+            chosen = LOOK_KINDS | self._elections
+            yield Part(self._workload, "first look", ROUND_SECONDS, kinds=chosen, is_look=True)
+
+    def _reelection(self) -> Iterator[Part]:
+        if self._elections == ELECTION_KINDS and REELECTION not in {*self._faults, *self._added}:
+            yield Part(self._workload, REELECTION, ROUND_SECONDS, REELECTION)
 
     def _further(self, workload: str, usual: Part) -> Part:
         if self._new_run.keywords["faults"] is not None:

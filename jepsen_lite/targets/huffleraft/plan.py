@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from huffleraft import __version__
-from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
+from jepsen_lite.nemeses.clock_jumps import changes_clocks
 from jepsen_lite.plan import REPLAY, CrashModel, write_settings
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
@@ -122,7 +122,7 @@ class Plan:
             return replace(
                 config,
                 crash_model=CrashModel(self.crash_model) if needs_disks else None,
-                clock_jumps=CLOCK_JUMP in kinds,
+                clock_jumps=changes_clocks(kinds),
             )
         return replace(config, heartbeat_ms=SIMULATED_HEARTBEAT_MS).suited(1, self.rate)
 

@@ -3,6 +3,7 @@
 import itertools
 from collections.abc import Collection, Iterable
 from random import Random
+from typing import Final
 
 from jepsen_lite.history import MISMATCH
 from jepsen_lite.workload.catalogue.base import (
@@ -15,7 +16,10 @@ from jepsen_lite.workload.catalogue.base import (
     wrong_result,
 )
 from jepsen_lite.workload.clients import Outcome, Request
-from jepsen_lite.workload.generators import HOT_KEYS, ONCE, Generator, Mixer
+from jepsen_lite.workload.generators import HOT_KEYS, Generator, Mixer
+
+COLD: Final = "cold/"
+"""The prefix of the keys of `Register.writer`."""
 
 
 class Register(Workload):
@@ -30,6 +34,9 @@ class Register(Workload):
         self._keys: dict[str | None, None] = dict.fromkeys(HOT_KEYS)
         self.__acknowledged: list[str] = list(HOT_KEYS)
         self.__numbers = itertools.count(1)
+        self.__in_flight: dict[str, object] = {}
+        """The value of each first write to a cold key that has had no response yet."""
+        self.__to_overwrite: list[str] = []
 
     def generator(self, rolls: Random, client: int) -> Generator:  # noqa: ARG002
         """Return a generator of reads and writes, and of cas if the client has that method."""
@@ -51,13 +58,18 @@ class Register(Workload):
         return Repeat(choose)
 
     def writer(self, rolls: Random) -> Generator | None:  # noqa: ARG002
-        """Return a generator of writes to new keys. No later write can hide the loss of one."""
+        """Return a generator of writes to new keys. No later write can hide the loss of one.
+
+        The exception is a key whose value was read while its write still had no response. Someone
+        may retry that write, which shows only if the value has been replaced in the meantime.
+        """
         if type(self).generator is not Register.generator:
             return None  # The subclass chooses its own keys.
 
         def choose() -> Request:
             number = next(self.__numbers)
-            return Request("write", f"{ONCE}w/{number}", f"w.{number}")
+            key = self.__to_overwrite.pop() if self.__to_overwrite else f"{COLD}{number}"
+            return Request("write", key, f"w.{number}")
 
         return Repeat(choose)
 
@@ -71,12 +83,20 @@ class Register(Workload):
             value = await call("read", request.key)
             if value is not None and not isinstance(value, str):
                 raise wrong_result("read", value, "a string or None")
+            if value is not None and self.__in_flight.get(request.key) == value:
+                del self.__in_flight[request.key]
+                self.__to_overwrite.append(request.key)
             return ok(value)
         if request.f == "cas":
             swapped = await succeeded(call, "cas", request.key, *request.pair())
             return ok(request.value) if swapped else fail(MISMATCH)
+        if str(request.key).startswith(COLD) and request.key not in self._keys:
+            self.__in_flight[request.key] = request.value
         self._keys[request.key] = None
-        await call("write", request.key, request.value)
+        try:
+            await call("write", request.key, request.value)
+        finally:
+            self.__in_flight.pop(request.key, None)
         self.__acknowledged.append(request.key)
         return ok(request.value)
 

@@ -50,11 +50,11 @@ class Behavior:
 
 class ModelSystem(FakeCluster):
     def __init__(self, names, folder, behavior):
-        network = FakeNetwork(links=(*links_between(names), *(Link(n, CLIENTS) for n in names)))
+        network = FakeNetwork(links=links_between((*names, CLIENTS)))
         super().__init__(names, folder, network, names_leader=behavior.names_leader)
         self.behavior, self.actual, self.named = behavior, behavior.first, behavior.first
         self.activity = Activity(self.now, lambda _, outcome: outcome.type is EventType.OK)
-        self.acknowledged = []
+        self.acknowledged, self.only_reads = [], []
         self._leaderless = 0.0
 
     def leader(self):
@@ -108,6 +108,7 @@ class ModelSystem(FakeCluster):
                 self.activity.sent(process)
             await asyncio.sleep(TICK)
             self._elect()
+            self.only_reads += [self.now()] * (not self.activity.wants_writes)
             for process, node in enumerate(self.nodes):
                 kind = EventType.OK if self._accepts(node) else EventType.INFO
                 if kind is EventType.OK:
@@ -158,6 +159,9 @@ def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None, roles=
             stuck=stuck,
             seconds=system.now() / 1e9,
             acknowledged=system.acknowledged,
+            only_reads=system.only_reads,
+            leader=system.actual,
+            gaps={gap.subject: gap.code for gap in nemesis.outcome().gaps},
         )
 
     with asyncio.Runner(loop_factory=InstantLoop) as runner:

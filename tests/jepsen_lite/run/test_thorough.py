@@ -76,7 +76,7 @@ def thorough(tmp_path, monkeypatch):
     monkeypatch.setattr("jepsen_lite.run.thorough.tally.beyond_the_machine", lambda *_: {})
     numbers = count()
 
-    def thorough(endings, others=(), *, kinds=(), jobs=1, say=lambda _: None, **more):
+    def thorough(endings, others=(), *, kinds=(), jobs=1, say=lambda _: None, leader=False, **more):
         remaining, runs = list(endings), []
         for module in ("coordinator", "status"):
             clock = f"jepsen_lite.run.thorough.{module}.monotonic"
@@ -92,9 +92,11 @@ def thorough(tmp_path, monkeypatch):
             return folder
 
         given = {"workload": None, "faults": None, "network": None, "time_limit": 20}
+        given["nodes"], target = None, Target()
+        vars(target).update({"leader": None} if leader else {})
         create = partial(new_run, **given | {"keep_going": False, "fail_on_gaps": False} | more)
         hooks = {"new_folder": new_folder, "perform": FakeRun.result, "display": Display(say)}
-        return Thorough(Target(), create, create(), jobs=jobs, **hooks).run()
+        return Thorough(target, create, create(), jobs=jobs, **hooks).run()
 
     return thorough
 
@@ -190,7 +192,8 @@ def test_nothing_else_is_excused(thorough, endings):
     ],
 )
 def test_a_first_look_counts_only_against_the_system(thorough, endings, verdict):
-    assert thorough(endings, kinds=("crash", "churn"), time_limit=60).verdict.value == verdict
+    result = thorough(endings, kinds=("isolate-one", "churn"), time_limit=60)
+    assert result.verdict.value == verdict
 
 
 REQUEST_FAULTS = ("lost-response", "kill-mid-request")
@@ -220,6 +223,20 @@ def test_the_short_parts_come_before_the_long_ones(thorough):
         "register usual",
         "register every-message",
     ]
+
+
+@pytest.mark.parametrize(
+    "change", [{}, {"leader": False}, {"nodes": 2}, {"kinds": ["freeze"]}, {"time_limit": 10}]
+)
+def test_nodes_are_reelected_only_if_the_usual_faults_change_a_known_leader(thorough, change):
+    given = {"leader": True, "kinds": ("freeze", "churn"), "time_limit": 60} | change
+    assert ("register reelection" in names(thorough(["true"] * 4, **given))) == (not change)
+
+
+@pytest.mark.parametrize("kind", ["crash", "kill-one"])
+def test_nodes_restart_in_the_past_only_if_the_usual_faults_restart_them_all(thorough, kind):
+    parts = names(thorough(["true"] * 4, kinds=[kind]))
+    assert ("register restart-in-the-past" in parts) == (kind == "crash")
 
 
 def test_a_sweep_that_the_user_named_is_not_repeated(thorough):

@@ -1,4 +1,4 @@
-"""Targets for the lock server."""
+"""Targets for the lock server and the ID server."""
 
 import socket
 import sys
@@ -7,6 +7,7 @@ from pathlib import Path
 from jepsen_lite import Target
 
 SERVER = str(Path(__file__).with_name("lock_server.py"))
+ID_SERVER = str(Path(__file__).with_name("id_server.py"))
 
 
 class Client:
@@ -45,3 +46,28 @@ class Lock(Target):
 
     def client(self, node):
         return Client(node)
+
+
+class IdClient:
+    def __init__(self, node):
+        self.address = node.host, node.public["client"]
+
+    def generate_id(self):
+        with socket.create_connection(self.address) as connection:
+            if not (generated := connection.recv(100)):
+                raise ConnectionError
+            return generated.decode()
+
+
+class Ids(Lock):
+    workload = "unique-ids"
+    fault_seconds = 1.0
+
+    def __init__(self, kind):
+        self.kind = kind
+
+    def commands(self, me, nodes):
+        return [[sys.executable, "-IS", ID_SERVER, me.host, me.listen["client"], self.kind]]
+
+    def client(self, node):
+        return IdClient(node)

@@ -5,7 +5,7 @@ import pytest
 from jepsen_lite import Verdict, run_target
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.plan import read_settings
-from tests.jepsen_lite.machine.clocks.targets import Lock
+from tests.jepsen_lite.machine.clocks.targets import Ids, Lock
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
 pytestmark = [pytest.mark.deep, pytest.mark.usefixtures("libfaketime")]
@@ -38,6 +38,19 @@ def test_a_lock_that_expires_by_the_monotonic_clock_passes(tmp_path):
     assert min(offsets) < -600 < 600 < max(offsets)
     assert min(map(abs, offsets)) < 5
     assert not (result.folder / "clock-trial").exists()
+
+
+def test_a_server_that_forgets_its_latest_time_repeats_ids_after_a_restart_in_the_past(tmp_path):
+    result = run(tmp_path, Ids("forgetful"), faults="restart-in-the-past")
+
+    assert result.check("unique-ids").valid is Verdict.FALSE, result
+
+
+def test_a_server_may_refuse_to_start_in_the_past(tmp_path):
+    result = run(tmp_path, Ids("careful"), faults="restart-in-the-past")
+
+    assert result.passed, result
+    assert "the clock went backwards" in (result.folder / "nodes/n1/log").read_text()
 
 
 def test_a_server_that_never_reads_the_wall_clock_does_not_pass(tmp_path, monkeypatch):

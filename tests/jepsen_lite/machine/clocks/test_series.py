@@ -6,14 +6,14 @@ import pytest
 
 from jepsen_lite.machine.clocks.node_clocks import NOT_READ
 from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
-from jepsen_lite.nemeses.faults import ClockJump, Cut, Pause
+from jepsen_lite.nemeses.faults import ClockJump, Cut, Kill, Pause
 from tests.jepsen_lite.nemeses.fakes import FakeProcess
 from tests.jepsen_lite.nemeses.model_system import Behavior, ModelSystem, run_model
 
 
 @pytest.fixture
 def run(monkeypatch, tmp_path):
-    def run(behavior, *, size=3, readings=1):
+    def run(behavior, *, size=3, readings=1, fault="clock-jump"):
         def change(_cluster, seconds):
             async def undo():
                 return {"clock_readings": dict.fromkeys(seconds, readings), "gap": NOT_READ}
@@ -24,7 +24,7 @@ def run(monkeypatch, tmp_path):
         monkeypatch.setattr(ModelSystem, "clocks", clocks)
         monkeypatch.setattr(FakeProcess, "family", lambda _: [])
         monkeypatch.setattr("jepsen_lite.nemeses.inject.ClockChange", change)
-        return run_model(tmp_path, ["clock-jump"], behavior, size=size)
+        return run_model(tmp_path, [fault], behavior, size=size)
 
     return run
 
@@ -85,3 +85,16 @@ def test_the_isolations_are_no_evidence_for_the_jumps(run):
     assert result.unbitten == ("clock-jump",)
     assert unnoticed_jumps(result.faults) == NOT_READ
     assert len(of_type(result, Cut)) == 5  # The later attempts only look for a reading.
+
+
+@pytest.mark.parametrize("start, restarts", [(0.3, 1), (8, 2)])
+def test_restarted_nodes_serve_at_a_time_at_which_they_served_before(run, start, restarts):
+    result = run(Behavior(start=start), fault="restart-in-the-past")
+
+    jumps, kills = of_type(result, ClockJump), of_type(result, Kill)
+    assert len(jumps) == len(kills) == restarts
+    jump, [offset] = jumps[-1], set(dict(jumps[-1].fault.seconds).values())
+    assert jump.is_on(kills[-1].end_ns)
+    seen = [one + offset * 1e9 for one in result.acknowledged if one > kills[-1].end_ns]
+    repeated = [one for one in seen if min(abs(one - old) for old in result.acknowledged) < 1e8]
+    assert len([one for one in repeated if one < jump.begin_ns]) > 40

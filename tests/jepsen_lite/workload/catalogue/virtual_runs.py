@@ -31,6 +31,11 @@ class Network:
 
 RELIABLE, LOSSY, SLOW = Network(), Network(timeouts=0.08), Network(latency=0.06, timeouts=0.2)
 
+MEMBERS = {
+    name: Node(name=name, index=index, dir=Path(), host="", listen={}, public={})
+    for index, name in enumerate(("n1", "n2"))
+}
+
 
 class InMemory(Target):
     operation_seconds = 0.3
@@ -68,11 +73,7 @@ class InMemory(Target):
 
 async def apply_load(kind, target, seed, outages):
     """Run the clients until the final reads are due. Return the workload, recorder and events."""
-    members = {
-        name: Node(name=name, index=index, dir=Path(), host="", listen={}, public={})
-        for index, name in enumerate(("n1", "n2"))
-    }
-    load, events, loop = TargetWorkload(kind, target, members), [], asyncio.get_running_loop()
+    load, events, loop = TargetWorkload(kind, target, MEMBERS), [], asyncio.get_running_loop()
     network, target.links = target.links, RELIABLE
     await load.set_up()
     await load.probe()

@@ -1,0 +1,144 @@
+"""The kinds of fault that make a node with an unusual log the leader.
+
+A follower's state is invisible to clients, so the damage shows only once that node leads. Only in a
+cluster of three nodes can a partition decide who wins an election. In a larger one, it takes luck.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from itertools import count
+from typing import Final
+
+from jepsen_lite.nemeses.faults import (
+    DELAY_SECONDS,
+    Cut,
+    Delay,
+    client_cut,
+    isolation,
+    links_between,
+)
+from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.series import ELECTION_FACTOR, Series, elect_with_a_lagging_voter, severed
+from jepsen_lite.nemeses.tracks import Track
+from jepsen_lite.outcome.gaps import Gap, GapCode
+
+MISSED_WRITES: Final = 1000
+ABSENCE_FACTOR: Final = 6.0
+"""A lagging node misses this many writes, but stays away for at most this many fault lengths."""
+
+ELECTIONS_MAX: Final = 3
+"""How many elections are held to get the wanted leader."""
+
+RIVALRIES: Final = 3
+
+POLL_SECONDS: Final = 0.01
+"""A new leader must be noticed before its first entries have crossed a slow link."""
+
+_REMEDY: Final = "use three nodes, with which a partition decides who is elected"
+
+
+async def lead_after_absence(series: Series) -> None:
+    """Cut a follower off until it is likely to need a snapshot. Let it catch up, and then lead."""
+    cluster, leader = series.cluster, await series.leader()
+    voters = [node for node in series.nodes if cluster.roles.get(node) == cluster.roles.get(leader)]
+    absent = series.rng.choice([node for node in voters if node != leader] or voters)
+    # Its clients are cut off too, or their quick failures would use up much of the rate limit.
+    links = (*isolation(absent, series.nodes), *client_cut(absent))
+    async with series.fault(series.kind, Cut(links, resets=links), (absent,)):
+        await series.observer.writes(MISSED_WRITES, ABSENCE_FACTOR * series.seconds)
+    for elections in count():
+        await series.recovery()
+        await series.hold(1 / 3)
+        if await series.leader() == absent:
+            return
+        if elections == ELECTIONS_MAX:
+            reason = "the node that had been cut off did not become the leader"
+            series.gap = Gap(GapCode.METHOD_LIMIT, series.kind, reason, _REMEDY)
+            return
+        await elect_with_a_lagging_voter(series, favorite=absent)
+
+
+async def alternate_rivals(series: Series) -> None:
+    """Play Figure 3.7 of the dissertation, in which an entry on a majority is still overwritten."""
+    has_alternated = False
+    for _ in range(RIVALRIES):
+        leaders = await _replace_leaders(series)
+        has_alternated |= len(leaders) == 4 and leaders[:2] == leaders[2:]
+        await series.recovery()
+        await series.hold(1 / 6)
+        if len(leaders) < 4:
+            break
+    if not has_alternated:
+        reason = "the two leaders were not elected again in turn"
+        series.gap = Gap(GapCode.METHOD_LIMIT, series.kind, reason, _REMEDY)
+
+
+async def _replace_leaders(series: Series) -> list[str]:
+    """Replace the leader three times. Return each leader, as long as there is a new one.
+
+    The first two take writes that they cannot replicate. After that, clients only read, because a
+    single new write would commit the older ones.
+    """
+    leaders = [await series.leader()]
+    if (second := await _isolate_successor(series, leaders[0])) is None:
+        return leaders
+    leaders.append(second)
+    with series.observer.only_reads():
+        await _separate_all(series)
+        for share in (1 / 3, 1 / 6):
+            async with series.fault(series.kind, severed(leaders[-1], series), leaders[-1:]):
+                if (successor := await _await_successor(series, leaders[-1])) is None:
+                    break
+                leaders.append(successor)
+                await series.hold(share)
+    return leaders
+
+
+async def _isolate_successor(series: Series, leader: str) -> str | None:
+    """Isolate *leader*. Return its successor, once that has taken some writes in isolation too."""
+    delays = tuple((link, DELAY_SECONDS[1]) for link in links_between(series.nodes))
+    async with series.fault("slow", Delay(delays), series.nodes):
+        await series.acknowledgement()
+        async with series.fault(series.kind, severed(leader, series), (leader,)):
+            successor = await _await_successor(series, leader)
+        await _separate_all(series)
+    return successor
+
+
+async def _separate_all(series: Series) -> None:
+    """Let clients reach the nodes for a moment, in which no node can reach another."""
+    links = links_between(series.nodes)
+    async with series.fault(series.kind, Cut(links, resets=links), series.nodes):
+        await series.hold(1 / 12)
+
+
+async def _await_successor(series: Series, leader: str) -> str | None:
+    """Return the next leader as soon as the target names it, or None if there is none."""
+    cluster = series.cluster
+    within = series.observer.patience(series.kind, ELECTION_FACTOR * series.seconds)
+    deadline_ns = cluster.now() + cluster.slowed(within) * 1e9
+    while cluster.leader() in {None, leader}:
+        if cluster.now() >= deadline_ns:
+            return None
+        await asyncio.sleep(POLL_SECONDS)
+        await cluster.refresh()
+    return cluster.leader()
+
+
+def _kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
+    return Kind(
+        name,
+        Track.NETWORK,
+        aim=lambda _view, _rng: None,
+        takes=lambda size: size,
+        obstacle=needs_of(name),
+        series=series,
+        alone=True,
+    )
+
+
+LAGGING_LEADER: Final = _kind("lagging-leader", lead_after_absence)
+RIVAL_LEADERS: Final = _kind("rival-leaders", alternate_rivals)
