@@ -51,7 +51,7 @@ Journals from older versions lack `fault` and `leader`.
 
 Suggested reading order: `faults`, `tracks`, `kinds`, `table`, `built_in`, `catalogue`, `obstacles`,
 `rounds`, `journal`, `effects`, `inject`, `observer`, `series`, `stages`, `requests`,
-`power_losses`, `policy`, `turns`, `nemesis`, `quorum`.
+`reelections`, `power_losses`, `policy`, `turns`, `nemesis`, `quorum`.
 """
 
 from typing import TYPE_CHECKING
