@@ -23,6 +23,10 @@ class WorkUnfinished(ClusterNotReady):
     """The nodes serve requests, but a worker or a job makes no progress."""
 
 
+class WritesStopped(ClusterNotReady):
+    """No write has succeeded since a fault was healed."""
+
+
 class Gate:
     """Decides when the system must show that it works. The clients must be running.
 
@@ -71,7 +75,7 @@ class Gate:
             if len(journal.active) <= still_active and len(journal.closed) == faults:
                 if still_active:
                     return False
-                raise ClusterNotReady(activity.explain(f"{problem} {_after(kind)}"))
+                raise WritesStopped(activity.explain(f"{problem} {_after(kind)}"))
         await self._check(_after(kind))
         return True
 

@@ -181,8 +181,7 @@ async def _returning_late(series: Series, late: tuple[str, ...]) -> AsyncIterato
         yield
         if late:
             async with series.fault("late-return", Kill(late), still_down=late):
-                others = len(series.nodes) - len(late)
-                await series.service(unless=lambda: len(series.cluster.running()) < others)
+                await series.service_without(late)
     finally:
         await series.cluster.restart(late)
 

@@ -116,6 +116,11 @@ class Series:
         within = self.observer.patience(self.kind, self.seconds * RECOVERY_FACTOR)
         await self.observer.service(within, unless=unless)
 
+    async def service_without(self, down: Collection[str]) -> None:
+        """Wait for `service` while the nodes *down* are down, unless another node exits too."""
+        others = len(self.nodes) - len(down)
+        await self.service(unless=lambda: len(self.cluster.running()) < others)
+
     async def acknowledgement(self) -> None:
         """Return right after the next write is acknowledged."""
         await self.observer.acknowledgement(self.seconds)
@@ -156,7 +161,7 @@ async def crash(series: Series) -> None:
                 pass
             if late:
                 async with series.fault("late-return", Kill(late), still_down=late):
-                    await series.service()
+                    await series.service_without(late)
         finally:
             await series.cluster.restart(late)
         await series.recovery()
@@ -224,7 +229,7 @@ async def churn_without_elections(series: Series) -> None:
 
 async def _churn_over_slow_links(series: Series) -> None:
     """Run the steps that need slow links. Give up if the system accepts no writes over them."""
-    if await _depose_and_reelect(series, absence=0) and await _hide_acknowledgements(series):
+    if await _hide_acknowledgements(series) and await _depose_and_reelect(series, absence=0):
         await elect_with_a_lagging_voter(series)
         await _depose(series, await series.leader())  # before the old leader has caught up
         if await series.recovery():

@@ -35,7 +35,7 @@ ORDER: Final = (
 )
 """The groups of kinds in the first round. Short ones that find different bugs come first."""
 
-ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("isolate-one",), ("churn",), *ORDER[3:])
+ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("churn",), *ORDER[3:])
 """The same if the leader is known. Faults on elections then find more, and take less time."""
 
 BRIEF: Final = {

@@ -15,7 +15,7 @@ from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload import Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.on_target import TargetWorkload
-from jepsen_lite.workload.recovery import await_writes
+from jepsen_lite.workload.recovery import ATTEMPTS, await_writes
 
 UNRECOVERED_SECONDS: Final = 2.0
 """How long a stage is retried if the cluster has already failed to recover."""
@@ -32,6 +32,7 @@ class Aftermath:
     settled_ns: int | None = None
     unready: str = ""
     missing: tuple[str, ...] = ()
+    stopped_writing: bool = False
     stuck_workers: tuple[str, ...] = ()
     unread: dict[str, str] = field(default_factory=dict)
     catch_up: CatchUp | None = None
@@ -54,6 +55,9 @@ class Aftermath:
         ever, now = activity.writers_since(0), activity.writers_since(since_ns)
         if problem and now and len(ever) == writers:  # So the others are not standbys.
             self.missing = tuple(sorted(ever - now))
+        # A request that is handled but fails, such as one for a lock that is taken, does not count.
+        is_unhandled = bool(problem and activity.stuck_since(since_ns, ATTEMPTS))
+        self.stopped_writing = is_unhandled and not (now or cluster.damaged)
         return problem
 
     async def await_nodes(self, healed_ns: int, *, has_failed: bool) -> None:

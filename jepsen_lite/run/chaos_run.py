@@ -66,6 +66,8 @@ class ChaosRun(Run[ClusterT]):
         self.overtime_factor = max(OVERTIME_FACTOR_MAX, needed)
         self.wants_faults = faults != ("none",)
         self.faults_begin_ns = 0
+        self.waits_again = False
+        """Whether a system that has not recovered from a fault gets more time under load."""
         self.without_effect: tuple[str, ...] = ()
         """The kinds of fault that never had an effect, although the faults ran to their end."""
 
@@ -89,7 +91,7 @@ class ChaosRun(Run[ClusterT]):
             finally:
                 self._write_schedule()
             self.note_outcome(nemesis.outcome())
-            if not self.cut_short or early.has_only_timed_out:
+            if not self.cut_short or early.has_only_timed_out or self.waits_again:
                 await self.heal_under_load()
 
     @abstractmethod

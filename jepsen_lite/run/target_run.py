@@ -37,6 +37,7 @@ from jepsen_lite.nemeses.clock_jumps import (
 )
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
 from jepsen_lite.nemeses.every_message import SWEEP
+from jepsen_lite.nemeses.gate import WritesStopped
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
@@ -458,8 +459,13 @@ class TargetRun(ChaosRun[CommandCluster]):
                 watching.result()
 
     def note_no_recovery(self, failure: ClusterNotReady) -> None:
-        """Leave *failure* to the check `recovery`. It is a finding after a power loss."""
+        """Leave *failure* to the check `recovery`. It is a finding after a power loss.
+
+        In a thorough test, it is also one if writes still fail after a second wait.
+        """
         self._unwritten = str(failure)
+        may_be_finding = self.plan.thorough and not self.cluster.unexpected_ends
+        self.waits_again = may_be_finding and isinstance(failure, WritesStopped)
         if isinstance(failure, NoRecoveryFromPowerLoss):
             self._no_recovery = NoRecovery(failure.fault, str(failure))
             self.cut_short = "the system did not come back after a power loss"
@@ -498,7 +504,7 @@ class TargetRun(ChaosRun[CommandCluster]):
             await self._note_reach()
         if (missing := await unless_stopped(self._pass_last_gate(), self.progress.stop)) is None:
             self.gaps.append(Gap(GapCode.STOPPED, "run", STOPPED))
-        self._unwritten = missing or ""
+        self._unwritten = self._unwritten or missing or ""
 
     async def _note_reach(self) -> None:
         """Record the roles and links that the faults missed. A schedule chooses its own links."""
@@ -600,6 +606,7 @@ class TargetRun(ChaosRun[CommandCluster]):
             unready=self._after.unready,
             unread=self._after.unread,
             unwritten=self._unwritten,
+            stopped_writing=self._after.stopped_writing,
             crash=first_crash(self.cluster),
             missing=tuple(sorted({*self._after.missing, *self._after.stuck_workers})),
             stuck_workers=tuple(sorted(self._after.stuck_workers)),

@@ -17,7 +17,12 @@ from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.run_checks.fault_evidence import missed_servers, missing_failovers, outages
-from jepsen_lite.run_checks.node_failures import check_crashes, check_missing
+from jepsen_lite.run_checks.node_failures import (
+    check_crashes,
+    check_missing,
+    check_stopped_writing,
+    is_no_rejoin_a_finding,
+)
 from jepsen_lite.run_checks.record import BROKEN_OFF, TargetEnd, interruption
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import show
@@ -174,6 +179,8 @@ def check_recovery(ending: TargetEnd, faults: Sequence[FaultRecord] = ()) -> Che
         return check_with_gaps("recovery", [interruption(ending) or BROKEN_OFF])
     if ending.missing:
         return check_missing(ending)
+    if ending.stopped_writing and is_no_rejoin_a_finding(ending):
+        return check_stopped_writing(ending)
     if ending.settled_ns is None or ending.unwritten:
         unready = f"the cluster did not recover after the faults were healed: {ending.unready}"
         reason = unready if ending.settled_ns is None else ending.unwritten

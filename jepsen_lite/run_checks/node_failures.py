@@ -1,4 +1,4 @@
-"""The verdicts on nodes that crashed by themselves or never rejoined.
+"""The verdicts on nodes that crashed by themselves, never rejoined, or stopped accepting writes.
 
 The cause may be a bug in the system or a mistake in the target, so they are findings only in a
 thorough run.
@@ -34,11 +34,22 @@ def check_missing(ending: TargetEnd) -> Check:
         stuck = "are stuck workers" if len(workers) > 1 else "is a stuck worker"
         summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
         message = f"{join_names(workers, 'and')} {stuck}: {summary}"
-    has_other_cause = ending.unexpected_ends and not ending.crash
-    if ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause:
+    if is_no_rejoin_a_finding(ending):
         return _failed("recovery", "no-rejoin", f"{message}.", log)
     remedy = f"see nodes/{ending.missing[0]}/log in the run's folder"
     return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
+
+
+def check_stopped_writing(ending: TargetEnd) -> Check:
+    """Return the check `recovery` of a thorough run whose system no longer accepts writes."""
+    problem, *log = ending.unwritten.splitlines()
+    return _failed("recovery", "no-rejoin", f"The system stopped accepting writes: {problem}.", log)
+
+
+def is_no_rejoin_a_finding(ending: TargetEnd) -> bool:
+    """Return whether a failure to work again after the faults counts against the system."""
+    has_other_cause = ending.unexpected_ends and not ending.crash
+    return ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause
 
 
 def _failed(name: str, kind: str, message: str, log: Sequence[str]) -> Check:

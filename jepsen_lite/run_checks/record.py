@@ -97,6 +97,8 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """Why the system made no progress after the healing. See `Workload.confirm_progress`."""
     unwritten: str = ""
     """Which requests succeeded before the faults, but no longer did after the healing."""
+    stopped_writing: bool = False
+    """Whether every node refused or ignored every write, in the last wait under load."""
     crash: str = ""
     """The first exit of a node that the harness cannot have caused, and its last log lines."""
     missing: tuple[str, ...] = ()

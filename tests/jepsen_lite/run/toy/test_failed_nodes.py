@@ -1,6 +1,8 @@
 """Whole runs that stop early, need an operator, or have nodes that fail by themselves."""
 
 import threading
+import time
+from math import inf
 
 import pytest
 
@@ -92,6 +94,43 @@ def test_a_failed_node_is_named_and_is_a_finding_only_if_thorough(run, instead, 
     assert "_seconds" not in " ".join(one.message for one in result.checks)
     assert instead != CRASH or "the index is corrupt" in result.findings[0].explanation
     assert check_run(result.folder).valid is result.verdict
+
+
+@pytest.mark.parametrize(
+    "thorough, expected, refusals, verdict",
+    [
+        (True, (), inf, Verdict.FALSE),
+        (True, (), 1.5, Verdict.UNKNOWN),
+        (True, ("no-rejoin",), inf, Verdict.UNKNOWN),
+        (False, (), inf, Verdict.UNKNOWN),
+    ],
+)
+def test_a_system_that_stays_read_only_through_two_waits_is_a_finding_if_thorough(
+    run, thorough, expected, refusals, verdict
+):
+    """After its restart, the system refuses writes for *refusals* times `recovery_seconds`."""
+
+    class ReadOnlyAfterRestart(Toy):
+        nodes = 1
+        faults = ("kill-one",)
+        thorough_faults, expected_failures = (), expected
+        recovery_seconds = 2.0
+
+        def commands(self, me, nodes):
+            starts.append(time.monotonic())
+            return super().commands(me, nodes)
+
+        class client_class(Client):  # noqa: N801
+            def add(self, element):
+                if starts[1:] and time.monotonic() < starts[1] + 2.0 * refusals:
+                    raise Refused("read-only")
+                return super().add(element)
+
+    starts = []
+    result = run(ReadOnlyAfterRestart(), thorough=thorough)
+    assert result.verdict is result.check("recovery").valid is verdict, result
+    assert ("stopped accepting writes" in result.headline) == (verdict is Verdict.FALSE)
+    assert check_run(result.folder).valid is verdict
 
 
 def test_an_expected_crash_is_followed_by_a_restart(run):
