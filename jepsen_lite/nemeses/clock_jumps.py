@@ -57,7 +57,7 @@ async def restart_in_the_past(series: Series) -> None:
     If the start takes up most of that time, try again from so much earlier.
     """
     startup = await _serve_in_the_past(series, series.seconds)
-    if startup is not None and startup > series.seconds / 2:
+    if startup and startup > series.seconds / 2 and not unnoticed_jumps(series.journal.closed):
         await _serve_in_the_past(series, series.seconds + startup)
 
 

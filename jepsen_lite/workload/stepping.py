@@ -2,6 +2,9 @@
 
 Every request comes from the process's own generator, and none is skipped. A workload therefore
 needs no support for this, even if its requests depend on each other.
+
+A request is never cancelled, because its process may continue afterwards. A caller that has been
+cancelled must therefore `pause` before it lets the processes `resume`.
 """
 
 from __future__ import annotations
@@ -124,8 +127,8 @@ class Stepper:
         """Send *requests* to each node through a paused process. Its generator is not told."""
         by_node = {one.client.node: one for one in self._processes}
         for request in requests:
-            await asyncio.gather(*(one.send(request) for one in by_node.values()))
+            await asyncio.shield(asyncio.gather(*(one.send(request) for one in by_node.values())))
 
     async def _step(self, process: Process) -> Outcome:
         await self._rate_limit.turn()
-        return await process.once()
+        return await asyncio.shield(process.once())

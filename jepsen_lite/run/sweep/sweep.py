@@ -152,6 +152,7 @@ class Sweep:
             await self._check(None)
             yield
         except asyncio.CancelledError:
+            await self.clients.pause()  # Each request in flight gets its outcome.
             self.clients.resume()
             raise
         finally:

@@ -130,7 +130,7 @@ class Tracing:
             await asyncio.sleep(max(tails, default=0))
         async with bench.cluster.unpolled():
             await bench.cluster.proxy.trace()
-            outcome, responded = await process.once(), now()
+            outcome, responded = await asyncio.shield(process.once()), now()
             is_write = bool(added(bench.workload).is_progress(request, outcome))
             window = 2 * (QUIET_SECONDS + median_low(tails or [0]))
             if is_write:

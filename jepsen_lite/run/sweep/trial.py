@@ -101,7 +101,7 @@ class TrialRunner:
             record = await self._strike(caught, sending)
         finally:
             await network.release(Release.DELIVER)
-            await asyncio.gather(*sending.values())  # Even after Ctrl-C, each gets its outcome.
+            await asyncio.shield(asyncio.gather(*sending.values()))
         await bench.clients.pause()
         await bench.read_back(*requests)
         arrows, at = self._arrows(cast, caught, traced)

@@ -1,5 +1,8 @@
 """Whole runs with a fault at every message, on a service in memory."""
 
+import asyncio
+from itertools import count
+
 import pytest
 
 from jepsen_lite.checkers.evidence import is_ok
@@ -130,3 +133,27 @@ def test_a_stopped_sweep_undoes_its_fault_and_does_not_pass(tmp_path, stop_at):
     assert len(run.cluster.running()) == 3
     assert not run.cluster.proxy.tracer.is_on
     assert run.cluster.now() < (stop_at + 4) * 1e9
+
+
+@pytest.mark.parametrize("request_number", [*range(30, 130, 12)])
+def test_a_sweep_that_is_cut_off_during_a_request_leaves_a_valid_history(
+    tmp_path, monkeypatch, request_number
+):
+    """The clients work on after such a stop, so none may be left with a request in flight."""
+    numbers, requests = count(), []
+
+    class Slow(Service):
+        async def call(self, method, *arguments):
+            if next(numbers) == request_number:
+                requests.append(method)
+                await asyncio.sleep(0.4)
+            return await super().call(method, *arguments)
+
+    def cause(early, _):
+        early.has_only_timed_out = bool(requests)
+        return "it took too long" * bool(requests)
+
+    monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.early_stop.EarlyStop._cause", cause)
+    run = sweep(tmp_path, Slow, "register")
+    assert (run.verdict, run.gaps) == ("unknown", {"stopped"})
