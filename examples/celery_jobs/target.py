@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -27,7 +28,8 @@ class Client:
         self.app.send_task("tasks.work", [job], task_id=str(job), retry=False)
 
     def finished(self):
-        return {name: map(int, file.read_text().split()) for name, file in self.files.items()}
+        texts = {name: file.read_text() for name, file in self.files.items()}
+        return {name: map(int, re.findall(r"<(\d+)>", text)) for name, text in texts.items()}
 
     def pending(self):
         queued, taken = self.redis.pipeline().lrange("celery", 0, -1).hvals("unacked").execute()
@@ -46,6 +48,7 @@ class CeleryJobs(Target):
         Role("worker", nodes=2, clients=False, after="broker"),
     )
     expected_failures = ("crash",)
+    thorough_faults = ("clock-jump",)
 
     def prepare(self, me, nodes):
         (me.dir / "finished").touch()
@@ -53,6 +56,7 @@ class CeleryJobs(Target):
     def commands(self, me, nodes):
         if me.role == "broker":
             address = ["--bind", me.host, "--port", str(me.listen["client"])]
+            address += ["--protected-mode", "no"]  # for --network namespaces
             return [["redis-server", *address, "--appendonly", "yes", "--appendfsync", "always"]]
         app = [sys.executable, "-m", "celery", "--app", "tasks", "--broker", url_of(nodes[0])]
         return [[*app, "worker", "--hostname", me.name, "--concurrency", "1", "--loglevel", "info"]]

@@ -21,5 +21,5 @@ app.conf.broker_transport_options = {
 def work(job):
     time.sleep(0.05)  # Call your own code here.
     with Path("finished").open("a") as file:
-        print(job, file=file, flush=True)
+        print(f"<{job}>", file=file, flush=True)
         os.fsync(file.fileno())

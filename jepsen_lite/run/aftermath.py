@@ -76,8 +76,8 @@ class Aftermath:
         if not self.unready and (loops := await self.cluster.supervisor.crash_loops(self.within)):
             self.settled_ns = None
             self.unready = "; ".join(
-                f"{node} is in a crash loop: it exited {crashes} times without staying up "
-                f"for {STABLE_SECONDS:g} s"
+                f"{node} is in a crash loop: it exited {crashes} time{'s' * (crashes > 1)} "
+                f"without staying up for {STABLE_SECONDS:g} s"
                 for node, crashes in loops.items()
             )
 

@@ -36,12 +36,27 @@ PAUSE_SECONDS_MAX: Final = 0.5
 _IDLE: Final = "no work was seen for a long time, which is normal only for a standby"
 _STOPPED: Final = "it finished some jobs and then no more for a long time, so it may be stuck"
 _IDLE_REMEDY: Final = "read the log, unless this is a standby"
-NO_FAULT_IN_REDELIVERY: Final = Gap(
-    GapCode.METHOD_LIMIT,
-    "a second fault while a job is delivered again",
-    "a fault waits for the outstanding jobs, unless it overlaps another",
-    "write a schedule with both faults for --replay",
+LIMITS_FOR_JOBS: Final = (
+    Gap(
+        GapCode.METHOD_LIMIT,
+        "a second fault while a job is delivered again",
+        "a fault waits for the outstanding jobs, unless it overlaps another",
+        "write a schedule with both faults for --replay",
+    ),
+    Gap(
+        GapCode.METHOD_LIMIT,
+        "a long outage",
+        "a fault lasts about fault_seconds, so a worker may give up reconnecting only later",
+        "raise the target's fault_seconds above the time for which its workers retry",
+    ),
+    Gap(
+        GapCode.METHOD_LIMIT,
+        "a half-open connection",
+        "a connection that a fault breaks is always reset, so no worker waits on it forever",
+        "check that the workers have a read timeout or TCP keepalive",
+    ),
 )
+"""The well-known ways to lose a job or a worker that ordinary faults do not try."""
 _OVERLOADED: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the jobs between faults",

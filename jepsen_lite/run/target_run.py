@@ -38,6 +38,7 @@ from jepsen_lite.nemeses.clock_jumps import (
 from jepsen_lite.nemeses.elections import election_gaps, may_elect
 from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.nemeses.gate import WritesStopped
+from jepsen_lite.nemeses.graceful import forced_exits
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
@@ -52,7 +53,7 @@ from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY_ONCE, TIME_LIMIT, InvalidPlan, RunPlan, write_settings
 from jepsen_lite.run.aftermath import Aftermath
-from jepsen_lite.run.background import NO_FAULT_IN_REDELIVERY
+from jepsen_lite.run.background import LIMITS_FOR_JOBS
 from jepsen_lite.run.bypasses import Bypasses
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun
@@ -509,12 +510,12 @@ class TargetRun(ChaosRun[CommandCluster]):
     async def _note_reach(self) -> None:
         """Record the roles and links that the faults missed. A schedule chooses its own links."""
         faults, roles = self.journal.closed, self.cluster.roles
-        self.gaps += missed_roles(faults, roles)
+        self.gaps += (*missed_roles(faults, roles), *forced_exits(faults))
         if not self.replay:
             report = await self.cluster.proxy.report()
             self.gaps += missed_links(faults, roles, report, self.plan.nodes)
             if issubclass(self.kind, Jobs):
-                self.gaps.append(NO_FAULT_IN_REDELIVERY)
+                self.gaps += LIMITS_FOR_JOBS
 
     async def _pass_last_gate(self) -> str:
         requests = min(REQUESTS, int(self.plan.rate))

@@ -200,9 +200,11 @@ class TargetWorkload:
             take_turn = generator.take_turn if isinstance(generator, Paced) else None
             placed.append(PlacedProcess(_Source(client), reading, take_turn, yields))
 
+        has_readers = False
         for node in self._members:
             reader = self.workload.reader(derive_rng(seed, "reader", node))
-            if has_readers := reader is not None:
+            has_readers = reader is not None
+            if reader is not None:
                 place(self.client(node), reader, READER_SHARE, yields=False)
             for _ in range(self._target.clients_per_node):
                 rolls = derive_rng(seed, "client", str(len(placed)))

@@ -96,7 +96,7 @@ class Unfinished:
             ),
             "stuck": (
                 f"stuck in the queue {self._period('for')}",
-                "lists it as pending, but the workers had stopped finishing jobs.",
+                "lists it as pending, but no worker finished it.",
             ),
             "unfinished": (
                 f"not finished {self._period('within')}",

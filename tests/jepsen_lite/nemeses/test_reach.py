@@ -1,10 +1,11 @@
-"""The links that a fault of single messages has missed."""
+"""The links that a fault of single messages has missed, and the shutdowns that were cut short."""
 
 import pytest
 
 from jepsen_lite import Role
 from jepsen_lite.machine.proxy import CLIENTS, Link, LinkReport, ProxyReport
-from jepsen_lite.nemeses.faults import Disturb
+from jepsen_lite.nemeses.faults import Disturb, Kill, Terminate
+from jepsen_lite.nemeses.graceful import forced_exits
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.nemeses.reach import missed_links
 from jepsen_lite.nemeses.requests import LOST
@@ -30,3 +31,15 @@ def test_each_pair_of_roles_that_talk_is_hit_or_named(hit, spared, gaps):
     fault, effect = Disturb((*hit, RESPONSE, PROBE), LOST), FaultEffect(links_hit=hit)
     record = FaultRecord(1, "lost", "network", (), (), (), 0, "", bit=effect, fault=fault)
     assert [(gap.code, gap.subject) for gap in missed_links([record], ROLES, report, 3)] == gaps
+
+
+@pytest.mark.parametrize(
+    "kind, code", [(Terminate, -9), (Terminate, -15), (Terminate, 0), (Kill, -9)]
+)
+def test_only_a_node_that_outlasts_its_grace_narrows_the_pass(kind, code):
+    effect, fault = FaultEffect(gone={"n2": code}), kind(("n2",))
+    record = FaultRecord(
+        1, "", "processes", (), (), (), 0, "", bit=effect, did_bite=True, fault=fault
+    )
+    expected = [(GapCode.OUT_OF_REACH, "the shutdown of n2")] * ((kind, code) == (Terminate, -9))
+    assert [(gap.code, gap.subject) for gap in forced_exits([record])] == expected
