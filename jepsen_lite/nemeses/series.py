@@ -208,8 +208,7 @@ async def churn(series: Series) -> None:
     Each step leaves the nodes with different logs. A node that repaired its log wrongly does no
     visible harm as a follower, so a deposed leader is made to lead again.
     """
-    await _depose_and_reelect(series, absence=1 / 6)
-    await _deafen_follower(series)
+    await _depose_and_reelect(series, absence=2 / 3)  # sometimes long enough to need a snapshot
     delays = tuple((link, DELAY_SECONDS[1]) for link in links_between(series.nodes))
     async with series.fault("slow", Delay(delays), series.nodes):
         await _churn_over_slow_links(series)
@@ -229,7 +228,7 @@ async def churn_without_elections(series: Series) -> None:
 
 async def _churn_over_slow_links(series: Series) -> None:
     """Run the steps that need slow links. Give up if the system accepts no writes over them."""
-    if await _hide_acknowledgements(series) and await _depose_and_reelect(series, absence=0):
+    if await _depose_and_reelect(series, absence=0) and await _hide_acknowledgements(series):
         await elect_with_a_lagging_voter(series)
         await _depose(series, await series.leader())  # before the old leader has caught up
         if await series.recovery():
@@ -270,16 +269,6 @@ async def _depose(series: Series, leader: str, absence: float = 0) -> None:
     async with series.fault(series.kind, severed(leader, series), (leader,)) as active:
         await series.failover(active)
         await series.hold(absence)
-
-
-async def _deafen_follower(series: Series) -> None:
-    """Let a follower pass requests on without hearing back, until it gives up on the leader."""
-    leader = await series.leader()
-    follower = series.rng.choice([one for one in series.nodes if one != leader])
-    links = inbound_links(follower, series.nodes)
-    async with series.fault(series.kind, Cut(links, resets=links), (follower,)):
-        await series.hold(1 / 2)
-    await series.recovery()
 
 
 async def _hide_acknowledgements(series: Series) -> bool:

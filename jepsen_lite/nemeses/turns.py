@@ -35,7 +35,7 @@ ORDER: Final = (
 )
 """The groups of kinds in the first round. Short ones that find different bugs come first."""
 
-ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("churn",), *ORDER[3:])
+ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("one-way-in",), ("churn",), *ORDER[3:])
 """The same if the leader is known. Faults on elections then find more, and take less time."""
 
 BRIEF: Final = {
@@ -126,6 +126,8 @@ class TargetPolicy(Policy):
             stages = catalogue.late_return(view, rng, kind.name, self._elections_needed())
         elif kind not in _ON_ONE_NODE:
             stages = stages_of(kind, view, rng)
+        elif kind is catalogue.ONE_WAY_IN and view.leader and not self.cluster.roles:
+            stages = _at_follower_and_leader(kind, view, rng)
         elif self.cluster.names_leader and not self.cluster.roles:
             stages = [Stage(kind.name, partial(self._at_least_hit, kind))]
         else:
@@ -167,6 +169,13 @@ class TargetPolicy(Policy):
                 deposed.update(one.target)
         voters = set(self.cluster.nodes) - self.cluster.essential()
         return max(0, catalogue.ELECTIONS - max(led, min(deposed[node] for node in voters)))
+
+
+def _at_follower_and_leader(kind: Kind, view: View, rng: Random) -> list[Stage]:
+    """Plan a stage for each. Each can then pass on writes, but never learns that they succeed."""
+    leader = str(view.leader)
+    follower = rng.choice([node for node in view.nodes if node != leader])
+    return [Stage(kind.name, _at(node, kind)) for node in (follower, leader)]
 
 
 def _at(node: str, kind: Kind) -> Aim:

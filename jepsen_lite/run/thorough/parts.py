@@ -39,10 +39,11 @@ LOOK_KINDS: Final = frozenset(
 MAIN_KINDS: Final = LOOK_KINDS | {"kill-mid-request", "pause-one"}
 """The faults for further workloads, which share their elections and recovery with the first."""
 
-ELECTION_KINDS: Final = frozenset({"freeze", "churn"})
-"""If the target names its leader, these join the first look, and `REELECTION` follows them."""
+ELECTION_KINDS: Final = frozenset({"freeze", "one-way-in", "churn"})
+"""If the target names its leader, these join the first look."""
 
 REELECTION: Final = "reelection"
+"""The group that is added if such a target has `churn`, which promises to survive as much."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +154,7 @@ class Agenda:
             yield Part(self._workload, "first look", ROUND_SECONDS, kinds=chosen, is_look=True)
 
     def _reelection(self) -> Iterator[Part]:
-        if self._elections == ELECTION_KINDS and REELECTION not in {*self._faults, *self._added}:
+        if CHURN.name in self._elections and REELECTION not in {*self._faults, *self._added}:
             yield Part(self._workload, REELECTION, ROUND_SECONDS, REELECTION)
 
     def _further(self, workload: str, usual: Part) -> Part:

@@ -51,6 +51,7 @@ def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machin
     write_plan(plan, tmp_path, plan.config, clients=3, demands=None)
     needs_real_nodes = CATALOGUE[name].needs_disks or name in {
         "clock-jump",
+        "restart-in-the-past",
         "graceful-restart",
         "lost-response",
         "late-request",
