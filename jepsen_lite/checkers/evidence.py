@@ -28,6 +28,11 @@ def is_final(operation: Operation) -> bool:
     return operation.invoke.extra.get("final") is True
 
 
+def is_interim(operation: Operation) -> bool:
+    """Return whether a run sent *operation* as a final request between two trials at a message."""
+    return "interim" in operation.invoke.extra
+
+
 def result_of(operation: Operation) -> object:
     """Return the value of the completion of *operation*, or None if it has no completion."""
     return None if operation.completion is None else operation.completion.value

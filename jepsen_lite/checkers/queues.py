@@ -25,6 +25,7 @@ from jepsen_lite.checkers.evidence import (
     identity,
     is_failed,
     is_final,
+    is_interim,
     is_ok,
     last_at_each_node,
     mention,
@@ -65,7 +66,9 @@ def _check_drained(name: str, history: History, queue: "_Queue") -> Check:
     removers = named(history, "dequeue") if queue.has_two_steps else takers
     indefinite = [taker for taker in removers if not taker.definite]
     # A run's own drains take one value each. Any other drain may have taken them all.
-    unbounded = any(taker.f == "drain" and not is_final(taker) for taker in indefinite)
+    unbounded = any(
+        one.f == "drain" and not (is_final(one) or is_interim(one)) for one in indefinite
+    )
     lost = missing if len(missing) > len(indefinite) and not unbounded else []
     once = name == "queue"
     findings = [*queue.losses(lost, empty, len(indefinite)), *queue.surplus(with_duplicates=once)]

@@ -117,6 +117,11 @@ ANOMALIES = [
         ("lost", [0, 4], "At least 2 acknowledged values were lost."),
     ),
     (
+        "queue", {},
+        [enqueue(1), enqueue(2), Op("drain", type="info", extra={"interim": 1}), drain("n1", [])],
+        ("lost", [0, 3], "At least 1 acknowledged value was lost."),
+    ),
+    (
         "queue", {}, [enqueue(1), drain("n1", []), drain("standby", None, "fail")],
         ("lost", [0, 1], "1 acknowledged value was lost."),
     ),
