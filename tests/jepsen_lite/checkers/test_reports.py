@@ -168,7 +168,7 @@ def report(run):
         yield from (f"  {line}" for line in (*finding.explanation, *finding.cycle))
 
 
-@pytest.mark.deep
+@pytest.mark.slow
 def test_every_report_is_as_recorded(request):
     text = "".join("\n".join((f"# {name}", *report(run), "\n")) for name, run in cases())
     if request.config.getoption("--rewrite"):
