@@ -50,6 +50,9 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `unstarted` lists the targets that were still starting, on which the fault does not count.
     - `links_hit` lists the links on which single messages were lost or late.
     - `gap` is the reason why no server was seen to notice a clock jump.
+    - `election_ns` is how long the fault waited for a new leader before its length began to count.
+    - `only_reads` is true if only the workload's readers sent requests, provided that it has any.
+    - `writes_missed` counts the writes that were acknowledged while a follower was cut off.
     """
 
     bytes_held: int | None = None
@@ -84,6 +87,9 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     gap: Gap | None = None
     unstarted: tuple[str, ...] | None = None
     links_hit: tuple[Link, ...] | None = None
+    election_ns: int | None = None
+    only_reads: bool | None = None
+    writes_missed: int | None = None
 
 
 class FaultRecord(msgspec.Struct, frozen=True):

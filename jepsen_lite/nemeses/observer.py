@@ -59,6 +59,7 @@ class Observer:
         self._activity = activity
         self._expected = expected
         self._timeouts: Counter[str] = Counter()
+        self._write_pauses = 0
         self.slowest_failover = 0.0
         """The longest time that a failover has taken so far, in seconds."""
 
@@ -169,19 +170,22 @@ class Observer:
             )
         return has_written()
 
-    async def writes(self, count: int, within: float) -> None:
-        """Wait until *count* more writes have been acknowledged, or for *within* seconds."""
-        goal = self._activity.writes + count
-        await self._cluster.until(lambda: self._activity.writes >= goal, within)
+    async def writes(self, count: int, within: float) -> int:
+        """Wait up to *within* seconds for *count* more acknowledged writes. Return their number."""
+        before = self._activity.writes
+        await self._cluster.until(lambda: self._activity.writes >= before + count, within)
+        return self._activity.writes - before
 
     @contextmanager
     def only_reads(self) -> Iterator[None]:
         """During the block, let only the workload's readers send requests, if it has any."""
+        self._write_pauses += 1
         self._activity.wants_writes = False
         try:
             yield
         finally:
-            self._activity.wants_writes = True
+            self._write_pauses -= 1
+            self._activity.wants_writes = not self._write_pauses
 
     async def acknowledgement(self, within: float) -> None:
         """Return right after a write has been acknowledged, or after *within* seconds."""

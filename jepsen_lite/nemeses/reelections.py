@@ -6,8 +6,7 @@ cluster of three nodes can a partition decide who wins an election. In a larger 
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from itertools import count
 from typing import Final
 
@@ -19,9 +18,11 @@ from jepsen_lite.nemeses.faults import (
     isolation,
     links_between,
 )
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.observer import note
 from jepsen_lite.nemeses.obstacles import needs_of
-from jepsen_lite.nemeses.series import ELECTION_FACTOR, Series, elect_with_a_lagging_voter, severed
+from jepsen_lite.nemeses.series import Series, elect_with_a_lagging_voter, severed
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
@@ -34,9 +35,6 @@ ELECTIONS_MAX: Final = 3
 
 RIVALRIES: Final = 3
 
-POLL_SECONDS: Final = 0.01
-"""A new leader must be noticed before its first entries have crossed a slow link."""
-
 _REMEDY: Final = "use three nodes, with which a partition decides who is elected"
 
 
@@ -47,8 +45,9 @@ async def lead_after_absence(series: Series) -> None:
     absent = series.rng.choice([node for node in voters if node != leader] or voters)
     # Its clients are cut off too, or their quick failures would use up much of the rate limit.
     links = (*isolation(absent, series.nodes), *client_cut(absent))
-    async with series.fault(series.kind, Cut(links, resets=links), (absent,)):
-        await series.observer.writes(MISSED_WRITES, ABSENCE_FACTOR * series.seconds)
+    async with series.fault(series.kind, Cut(links, resets=links), (absent,)) as active:
+        missed = await series.observer.writes(MISSED_WRITES, ABSENCE_FACTOR * series.seconds)
+        note(active, writes_missed=missed)
     for elections in count():
         await series.recovery()
         await series.hold(1 / 3)
@@ -59,6 +58,17 @@ async def lead_after_absence(series: Series) -> None:
             series.gap = Gap(GapCode.METHOD_LIMIT, series.kind, reason, _REMEDY)
             return
         await elect_with_a_lagging_voter(series, favorite=absent)
+
+
+def longer_absences(faults: Iterable[FaultRecord]) -> Iterator[Gap]:
+    """Yield how far `lagging-leader` went, because only the user knows when a snapshot is due."""
+    if counts := [one.bit.writes_missed for one in faults if one.bit.writes_missed is not None]:
+        yield Gap(
+            GapCode.METHOD_LIMIT,
+            f"a follower that misses more than {max(counts):,} writes",
+            "lagging-leader cannot see whether that was enough to need a snapshot",
+            "set the system's snapshot interval well below that number",
+        )
 
 
 async def alternate_rivals(series: Series) -> None:
@@ -86,14 +96,14 @@ async def _replace_leaders(series: Series) -> list[str]:
     if (second := await _isolate_successor(series, leaders[0])) is None:
         return leaders
     leaders.append(second)
-    with series.observer.only_reads():
-        await _separate_all(series)
-        for share in (1 / 3, 1 / 6):
-            async with series.fault(series.kind, severed(leaders[-1], series), leaders[-1:]):
-                if (successor := await _await_successor(series, leaders[-1])) is None:
-                    break
-                leaders.append(successor)
-                await series.hold(share)
+    await _separate_all(series, only_reads=True)
+    for share in (1 / 3, 1 / 6):
+        cut = severed(leaders[-1], series)
+        async with series.fault(series.kind, cut, leaders[-1:], only_reads=True) as active:
+            if (successor := await series.election(active)) is None:
+                break
+            leaders.append(successor)
+            await series.hold(share)
     return leaders
 
 
@@ -102,30 +112,18 @@ async def _isolate_successor(series: Series, leader: str) -> str | None:
     delays = tuple((link, DELAY_SECONDS[1]) for link in links_between(series.nodes))
     async with series.fault("slow", Delay(delays), series.nodes):
         await series.acknowledgement()
-        async with series.fault(series.kind, severed(leader, series), (leader,)):
-            successor = await _await_successor(series, leader)
-        await _separate_all(series)
+        async with series.fault(series.kind, severed(leader, series), (leader,)) as active:
+            successor = await series.election(active)
+        await _separate_all(series, only_reads=False)
     return successor
 
 
-async def _separate_all(series: Series) -> None:
+async def _separate_all(series: Series, *, only_reads: bool) -> None:
     """Let clients reach the nodes for a moment, in which no node can reach another."""
     links = links_between(series.nodes)
-    async with series.fault(series.kind, Cut(links, resets=links), series.nodes):
+    cut = Cut(links, resets=links)
+    async with series.fault(series.kind, cut, series.nodes, only_reads=only_reads):
         await series.hold(1 / 12)
-
-
-async def _await_successor(series: Series, leader: str) -> str | None:
-    """Return the next leader as soon as the target names it, or None if there is none."""
-    cluster = series.cluster
-    within = series.observer.patience(series.kind, ELECTION_FACTOR * series.seconds)
-    deadline_ns = cluster.now() + cluster.slowed(within) * 1e9
-    while cluster.leader() in {None, leader}:
-        if cluster.now() >= deadline_ns:
-            return None
-        await asyncio.sleep(POLL_SECONDS)
-        await cluster.refresh()
-    return cluster.leader()
 
 
 def _kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Collection
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass, field
 from random import Random
 from typing import Final
@@ -36,6 +36,9 @@ ELECTION_FACTOR: Final = 2.0
 
 RECOVERY_FACTOR: Final = 5.0
 """The shortest wait for restarted nodes to serve, as a multiple of the duration of a fault."""
+
+POLL_SECONDS: Final = 0.01
+"""A new leader must be noticed before its first entries have crossed a slow link."""
 
 
 @dataclass
@@ -74,18 +77,23 @@ class Series:
         still_down: Collection[str] = (),
         keep_down: Collection[str] = (),
         custom: CustomFault | None = None,
+        only_reads: bool = False,
     ) -> AsyncIterator[ActiveFault]:
-        """Keep *fault* active during the block. The keyword arguments are those of `Injector`."""
+        """Keep *fault* active during the block.
+
+        *only_reads* pauses the writes meanwhile. The other keyword arguments are for `Injector`.
+        """
         injector = self.injector(fault, self.cluster, self.journal, still_down, keep_down, custom)
-        unstarted = await self.gate.unstarted(target or stopped_nodes(fault))
-        async with injector.injected(name, self.rng, target) as active:
-            note(active, unstarted=unstarted or None)
-            self.observer.probe_killed(active)
-            self._active += 1
-            try:
-                yield active
-            finally:
-                self._active -= 1
+        with self.observer.only_reads() if only_reads else nullcontext():
+            unstarted = await self.gate.unstarted(target or stopped_nodes(fault))
+            async with injector.injected(name, self.rng, target) as active:
+                note(active, unstarted=unstarted or None, only_reads=only_reads or None)
+                self.observer.probe_killed(active)
+                self._active += 1
+                try:
+                    yield active
+                finally:
+                    self._active -= 1
         self.records.append(active.record)
 
     async def await_leader(self) -> None:
@@ -140,6 +148,24 @@ class Series:
         if has_failed_over or (has_failed_over is not None and spare(len(self.nodes))):
             note(active, failover=has_failed_over)
         return has_failed_over
+
+    async def election(self, active: ActiveFault) -> str | None:
+        """Wait until the target names a leader that the fault spares. Return it, or else None.
+
+        Unlike `failover`, this returns at once, before the new leader has replicated anything.
+        """
+        cluster, record = self.cluster, active.record
+        within = self.observer.patience(self.kind, ELECTION_FACTOR * self.seconds)
+        deadline_ns = cluster.now() + cluster.slowed(within) * 1e9
+        while cluster.leader() in {None, *record.target} and cluster.now() < deadline_ns:
+            await asyncio.sleep(POLL_SECONDS)
+            await cluster.refresh()
+        note(active, election_ns=cluster.now() - record.begin_ns)
+        if cluster.leader() in {None, *record.target}:
+            return None
+        if self.observer.note_leader(active):
+            note(active, failover=True)
+        return cluster.leader()
 
     async def hold(self, share: float) -> None:
         """Wait for *share* of the duration of an ordinary fault."""

@@ -28,12 +28,14 @@ _EFFECTS: Final = {
     "voters": "the voters were then {}",
     "kept_answering": "{} kept answering",
     "unstarted": "{} had not started",
+    "writes_missed": "it missed {} writes",
 }
 """The wording of each field of `FaultEffect` that is described on its own."""
 
 _WHEN_FALSE: Final = {"failover": "no other node took over", "served": "writes stopped"}
 
 _PARTS_OF_OTHERS: Final = frozenset({"new_term", "old_term", "after_ms", "meanwhile", "links_hit"})
+_FOR_SCHEDULES: Final = frozenset({"election_ns", "only_reads"})
 _DISKS_AND_CLOCKS: Final = frozenset(
     {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings", "gap"}
 )
@@ -75,7 +77,7 @@ def _disk_and_clock_effects(fault: FaultRecord) -> Iterator[str]:
 def _effects(fault: FaultRecord) -> Iterator[str]:
     effect = fault.bit
     for name, value in msgspec.structs.asdict(effect).items():
-        if value in (None, (), {}) or name in _PARTS_OF_OTHERS | _DISKS_AND_CLOCKS:
+        if value in (None, (), {}) or name in _PARTS_OF_OTHERS | _FOR_SCHEDULES | _DISKS_AND_CLOCKS:
             continue
         if name == "gone" and isinstance(fault.fault, Terminate):
             late = f"was killed, because it had not exited after {fault.fault.grace:g} s"

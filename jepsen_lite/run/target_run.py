@@ -44,6 +44,7 @@ from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
 from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
+from jepsen_lite.nemeses.reelections import longer_absences
 from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
@@ -510,7 +511,7 @@ class TargetRun(ChaosRun[CommandCluster]):
     async def _note_reach(self) -> None:
         """Record the roles and links that the faults missed. A schedule chooses its own links."""
         faults, roles = self.journal.closed, self.cluster.roles
-        self.gaps += (*missed_roles(faults, roles), *forced_exits(faults))
+        self.gaps += (*missed_roles(faults, roles), *forced_exits(faults), *longer_absences(faults))
         if not self.replay:
             report = await self.cluster.proxy.report()
             self.gaps += missed_links(faults, roles, report, self.plan.nodes)

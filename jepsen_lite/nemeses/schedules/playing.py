@@ -17,6 +17,7 @@ from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import AimedFault, Kind
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim
+from jepsen_lite.nemeses.observer import note
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.power_losses import outage
 from jepsen_lite.nemeses.schedules.names import Names
@@ -117,6 +118,8 @@ class Replay:
                     await asyncio.sleep(left)
                 if index not in waits:
                     waits[index] = await self.begin(group[index], series, stacks[index])
+                    if "after" in group[index].options:
+                        origin = now() - time
                     continue
                 if (waiting := waits[index]) is not None:
                     await waiting
@@ -164,9 +167,17 @@ class Replay:
         self._down.update(kept)
         active = await stack.enter_async_context(
             series.fault(
-                _kind_of(step), fault, aimed.target, still_down=down, keep_down=kept, custom=custom
+                _kind_of(step),
+                fault,
+                aimed.target,
+                still_down=down,
+                keep_down=kept,
+                custom=custom,
+                only_reads="requests" in step.options,
             )
         )
+        if "after" in step.options and await series.election(active) is None:
+            note(active, failover=False)
         if (until := step.options.get("until")) is None:
             return None
         waiting = asyncio.create_task(_await_event(until, active, series))

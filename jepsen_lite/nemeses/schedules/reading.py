@@ -102,7 +102,7 @@ def _check_fault(step: Step, names: Names, target: Target) -> None:
     fault = aimed.fault
     if not aimed.target:
         raise ValueError(f"{step.subject} is not a link between two different ends")
-    if step.verb not in _MOMENTARY and not step.options.keys() & {"for", "until"}:
+    if step.verb not in _MOMENTARY and not step.options.keys() & {"for", "until", "after"}:
         raise ValueError(f"{step.verb} needs a length, such as for=2")
     if not set(step.kept_down(names)) <= set(aimed.target):
         raise ValueError("keep must name only nodes that this line kills")
@@ -110,6 +110,10 @@ def _check_fault(step: Step, names: Names, target: Target) -> None:
         raise ValueError("until=failover needs a fault that spares some node; use until=writes")
     if step.options.get("until") == "failover" and not added(target).failover:
         raise ValueError("until=failover needs a target whose failover is true")
+    if "after" in step.options and not names.has_leader:
+        raise ValueError("after=election needs a target that defines leader()")
+    if "after" in step.options and len(aimed.target) == len(names.roles):
+        raise ValueError("after=election needs a fault that spares some node")
     if isinstance(fault, Cut) and fault.resets and set(fault.resets).isdisjoint(fault.links):
         raise ValueError("reset names none of the links that this line cuts")
     if isinstance(fault, Custom) and fault.name not in (own := target.extra_faults()):

@@ -55,7 +55,13 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     MESSAGE: MESSAGE_OPTIONS,
     **ONLY_MIXED,
 }
-"""The options of each fault, besides `for` and `until`."""
+"""The options of each fault, besides `for` and `COMMON`."""
+COMMON: Final[Mapping[str, tuple[str, ...]]] = {
+    "until": ("failover", "writes"),
+    "after": ("election",),
+    "requests": ("reads",),
+}
+"""The options that any fault but a `message` can have, with their values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,12 +212,14 @@ def _options(verb: str, words: Sequence[str]) -> dict[str, str]:
                 f"expected an option such as for=2, not {word[:40]!a}; "
                 "options and lists contain no spaces"
             )
-        if name not in (known := ("for", "until", *OPTIONS[verb])):
+        if name not in (known := ("for", *COMMON, *OPTIONS[verb])):
             raise unknown("option", name, known)
         if name in options:
             raise ValueError(f"the option {name} is given twice")
-        if name == "until" and value not in (events := ("failover", "writes")):
-            raise unknown("event", value, events)
+        if name in COMMON and verb == MESSAGE:
+            raise ValueError(f"{MESSAGE} has no option {name}")
+        if name in COMMON and value not in COMMON[name]:
+            raise unknown(f"value of {name}", value, COMMON[name])
         options[name] = value
     return options
 

@@ -35,9 +35,6 @@ def parse_aim(subject: str, options: Mapping[str, str], seconds: float) -> Aim:
             f"{MESSAGE} needs the option {missing[0]}, as in: during=write entry=n1 do=reset"
         )
 
-    if "until" in options:
-        raise ValueError(f"{MESSAGE} has no option until; give it a length, such as for=2")
-
     def choice(name: str, values: Sequence[str]) -> str:
         if (value := options.get(name, values[0])) not in values:
             raise unknown(f"value of {name}", value, values)

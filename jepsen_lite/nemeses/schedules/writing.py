@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from bisect import bisect
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate
 from statistics import fmean
 from typing import Final
+
+from msgspec.structs import replace
 
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses import faults
@@ -46,9 +50,11 @@ def _lines(
 ) -> Iterator[str]:
     last: FaultRecord | None = None  # the fault that ends last, so far
     origin = 0.0
-    for record in sorted(records, key=lambda one: one.id):
-        if isinstance(record.fault, faults.LinkFault) and not record.did_bite:
-            continue
+    kept = sorted(
+        (one for one in records if one.did_bite or not isinstance(one.fault, faults.LinkFault)),
+        key=lambda one: one.id,
+    )
+    for original, record in zip(kept, _without_elections(kept), strict=True):
         if nodes := members.get(record.id):
             names.set_members((*nodes, *_nodes_of(record)))
         names.follow(record.leader)
@@ -57,10 +63,26 @@ def _lines(
             text = f"  at {begin - origin:.2f} {text}"
         else:
             origin = begin
-            if last is not None and (gap := begin - _rounded(last.end_ns)) >= GAP_SECONDS:
+            may_wait = not record.bit.only_reads  # A recovery would let writes in.
+            if last and may_wait and (gap := begin - _rounded(last.end_ns)) >= GAP_SECONDS:
                 yield f"wait {gap:.2f}" if last.bit.kept_down else f"recover {gap:.2f}\n"
-        yield f"{text:<62}  # {printable(record.kind)}, at {begin:.1f} s"
+        yield f"{text:<62}  # {printable(record.kind)}, at {_rounded(original.begin_ns):.1f} s"
         last = max(last or record, record, key=lambda one: one.end_ns or 0)
+
+
+def _without_elections(records: Sequence[FaultRecord]) -> Iterator[FaultRecord]:
+    """Yield *records* with the times of a clock that stops during each wait for an election."""
+    waits = [(one.begin_ns, one.bit.election_ns) for one in records if one.bit.election_ns]
+    waited = [0, *accumulate(length for _, length in waits)]
+
+    def shifted(time_ns: int) -> int:
+        if not (begun := bisect(waits, (time_ns, 0))):
+            return time_ns
+        begin, length = waits[begun - 1]
+        return time_ns - waited[begun - 1] - min(length, time_ns - begin)
+
+    for one in records:
+        yield replace(one, begin_ns=shifted(one.begin_ns), end_ns=shifted(one.end_ns or 0))
 
 
 def _nodes_of(record: FaultRecord) -> list[str]:
@@ -99,7 +121,11 @@ def _lasting(record: FaultRecord, names: Names) -> Iterator[str]:
     else:
         yield from _on_nodes(record, names)
     yield f"for={_rounded(record.end_ns) - _rounded(record.begin_ns):.2f}"
-    if record.bit.failover:
+    if record.bit.only_reads:
+        yield "requests=reads"
+    if record.bit.election_ns is not None:
+        yield "after=election"
+    elif record.bit.failover:
         yield "until=failover"
     elif record.kind == "late-return" and record.bit.served is not False:
         yield "until=writes"

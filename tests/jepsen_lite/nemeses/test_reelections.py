@@ -3,6 +3,7 @@
 import pytest
 
 from jepsen_lite.nemeses.faults import Cut
+from jepsen_lite.nemeses.reelections import longer_absences
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 
 
@@ -22,6 +23,17 @@ def test_a_follower_stays_away_until_it_has_missed_enough_or_the_time_is_up(
     assert seconds[0] <= (absence.end_ns - absence.begin_ns) / 1e9 + 0.15 <= seconds[1]
 
 
+def test_a_gap_says_how_many_writes_the_follower_missed(tmp_path):
+    result = run_model(tmp_path, "lagging-leader", Behavior())
+    absence, *elections = result.faults
+    missed = sum(absence.begin_ns < time <= absence.end_ns for time in result.acknowledged)
+
+    [gap] = longer_absences(result.faults)
+
+    assert gap.subject == f"a follower that misses more than {missed} writes"
+    assert not list(longer_absences(elections))
+
+
 def test_a_lagging_node_is_made_the_leader_or_else_there_is_a_gap(tmp_path):
     """The model elects the first node that has a quorum, so n3 never leads."""
     outcomes = {}
@@ -38,6 +50,7 @@ def test_the_second_rival_is_cut_off_at_once_and_clients_then_only_read(tmp_path
 
     first, second, third = isolations(result)[:3]
     assert [one.target for one in (first, second, third)] == [("n1",), ("n2",), ("n1",)]
+    assert (first.bit.failover, first.bit.new_leader) == (True, "n2")
     assert first.end_ns - first.begin_ns < 1.2e9
     assert not any(map(first.is_on, result.only_reads))
     ticks = [tick for tick in result.only_reads if tick < third.end_ns]

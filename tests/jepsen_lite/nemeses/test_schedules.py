@@ -35,9 +35,13 @@ def read(folder, text, encoding="utf-8", **options):
     return read_schedule(str(folder / "mine.txt"), names(**options), WithOwnFault())
 
 
-def play(folder, text, **behavior):
+def run_replay(folder, text, **behavior):
     replay = Replay(read(folder, text), names(), Target())
-    result = run_model(folder, None, Behavior(**behavior), replay=replay)
+    return replay, run_model(folder, None, Behavior(**behavior), replay=replay)
+
+
+def play(folder, text, **behavior):
+    replay, result = run_replay(folder, text, **behavior)
     return result.faults, replay.without_effect(result.faults)
 
 
@@ -54,6 +58,36 @@ def test_a_replay_has_the_same_faults_although_another_node_leads(tmp_path):
     assert [one.nodes for one in replayed] != [one.nodes for one in recorded]
     assert all(one.did_bite for one in replayed)
     assert missed == ()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("then, now", [(1, 3), (3, 1)])
+def test_a_replay_of_rival_leaders_follows_elections_of_another_length(tmp_path, then, now):
+    def first_rivalry(result):
+        records = sorted(result.faults, key=lambda one: one.id)[:6]
+        lengths = [(one.end_ns - one.begin_ns) / 1e9 for one in records]
+        return [(one.target, any(map(one.is_on, result.only_reads))) for one in records], lengths
+
+    recorded = run_model(tmp_path, "rival-leaders", Behavior(failover=then))
+    expected, lengths = first_rivalry(run_model(tmp_path, "rival-leaders", Behavior(failover=now)))
+
+    _, replayed = run_replay(tmp_path, schedule_of(recorded.faults, names(), ""), failover=now)
+
+    assert first_rivalry(replayed) == (expected, pytest.approx(lengths, abs=0.15))
+
+
+def test_an_election_that_never_comes_counts_as_a_missing_failover(tmp_path):
+    [cut], _ = play(tmp_path, "cut leader<>all after=election", failover=10**6)
+
+    assert cut.bit.failover is False
+
+
+def test_writes_resume_only_when_the_last_fault_that_paused_them_ends(tmp_path):
+    text = "pause n2 for=2 requests=reads\nat 1 pause n3 for=2 requests=reads\nwait 2"
+
+    ticks = run_replay(tmp_path, text)[1].only_reads
+
+    assert (ticks[-1] - ticks[0]) / 1e9 == pytest.approx(3, abs=0.25)
 
 
 def test_the_example_in_the_manual_does_what_it_says(tmp_path):
@@ -131,6 +165,9 @@ def test_a_file_from_another_editor_is_read(tmp_path, encoding):
         ("kill n1 for=1 for=2", "given twice"),
         ("kill n1 keep=n2", "keep must name only"),
         ("kill all until=failover", "spares some node"),
+        ("kill n1 after=election", "after=election needs a target that defines leader()"),
+        ("kill n1 requests=writes", "unknown value of requests 'writes'; choose from reads"),
+        ("message clients>entry:SET:1 requests=reads", "message has no option requests"),
         ("pause n1", "pause needs a length"),
         ("cut n1", "is not a link"),
         ("cut n1>n1", "two different ends"),
