@@ -6,6 +6,7 @@ import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from jepsen_lite.errors import Refused, TargetError
@@ -24,6 +25,7 @@ from jepsen_lite.workload.catalogue.base import Call, Paced, Repeat
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.clients.request import REFUSED
 from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, Perform, TargetClient
+from jepsen_lite.workload.drains import Drains
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.processes import PlacedProcess, Process
 from jepsen_lite.workload.read_back import ReadingBack, Suspects
@@ -276,6 +278,7 @@ class TargetWorkload:
         self._rounds += 1
         readers = max(1, recorder.processes // len(self._members))
         refusing: set[str] = set()
+        drains = Drains()
 
         async def read(number: int, node: str, waiting: deque[tuple[int, Request]]) -> None:
             client = self.patient_client(node)
@@ -283,7 +286,8 @@ class TargetWorkload:
             try:
                 while waiting and node not in self.errors:
                     at, request = waiting.popleft()
-                    outcome = await self._insist(process, request, within)
+                    insist = partial(self._insist, process, request, within)
+                    outcome = await drains.send(number, insist)
                     self._results.add(hash((node, at, repr(outcome.value))))
                     if outcome.type is not EventType.OK:
                         is_slow = outcome.type is EventType.INFO and not client.has_error
@@ -292,7 +296,9 @@ class TargetWorkload:
                             refusing.add(node)
                     elif again := self.workload.again(request, outcome):
                         waiting.appendleft((at, again if isinstance(again, Request) else request))
+                        drains.note_more(number)
             finally:
+                drains.note_end(number)
                 await client.close()
 
         async with asyncio.TaskGroup() as tasks:
