@@ -108,7 +108,10 @@ class Thorough:
             return []
         fatal = set() if self._keep_going else self._tally.fatal_faults()
         started = {*self._running, *self._tally.outcomes}
-        return [one for one in self._parts if not (one in started or one.added_fault in fatal)]
+        waiting = [one for one in self._parts if not (one in started or one.added_fault in fatal)]
+        if self._running:  # The longest part should not be left to run alone at the end.
+            waiting.sort(key=lambda part: not part.is_whole_sweep)
+        return waiting
 
     def _start(self, part: Part, kept: ExitStack) -> None:
         try:

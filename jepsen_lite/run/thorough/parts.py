@@ -22,6 +22,9 @@ from jepsen_lite.user_code.roles import node_count
 SHORT_SHARE: Final = 1 / 3
 """The share of the time limit that most parts get."""
 
+SWEEP_SHARE: Final = 0.8
+"""The share for `EVERY_MESSAGE` with the first workload, whose trials may take five times that."""
+
 ROUND_SECONDS: Final = 10.0
 """The time limit of a part that should try each of its faults about once."""
 
@@ -59,6 +62,8 @@ class Part:
     """If there are any, each group of faults is reduced to these."""
     is_look: bool = False
     """Whether a later part repeats this one, which therefore counts only against the system."""
+    is_whole_sweep: bool = False
+    """Whether it is meant to perform every trial of `EVERY_MESSAGE`, and not only a sample."""
 
     @property
     def workload_name(self) -> str:
@@ -111,7 +116,7 @@ class Agenda:
         if not self._is_full:
             return [usual, *further, *extra]
         sweeps = [
-            Part(workload, EVERY_MESSAGE, short, EVERY_MESSAGE)
+            self._sweep(workload)
             for workload in (first, *others)
             if not (self._names_sweep or self._why_no_sweep(workload))
         ]
@@ -156,6 +161,11 @@ class Agenda:
     def _reelection(self) -> Iterator[Part]:
         if CHURN.name in self._elections and REELECTION not in {*self._faults, *self._added}:
             yield Part(self._workload, REELECTION, ROUND_SECONDS, REELECTION)
+
+    def _sweep(self, workload: Any) -> Part:
+        is_whole = workload == self._workload
+        limit = SWEEP_SHARE * self._limit if is_whole else self._short
+        return Part(workload, EVERY_MESSAGE, limit, EVERY_MESSAGE, is_whole_sweep=is_whole)
 
     def _further(self, workload: str, usual: Part) -> Part:
         if self._new_run.keywords["faults"] is not None:

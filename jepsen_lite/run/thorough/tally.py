@@ -142,7 +142,7 @@ class Tally:
                 is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
                 is_partial = part.added_fault or (part.kinds and not part.is_look)
                 if not (is_about_choice and (is_partial or gap.subject in added)):
-                    yield _as_sample(gap, part) if part.added_fault == EVERY_MESSAGE else gap
+                    yield _of_sweep(gap, part) if part.added_fault == EVERY_MESSAGE else gap
         tested = {part.added_fault for part in self._results}
         for part, gap in self._left_out.items():
             only = f" with {part.workload_name}" if part.added_fault in tested else ""
@@ -156,13 +156,15 @@ def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:
         yield from (printable(f"  {one}") for one in shown)
 
 
-def _as_sample(gap: Gap, part: Part) -> Gap:
-    """Return *gap* of a sweep. A thorough test promises only the trials that it has time for."""
+def _of_sweep(gap: Gap, part: Part) -> Gap:
+    """Return *gap* of a sweep. Further workloads are promised only a sample of the trials."""
     is_left_over = gap.code in {GapCode.OVER_BUDGET, GapCode.SAMPLED}
     if not (is_left_over and gap.subject == EVERY_MESSAGE):
         return gap
-    remedy = f"for more trials, use --faults {EVERY_MESSAGE} in place of --thorough"
-    return Gap(GapCode.SAMPLED, f"{EVERY_MESSAGE} with {part.workload_name}", gap.reason, remedy)
+    subject = f"{EVERY_MESSAGE} with {part.workload_name}"
+    if part.is_whole_sweep:
+        return replace(gap, subject=subject)
+    return Gap(GapCode.SAMPLED, subject, gap.reason, "choose it with --workload")
 
 
 def _is_fatal(part: Part, result: RunResult) -> bool:

@@ -243,11 +243,32 @@ def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
     assert not thorough(["true"] * 4, kinds=[*REQUEST_FAULTS, "every-message"], time_limit=60).gaps
 
 
-@pytest.mark.parametrize("code, passes", [("over-budget", True), ("not-reached", False)])
-def test_a_sweep_may_be_a_sample_but_must_reach_the_messages(thorough, code, passes):
-    endings = ["true", "true", f"true {code}:every-message", "true"]
-    result = thorough(endings, kinds=REQUEST_FAULTS, time_limit=60, fail_on_gaps=True)
-    assert (result.passed, len(result.gaps)) == (passes, 1)
+@pytest.mark.parametrize(
+    "workload, code, passes",
+    [
+        ("register", "sampled", True),
+        ("register", "over-budget", False),
+        ("register", "not-reached", False),
+        ("set", "over-budget", True),
+        ("set", "not-reached", False),
+    ],
+)
+def test_only_the_sweep_of_a_further_workload_may_run_out_of_time(thorough, workload, code, passes):
+    given = {"kinds": REQUEST_FAULTS, "time_limit": 60, "fail_on_gaps": True}
+    endings = ["true"] * 8
+    endings[4 if workload == "register" else 5] += f" {code}:every-message"
+
+    result = thorough(endings, ["set"], **given)
+
+    assert [one.headline for one in result.parts if one.gaps] == [f"{workload} every-message"]
+    assert result.passed == passes
+    assert sum("every-message" in gap.subject for gap in result.gaps) == 1
+
+
+@pytest.mark.slow
+def test_side_by_side_the_sweep_starts_at_once(thorough):
+    result = thorough(["endless", "false"], kinds=REQUEST_FAULTS, time_limit=60, jobs=2)
+    assert names(result) == ["register every-message"]
 
 
 def test_a_test_that_cannot_pass_looks_for_a_violation_for_a_bounded_time(thorough):
