@@ -16,7 +16,7 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
     """Return a sentence on when the operations that *finding* counts ran, or an empty string.
 
     A write can be lost by a fault that starts after it, or by one that has just ended. For lost
-    writes that ran between two faults, the sentence therefore names both.
+    writes that ran between two faults, the sentence therefore names both. The same goes for jobs.
     """
     if data.results.names_cause:
         return ""
@@ -34,14 +34,15 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
         periods[f"during {name}"] = bisect_right(begins, end_ns) - bisect_left(ends, fault.begin_ns)
         quiet = spans[bisect_right(begins, quiet_since) : bisect_left(begins, fault.begin_ns)]
         before = [begin for begin, end in quiet if end < fault.begin_ns]
-        if before and finding.kind == "lost":
+        if before and finding.kind in {"lost", "stuck", "unfinished"}:
             lead = seconds(max(fault.begin_ns - before[0], 10**8))
             periods[f"in the {lead} before {name}{after}"] = len(before)
         if end_ns > quiet_since:
             quiet_since, after = end_ns, f", after {name_fault(fault)} had ended"
     common = periods.most_common(_PERIODS_MAX)
     if everywhere := [when for when, times in common if times == len(instances)]:
-        return f"All {len(instances):,} affected operations ran {' and '.join(everywhere)}."
+        every = "Both" if len(instances) == 2 else f"All {len(instances):,}"
+        return f"{every} affected operations ran {' and '.join(everywhere)}."
     parts = [f"{times:,} ran {when}" for when, times in common if times]
     if not parts:
         return f"None of the {len(instances):,} affected operations ran during a fault."

@@ -53,7 +53,7 @@ LIMITS_FOR_JOBS: Final = (
         GapCode.METHOD_LIMIT,
         "a half-open connection",
         "a connection that a fault breaks is always reset, so no worker waits on it forever",
-        "check that the workers have a read timeout or TCP keepalive",
+        "check that the workers reconnect after a read timeout or a failed TCP keepalive",
     ),
 )
 """The well-known ways to lose a job or a worker that ordinary faults do not try."""

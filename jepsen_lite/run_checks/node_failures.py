@@ -54,4 +54,6 @@ def is_no_rejoin_a_finding(ending: TargetEnd) -> bool:
 
 def _failed(name: str, kind: str, message: str, log: Sequence[str]) -> Check:
     advice = f'If the system does this by design, add "{kind}" to the target\'s expected_failures.'
+    if kind == "no-rejoin":
+        advice += " The verdict is then unknown."
     return Check(name, Verdict.FALSE, message, {}, (Finding(kind, message, (), (*log, advice)),))

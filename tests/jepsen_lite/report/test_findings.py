@@ -136,6 +136,8 @@ def test_every_affected_operation_is_marked_and_counted_by_fault(tmp_path):
     assert "All 3 affected operations ran during isolate of n1 at 2.0 s." in report_run(folder)
     run.write(tmp_path, failed(Finding("stale", "Stale.", lines[:1], instances=lines[3:5])))
     assert "None of the 2 affected operations ran during a fault." in report_run(folder)
+    run.write(tmp_path, failed(Finding("stuck", "Stuck.", lines[:1], instances=lines[3:5])))
+    assert "Both affected operations ran in the 1.0 s before kill of n2" in report_run(folder)
 
 
 @pytest.mark.parametrize(
