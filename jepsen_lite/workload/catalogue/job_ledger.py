@@ -26,6 +26,7 @@ class JobLedger:
         """When each job that no listing has shown yet was acknowledged."""
         self.runs: defaultdict[str, Counter[int]] = defaultdict(Counter)
         """How often each worker has finished each job."""
+        self._yields_until = -inf
         self._finish_times: deque[float] = deque()
         self._reached = -inf
         """When the newest of the finished jobs was acknowledged."""
@@ -54,9 +55,24 @@ class JobLedger:
             self._finish_times.popleft()
         return news
 
+    def note_awaited(self, jobs: Iterable[int], now: float) -> None:
+        """Note that a gate is waiting for the unfinished *jobs*.
+
+        A queue may prefer new jobs to old or retried ones, which a standing backlog would starve.
+        If it has passed over one of these, it is allowed to run empty while the gate keeps asking.
+        """
+        is_starving = any(self.unfinished[job] < self._horizon(now) for job in jobs)
+        self._yields_until = now + PAUSE_MAX if is_starving else -inf
+
+    def _horizon(self, now: float) -> float:
+        """Return the time before which the jobs that count as passed over were acknowledged."""
+        return min(self._reached, now - PASSED_OVER_SECONDS)
+
     def pause(self, now: float) -> float:
         """Return how long to wait between submits, so that the workers can keep up."""
-        horizon = min(self._reached, now - PASSED_OVER_SECONDS)
+        if now < self._yields_until:
+            return PAUSE_MAX
+        horizon = self._horizon(now)
         backlog = sum(time >= horizon for time in self.unfinished.values())
         excess = backlog - BACKLOG_MIN - len(self._finish_times)
         return min(max(0, excess) * PAUSE_PER_JOB, PAUSE_MAX)

@@ -108,8 +108,10 @@ class Jobs(Workload):
             due.intersection_update(await self.__pending(call) or ())
         ledger.note_finished(await _finished(call), _now())
         counts = {worker: jobs.total() for worker, jobs in ledger.runs.items()}
+        outstanding = frozenset(due.intersection(ledger.unfinished))
+        ledger.note_awaited(outstanding, _now())
         return Backlog(
-            outstanding=frozenset(due.intersection(ledger.unfinished)),
+            outstanding=outstanding,
             finished=sum(counts.values()),
             by_node={worker: count for worker, count in counts.items() if worker != ANY_WORKER},
         )

@@ -1,6 +1,7 @@
 """The workloads for jobs meet slow, stuck and careless workers, in virtual time."""
 
 import asyncio
+from random import Random
 
 import pytest
 
@@ -13,6 +14,7 @@ from jepsen_lite.workload.catalogue.jobs import Jobs, JobsAtMostOnce
 from jepsen_lite.workload.choice import workloads_for
 from jepsen_lite.workload.clients import Request
 from tests.jepsen_lite.workload.catalogue.virtual_runs import RELIABLE, InMemory, history_of_run
+from tests.support.virtual_time import InstantLoop
 
 METHODS = ("submit", "finished", "pending")
 
@@ -79,6 +81,40 @@ def test_lost_jobs_do_not_slow_the_clients_for_ever():
     check = check_run(Workers(drops=range(16)), JobsAtMostOnce, outages=8)
 
     assert check.details["finished_count"] > 100
+
+
+@pytest.mark.parametrize("kind", [Jobs, JobsAtMostOnce])
+@pytest.mark.parametrize("ticks_per_job", [2, 5])
+def test_the_clients_do_not_starve_the_jobs_that_a_gate_waits_for(kind, ticks_per_job):
+    """The worker is slower than the client, and always takes the newest job."""
+    workload, stack, finished = kind(METHODS), [], []
+    submits = workload.generator(Random(0), 0)
+
+    async def call(method, *arguments):
+        stack.extend(arguments)
+        return finished if method == "finished" else stack
+
+    async def work_for_a_second():
+        for tick in range(10):
+            await asyncio.sleep(0.1)
+            if submits.take_turn():
+                await workload.perform(call, submits.next(0))
+            if stack and tick % ticks_per_job == 0:
+                finished.append(stack.pop())
+            await workload.perform(call, Request("poll"))
+
+    async def main():
+        for _ in range(3):
+            await work_for_a_second()
+        awaited = (await workload.backlog(call)).outstanding
+        assert awaited
+        for _ in range(30):
+            await work_for_a_second()
+            awaited &= (await workload.backlog(call)).outstanding
+        return awaited
+
+    with asyncio.Runner(loop_factory=InstantLoop) as runner:
+        assert runner.run(main()) == set()
 
 
 def test_a_job_that_finishes_during_a_read_is_in_one_of_its_lists():
