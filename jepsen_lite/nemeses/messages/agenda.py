@@ -35,8 +35,9 @@ class Agenda:
     def aims(self) -> list[Aim]:
         """Return all trials, starting with those that find the most in the least time.
 
-        Brief ones have a head start, and slow ones take the links in turn. Last are the trials at
-        doubtful points, and those that resemble an earlier one.
+        Brief ones have a head start, and slow ones take the links between nodes in turn. The slow
+        ones at the clients' messages follow, because ordinary faults hit those most easily. Last
+        are the trials at doubtful points, and those that resemble an earlier one.
         """
         brief: dict[Aim, int] = {}
         slow: dict[Aim, int] = {}
@@ -54,7 +55,8 @@ class Agenda:
                     brief[aim] = number
                 seen.add(self._essence(aim))
         places = {aim: at for at, aim in enumerate(_ranked(brief))}
-        places |= {aim: HEAD_START + BRIEF_PER_SLOW * at for at, aim in enumerate(_ranked(slow))}
+        inner_first = sorted(_ranked(slow), key=lambda aim: _is_outside(aim.point))
+        places |= {aim: HEAD_START + BRIEF_PER_SLOW * at for at, aim in enumerate(inner_first)}
         return _ranked(places) + _ranked(spare)
 
     def gaps(self) -> Iterator[Gap]:
@@ -107,10 +109,13 @@ class Agenda:
     def _dullness(self, point: Point) -> tuple[bool, bool, bool, int]:
         """Prefer the messages between nodes, in writes, near the response, where they commit."""
         sighting = self.sightings[point]
-        is_outside = any(party.of(point.key.link) == CLIENTS for party in Party)
         distance = abs(len(sighting.trace.keys) - sighting.trace.late - 1 - sighting.at)
         is_spare = sighting.is_doubtful or (point.is_later and FOLLOWER in ends_of(point.key))
-        return is_spare, is_outside, not sighting.trace.is_write, distance
+        return is_spare, _is_outside(point), not sighting.trace.is_write, distance
+
+
+def _is_outside(point: Point) -> bool:
+    return any(party.of(point.key.link) == CLIENTS for party in Party)
 
 
 def _ranked(ranks: Mapping[Aim, int]) -> list[Aim]:

@@ -65,6 +65,13 @@ def test_only_new_trials_at_regular_messages_are_needed_for_a_plain_pass():
     assert not list(agenda.gaps())
 
 
+def test_slow_trials_reach_every_message_between_nodes_before_those_of_clients():
+    points = Points()
+    points.add("n1", [trace("clients>n1:SET:1 n1>n3:GET:1 n1>n3:PUT:1 n1>clients:data:1")])
+    slow = [aim for aim in Agenda(points.sightings, 3).aims() if aim.seconds == 3]
+    assert ["clients" in str(aim.point.key) for aim in slow] == [False] * 6 + [True] * 4
+
+
 def test_every_trial_is_read_back_from_its_line(tmp_path):
     key = MessageKey.parse("entry>leader:POST+/v3:2:4-10,leader>follower:data:1")
     aims = [
