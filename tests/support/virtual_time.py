@@ -48,6 +48,11 @@ def anyio_backend(request):
 
 
 @pytest.fixture(autouse=True)
-def virtual_clock(monkeypatch):
-    """Make whole nodes follow the event loop's time, in each module that imports this fixture."""
-    monkeypatch.setattr(BoottimeClock, "now", staticmethod(LoopClock.now))
+def virtual_clock():
+    """Make whole nodes follow the event loop's time, in each module that imports this fixture.
+
+    It has a patch of its own, so that a test's `monkeypatch.undo()` does not make the clocks jump.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(BoottimeClock, "now", staticmethod(LoopClock.now))
+        yield
