@@ -107,7 +107,6 @@ class ClassMachine(Engine[Operation]):
         Loading sets this to False, since another version may have written the rows. The next save
         sets it to True.
         """
-        self._load_failed = False
         self._leader_time = _LeaderTime()
 
     # Applying commands.
@@ -259,18 +258,12 @@ class ClassMachine(Engine[Operation]):
         If another version of the class may have written the stored rows, save the object first.
         """
         if not (self._is_saved_by_this_class or self._restoring) and self._level >= STRICT_SINCE:
-            self._save()
+            self._prepare_flush()
         return await super().digest(index)
 
     # Saving and loading.
 
     def _save(self) -> None:
-        # After a failed load, the stored snapshot is newer than the object in memory, and must not
-        # be overwritten.
-        if self._load_failed:
-            raise StateNotSaved(
-                self.name, "the snapshot that this node received could not be loaded"
-            )
         state = TIME.pack(self._time) + self._encode_state()
         pieces = {
             f"{_PIECES}{begin:016x}": state[begin : begin + PIECE_BYTES]
@@ -287,7 +280,6 @@ class ClassMachine(Engine[Operation]):
 
     async def _load(self, index: LogIndex, members: Row | None) -> None:
         del index
-        self._load_failed = True
         await self._check_rows(level_in(members))
         pieces: dict[str, bytes] = {}
         first, ended = _PIECES, False
@@ -306,7 +298,6 @@ class ClassMachine(Engine[Operation]):
         self._target, self._pieces, self._is_saved_by_this_class = target, pieces, not state
         self._time = TIME.unpack_from(state)[0] if state else 0.0
         self._timestamp = TIME.unpack(pieces[_TIMESTAMP])[0] if _TIMESTAMP in pieces else 0.0
-        self._load_failed = False
 
     async def _check_rows(self, level: int) -> None:
         """Raise ClassMismatch if the stored tables do not fit the class. Subclasses override it."""

@@ -59,8 +59,8 @@ class Applying(EngineBase, ABC, Generic[Operation]):
 
         An entry that is not a command has an empty result. Raises ValueError if the entries do not
         directly follow `last_applied`, and RuntimeError if another `apply` or a `restore` is
-        running. Errors from `Rows.fetch` propagate, and the batch that needed those rows is not
-        applied.
+        running or did not finish. Errors from `Rows.fetch` propagate, and the batch that needed
+        those rows is not applied.
         """
         commands = self._decode_next(entries)
         results: list[bytes] = []
@@ -137,6 +137,9 @@ class Applying(EngineBase, ABC, Generic[Operation]):
         rows: dict[str, Row | None],
     ) -> list[bytes]:
         """Apply *entries* without awaiting. *rows* must have every key that they need."""
+        if self._unfinished is not None:
+            raise RuntimeError(f"cannot apply entries, because {self._unfinished} did not finish")
+        self._unfinished = "a batch of commands"
         results: list[bytes] = []
         changed_rows: dict[str, Row | None] = {}
         changed_sessions: dict[LogIndex, SessionRow | None] = {}
@@ -156,6 +159,7 @@ class Applying(EngineBase, ABC, Generic[Operation]):
                 changed_sessions[session] = session_row
         self._memtable.write(changed_rows, changed_sessions)
         self._last_applied += len(entries)
+        self._unfinished = None
         return results
 
     async def _rows_for(self, commands: Sequence[Operation | None]) -> dict[str, Row | None]:

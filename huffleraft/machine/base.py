@@ -10,7 +10,7 @@ import anyio
 from huffleraft.core.configuration import Configuration
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex, NodeId
-from huffleraft.errors import MachineMismatch
+from huffleraft.errors import MachineMismatch, StateNotSaved
 from huffleraft.machine.flush_index import FlushIndex
 from huffleraft.machine.former_members import MEMBERS_KEY, former_members, level_in
 from huffleraft.machine.memtable import Bounds, Memtable
@@ -51,6 +51,7 @@ class EngineBase:
         "_restoring",
         "_rows",
         "_sessions",
+        "_unfinished",
     )
 
     def __init__(
@@ -73,6 +74,11 @@ class EngineBase:
         self._flushing = anyio.Lock(fast_acquire=True)
         self._applying = False
         self._restoring = False
+        self._unfinished: str | None = None
+        """The change to the state in memory that has begun but not finished, if any.
+
+        A signal handler can raise at any line, so never clear this in a `finally` clause.
+        """
         self._flush_index = FlushIndex()
         self._take_members(members)
 
@@ -108,7 +114,10 @@ class EngineBase:
         """
 
     def _save(self) -> None:
-        """Add the subclass's in-memory state to the next flush. Raises StateNotSaved."""
+        """Add the subclass's in-memory state to the next flush. Only `_prepare_flush` calls it.
+
+        It may raise StateNotSaved, but only before it has changed anything.
+        """
 
     # Status.
 
@@ -137,8 +146,24 @@ class EngineBase:
         if configuration.machine != self.name:
             raise MachineMismatch(configuration.machine, self.name)
 
+    def _require_finished(self) -> None:
+        """Raise StateNotSaved if the state in memory may be only partly changed."""
+        if self._unfinished is not None:
+            raise StateNotSaved(self.name or "the store", f"{self._unfinished} did not finish")
+
+    def _prepare_flush(self) -> None:
+        """Add the subclass's in-memory state to the next flush. Raises StateNotSaved."""
+        self._require_finished()
+        self._unfinished = "saving the state"
+        try:
+            self._save()
+        except StateNotSaved:
+            self._unfinished = None
+            raise
+        self._unfinished = None
+
     def _begin_flush(self) -> Flush:
-        self._save()
+        self._prepare_flush()
         return self._memtable.begin_flush(self._last_applied)
 
 

@@ -59,9 +59,10 @@ class Comparing(EngineBase):
 
         If *memory* is true, the view also has the sessions and the `state_parts`.
         """
+        self._require_finished()
         row_parts = self.row_parts()
         if row_parts and self._last_applied != self._flushed_index:
-            self._save()
+            self._prepare_flush()
         generation = self._memtable.generation
         return FrozenState(
             stored=self._rows,

@@ -19,6 +19,10 @@ The rules for concurrent calls are:
 - `restore` must not overlap with `apply`. All other calls wait for a restore to finish. A reader
   sees the state before the restore or after it, never a mixture.
 
+An exception such as SystemExit can interrupt a batch, a save or a restore at any line. The state in
+memory then matches no log index, so the engine refuses to flush it, hash it or apply more entries.
+The next start rebuilds it from the stored rows and the log.
+
 The engine has no task of its own. Its caller checks `needs_flush` after applying entries.
 """
 

@@ -8,7 +8,7 @@ import anyio
 
 from huffleraft.core.log import Snapshot
 from huffleraft.core.types import LogIndex
-from huffleraft.errors import IndexMissed
+from huffleraft.errors import HuffleraftError, IndexMissed
 from huffleraft.machine.base import EngineBase, fetch_members
 from huffleraft.machine.sessions import Sessions
 from huffleraft.ports import Flush, SnapshotCopy
@@ -32,7 +32,7 @@ class Flushing(EngineBase):
         """Write all changes that were applied before this call to disk, in one transaction.
 
         Errors from `Rows.flush` propagate. After an error or a cancellation, the changes stay in
-        memory for the next flush.
+        memory for the next flush. Raises StateNotSaved if an earlier change did not finish.
         """
         async with self._flushing:
             await self._flush()
@@ -75,9 +75,14 @@ class Flushing(EngineBase):
         self._require_same_machine(snapshot.configuration)
         self._flush_index.give_up()
         async with self._flushing:
+            earlier, self._unfinished = self._unfinished, "loading a snapshot"
             self._restoring = True
             try:
-                await self._rows.restore(snapshot)
+                try:
+                    await self._rows.restore(snapshot)
+                except HuffleraftError:
+                    self._unfinished = earlier
+                    raise
                 # The rows on disk have been replaced, so the state in memory must be updated to
                 # match, even if the task is cancelled.
                 with anyio.CancelScope(shield=True):
@@ -90,6 +95,7 @@ class Flushing(EngineBase):
                 self._take_members(members)
                 self._sessions = Sessions(sessions)
                 self._last_applied = self._flushed_index = snapshot.last_included_index
+                self._unfinished = None
             finally:
                 self._restoring = False
 
@@ -107,10 +113,10 @@ class Flushing(EngineBase):
             else:
                 changes = await self._changes_up_to(index)
             await self._rows.flush(changes)
+            self._memtable.end_flush()
         except BaseException:
             self._memtable.abandon_flush()
             raise
-        self._memtable.end_flush()
         self._flushed_index = changes.last_applied
 
     async def _changes_up_to(self, index: LogIndex) -> Flush:

@@ -200,7 +200,7 @@ class Memtable:
 
     def end_flush(self) -> None:
         """Finish a successful flush by moving its rows to the cache."""
-        flushed, self._flushing = self._flushing, _Layer()
+        flushed = self._flushing
         self.changes += 1
         self._clean.admit(flushed.rows)
         layers, bounds = self._flushed, self._bounds
@@ -210,6 +210,8 @@ class Memtable:
             or sum(layer.size for layer in layers) > bounds.remembered_bytes
         ):
             layers.popleft()
+        # This comes last, so that `abandon_flush` still has the rows after an interruption.
+        self._flushing = _Layer()
 
     def abandon_flush(self) -> None:
         """Mark the changes of a failed flush as dirty again, since they may not be durable."""

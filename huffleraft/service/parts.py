@@ -106,7 +106,8 @@ class OpenedNode:
             if self.node.failure is None or isinstance(self.node.failure, MemberRemoved):
                 await self.machine.flush()
         except (StorageFull, StateNotSaved) as error:
-            _log.warning("could not flush the state; the next start will replay the log: %s", error)
+            why = error.why if isinstance(error, StateNotSaved) else error
+            _log.warning("could not flush the state; the next start will replay the log: %s", why)
         finally:
             await self.store.close()
         if isinstance(self.store, SqliteStore) and self.store.close_error and not self.node.failure:

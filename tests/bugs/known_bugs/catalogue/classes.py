@@ -66,7 +66,7 @@ BUGS = (
     bug("U23", "a field with a non-ASCII name cannot be read in a new process", promise("classes"),
         patch("classes.schema", "        encode(described)\n", "")),
     bug("U24", "a snapshot that cannot be loaded is overwritten", promise("classes"),
-        patch("classes.machine", "if self._load_failed:", "if False:")),
+        patch("machine.flushing", '"loading a snapshot"', "None")),
     bug("U25", "a new annotation turns stored ints into floats", promise("classes"),
         patch("classes.schema", "if not self._has_floats or", "if True or")),
     bug("U26", "the name of a time zone is dropped", promise("classes"),

@@ -15,15 +15,7 @@ BUGS = (
     bug("N63", "a lookup skips rows that are being flushed", promise("alone", "nodes"),
         patch("machine.memtable", "        if self._flushing.rows:\n", "        if False:\n")),
     bug("N64", "a failed flush counts as done", promise("alone", "nodes"),
-        patch("machine.flushing",
-              "        except BaseException:\n"
-              "            self._memtable.abandon_flush()\n"
-              "            raise\n"
-              "        self._memtable.end_flush()\n",
-              "        except BaseException:\n"
-              "            self._memtable.end_flush()\n"
-              "            raise\n"
-              "        self._memtable.end_flush()\n")),
+        patch("machine.flushing", "self._memtable.abandon_flush()", "self._memtable.end_flush()")),
     bug("N65", "entries applied during a flush count as flushed",
         promise("alone", "nodes", source="etcd 3.5, consistent index"),
         patch("machine.flushing", "        self._flushed_index = changes.last_applied\n",
