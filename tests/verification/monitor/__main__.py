@@ -1,7 +1,7 @@
 """Check scripted scenarios or exhaustive searches against the formally proved protocol.
 
 The exit code is 0 if every run is a run of the proved protocol, 1 if one is not, and 2 if the
-program was interrupted. To monitor simulations, run `tests.verification.core_simulator`.
+program was interrupted. To monitor simulations, run the search `core`.
 """
 
 import argparse

@@ -69,16 +69,16 @@ def test_wrong_usage_exits_with_2(arguments, why, capsys):
 
 @pytest.mark.deep
 @pytest.mark.parametrize(
-    "program,arguments,code",
+    "arguments,code",
     [
-        ("core_simulator", "--cpu 1 --runs 1 --bug E01", 0),
-        ("core_simulator", "--runs 1 --bug O4", 1),
-        ("core_simulator", "--steps --judge monitor", 0),
-        ("power_loss", "--images 1", 0),
+        ("core --cpu 1 --runs 1 --bug E01", 1),
+        ("core --runs 1 --bug O4", 0),
+        ("core --steps --judge monitor", 0),
+        ("power-loss --images 1", 0),
     ],
 )
-def test_an_alias_keeps_its_options_and_exit_codes(program, arguments, code):
-    ran = search("--seed=1", *arguments.split(), program=program)
+def test_a_search_accepts_its_options_and_exits_with_its_verdict(arguments, code):
+    ran = search("--seed=1", *arguments.split())
 
     assert ran.returncode == code, ran.stdout + ran.stderr
     assert "CPU seconds" in ran.stdout
