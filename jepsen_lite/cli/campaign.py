@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import typer
 
 from jepsen_lite.cli import run_options
-from jepsen_lite.cli.durations import parse_duration
+from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import INTERNAL, INTERRUPTED, TARGET, UNKNOWN, USAGE, UsageError
 from jepsen_lite.support.values import printable_lines
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from jepsen_lite.cli.durations import parse_duration
+from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
 from jepsen_lite.support.values import printable_lines
 

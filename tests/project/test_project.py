@@ -100,6 +100,24 @@ def test_there_is_no_import_cycle() -> None:
     assert len(list(TopologicalSorter(imports).static_order())) == len(imports)  # or CycleError
 
 
+@pytest.mark.long
+def test_the_cores_simulator_and_explorer_import_only_the_checker_of_jepsen_lite() -> None:
+    graph = grimp.build_graph(*PACKAGES, "tests", cache_dir=None)
+    for module in graph.modules:  # Importing a module also runs its package's `__init__.py`.
+        if "." in (package := module.rpartition(".")[0]):
+            graph.add_import(importer=module, imported=package)
+    reached = {
+        imported
+        for program in ("core_simulator", "state_explorer")
+        for module in graph.find_descendants(f"tests.verification.{program}")
+        if ".test_" not in module
+        for imported in graph.find_upstream_modules(module)
+        if imported.startswith("jepsen_lite")
+    }
+
+    assert reached - graph.find_upstream_modules("jepsen_lite.checkers") == {"jepsen_lite.checkers"}
+
+
 def test_the_public_names_are_there() -> None:
     for name in huffleraft.__all__:
         assert getattr(huffleraft, name) is not None

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from importlib import import_module
 from multiprocessing.connection import Connection
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.bugs.known_bugs.layers.budget import Budget
 

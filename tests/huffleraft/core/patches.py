@@ -16,8 +16,8 @@ from functools import cache
 from multiprocessing import get_context
 from pathlib import Path
 
+from huffleraft.playground.import_hook import install
 from huffleraft.playground.patching import Patch, PatchRefused
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import RuleTest, Script
 

@@ -14,9 +14,10 @@ from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, History
 from jepsen_lite.history.models import KV
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.workload import is_once
 
 LINEARIZABLE, ONCE = "history: linearizable", "history: once"
+ONCE_PREFIX = "once/"
+"""The prefix of the keys that are written only once."""
 NODES_MAX = 100_000
 """The limit on search states for each key, after which the result is unknown: a second or two."""
 
@@ -45,5 +46,5 @@ def judge(events: Sequence[Event]) -> Judgement:
 def _ran_twice(events: Iterable[Event]) -> Iterable[str]:
     for event in events:
         version = event.extra.get("version", 1)
-        if is_once(event.key) and version != 1:
+        if str(event.key).startswith(ONCE_PREFIX) and version != 1:
             yield f"{event.key} is written once, and has version {version}"

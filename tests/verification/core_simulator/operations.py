@@ -11,7 +11,7 @@ from huffleraft.kv.results import CasMismatch, Changed, Removed, decode_result
 from huffleraft.machine.commands import SessionStamp
 from jepsen_lite.history import MISMATCH, EventType
 from jepsen_lite.support.values import Key, Observed, Value
-from jepsen_lite.workload import ONCE
+from tests.verification.core_simulator.judging import ONCE_PREFIX
 
 HOT_KEYS = ("a", "b", "c")
 """So few keys that clients always contend for them."""
@@ -99,7 +99,7 @@ class Mixer:
         value = f"{process}.{number}"
         match kind:
             case "once":
-                return Operation("write", f"{ONCE}{value}", value)
+                return Operation("write", f"{ONCE_PREFIX}{value}", value)
             case "write":
                 return Operation("write", key, value)
             case "cas":

@@ -7,6 +7,5 @@ renders SVG.
 
 from huffleraft.notation.diagram import Diagram, Kind, Note, Row, as_text
 from tests.verification.diagram.of_cluster import diagram_of
-from tests.verification.diagram.svg import as_svg
 
-__all__ = ["Diagram", "Kind", "Note", "Row", "as_svg", "as_text", "diagram_of"]
+__all__ = ["Diagram", "Kind", "Note", "Row", "as_text", "diagram_of"]

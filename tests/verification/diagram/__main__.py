@@ -11,7 +11,8 @@ import sys
 from pathlib import Path
 
 from huffleraft.scripts import Scenario, parse_script, play
-from tests.verification.diagram import as_svg, as_text, diagram_of
+from tests.verification.diagram import as_text, diagram_of
+from tests.verification.diagram.svg import as_svg
 
 
 def main() -> int:

@@ -9,7 +9,8 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from huffleraft.scripts.scenario import Scenario, play
-from tests.verification.diagram import as_svg, as_text, diagram_of
+from tests.verification.diagram import as_text, diagram_of
+from tests.verification.diagram.svg import as_svg
 
 SCRIPTS = sorted((Path(__file__).parents[2] / "huffleraft" / "core" / "scripts").glob("*.txt"))
 

@@ -9,7 +9,7 @@ import sys
 import time
 from pathlib import Path
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS, select
 from tests.bugs.known_bugs.checks import World
 

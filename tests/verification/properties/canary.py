@@ -16,7 +16,7 @@ from pkgutil import resolve_name
 from hypothesis import HealthCheck, Phase, seed, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS
 
 MACHINES = {

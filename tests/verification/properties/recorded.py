@@ -30,7 +30,6 @@ from jepsen_lite.history import EventType, History
 from jepsen_lite.history.models import KV
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.values import Value
-from jepsen_lite.workload import ONCE
 
 REGISTER = "register"
 LINEARIZABLE = "LinearizableHistory"
@@ -82,7 +81,7 @@ class RecordedCluster(RecordingCluster):
     def _say_of_command(self, kind: EventType, ref: Ref) -> None:
         command = self.commands[ref]
         self._say(kind, ref, "write", REGISTER, command)
-        self._say(kind, f"once {ref}", "write", f"{ONCE}{ref}", command)
+        self._say(kind, f"once {ref}", "write", f"once/{ref}", command)
 
     def _say(self, kind: EventType, process: int | str, f: str, key: str, value: Value) -> None:
         self.record.append(
@@ -100,7 +99,7 @@ class RecordedCluster(RecordingCluster):
         for ref, command in self.commands.items() if node else ():
             reader = f"reader {ref}"
             found = command if command.encode() in there else None
-            self._say(EventType.INVOKE, reader, "read", f"{ONCE}{ref}", None)
-            self._say(EventType.OK, reader, "read", f"{ONCE}{ref}", found)
+            self._say(EventType.INVOKE, reader, "read", f"once/{ref}", None)
+            self._say(EventType.OK, reader, "read", f"once/{ref}", found)
         result = check_linearizable(History.of(self.record, KV))
         require(result.valid is not Verdict.FALSE, LINEARIZABLE, "{}", result.message)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import typer
 
-from jepsen_lite.cli.durations import parse_duration
+from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.verification.search.plan import COMMAND, Plan

@@ -16,7 +16,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS, select
 from tests.bugs.known_bugs.checks import Spec
 from tests.bugs.known_bugs.digests import commit

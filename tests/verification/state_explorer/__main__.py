@@ -8,7 +8,7 @@ holds, 1 if it does not, and 2 if the exploration stopped early.
 import argparse
 import sys
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS, FORMER_NAMES, select
 from tests.bugs.known_bugs.checks import World
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
+from huffleraft.playground.import_hook import install
 from tests.bugs.known_bugs.catalogue import BUGS
 
 TRACES = 80

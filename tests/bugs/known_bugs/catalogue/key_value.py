@@ -1,6 +1,5 @@
 """Bugs in the key-value store: ranges, pages, leases, locks and watches."""
 
-from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import promise
 
@@ -96,7 +95,7 @@ BUGS = (
               ":\n            return None\n        self._deadlines")),
     bug("V27", "a re-elected leader keeps the lease deadlines of its earlier term",
         promise("nodes"),
-        *PLANTED_BUGS["old-deadlines"].patches),
+        patch("kv.lease_deadlines", "            self._deadlines.clear()\n", "            pass\n")),
     bug("V28", "an expired lease loses only one batch of keys per tick", promise("nodes"),
         patch("raftstore.lifecycle.lease_expiry", "        if not over:  #",
               "        if True:  #")),

@@ -1,7 +1,6 @@
 """Bugs in linearizable reads and leader leases."""
 
 from huffleraft.playground.patching import Patch
-from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.bug import bug, core, playground
 from tests.bugs.known_bugs.checks import (
     History,
@@ -41,7 +40,9 @@ BUGS = (
              " handle_append_entries_response(server, message)")),
     bug("Q04b", "a follower accepts the response to an earlier read index request",
         safety("ra #483"), Schedules("reads", "ReadByLeadersWord", seed=3), History(seed=58),
-        *PLANTED_BUGS["forwarded-read-old-number"].patches),
+        core("forwarded_reads",
+             "if (response.boot, response.number) != (server.boot, reads.number):",
+             "if reads.number is None:")),
     bug("Q06", "a lease starts at the response instead of the request",
         safety("aioraft-ng", monitor=_LEASES),
         core("lease",

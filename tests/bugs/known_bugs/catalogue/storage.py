@@ -1,6 +1,5 @@
 """Bugs in what the Raft core writes to disk, and in what waits for those writes."""
 
-from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from tests.bugs.known_bugs.bug import bug, core, patch, playground
 from tests.bugs.known_bugs.checks import (
     History,
@@ -115,7 +114,8 @@ BUGS = (
     bug("a-late-reminder-halts-a-healthy-server", RuleTest("§3.8", "lost_entries", "3_8_a_late"),
         core("rules", "(server, ()) if stale else handle_reminder(", "handle_reminder(")),
     bug("forgotten-vote", Script("§3.8", "election_a_restarted_voter_keeps_its_vote"),
-        *PLANTED_BUGS["forgotten-vote"].patches),
+        core("recovery", "    log = Log(base, entries)\n",
+             "    log, vote = Log(base, entries), Vote(vote.current_term)\n")),
     bug("acknowledged-early", "entries are acknowledged before they are durable", Spec("W3"),
         *playground("acknowledged-early")),
     bug("committed-by-a-crash", "after a crash, the whole log counts as committed", Spec("W9"),
