@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import selectors
 import socket
-import ssl
 import time
 from collections import deque
 from dataclasses import dataclass, field
@@ -120,7 +119,6 @@ class Load:
         self,
         address: str,
         requests: list[list[bytes]],
-        tls: ssl.SSLContext | None = None,
         *,
         in_flight: int = 1,
         client_type: type[Client] = Client,
@@ -132,9 +130,6 @@ class Load:
         for prepared in requests:
             connection = socket.create_connection((host, int(port)))
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            # Each response fits in one TLS record, so a readable socket has the whole response.
-            if tls is not None:
-                connection = tls.wrap_socket(connection, server_hostname=host)
             client = client_type(connection, prepared)
             self._clients.append(client)
             client.send_next()

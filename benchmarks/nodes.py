@@ -6,7 +6,6 @@ import json
 import os
 import socket
 import sqlite3
-import ssl
 import subprocess
 import sys
 import time
@@ -21,7 +20,6 @@ from urllib.request import urlopen
 from huffleraft.cli.dev.cluster import node_command
 from huffleraft.cli.dev.layout import Layout
 from huffleraft.store.directory import DATABASE
-from huffleraft.tls.client import client_context
 
 _TIMEOUT = 20.0
 """Seconds to wait for the nodes to agree on a leader."""
@@ -45,8 +43,6 @@ class Node:
     data_dir: Path
     process: subprocess.Popen[str]
     command: list[str]
-    tls: ssl.SSLContext | None = None
-    """The client's TLS context, if the node uses TLS."""
 
     @property
     def log(self) -> Path:
@@ -100,9 +96,8 @@ class Node:
 
     def status(self) -> dict[str, Any]:
         """Return the node's response to `GET /v1/status`."""
-        scheme = "http" if self.tls is None else "https"
-        url = f"{scheme}://{self.address}/v1/status"
-        with urlopen(url, timeout=5, context=self.tls) as answer:  # noqa: S310  # a local node
+        url = f"http://{self.address}/v1/status"
+        with urlopen(url, timeout=5) as answer:
             status: dict[str, Any] = json.load(answer)
         return status
 
@@ -144,14 +139,12 @@ def cluster(
     *,
     backend: str,
     program: Sequence[str] = ("-m", "huffleraft"),
-    tls: bool = False,
 ) -> Iterator[list[Node]]:
     """Run a new cluster of *count* nodes for the duration of the block.
 
-    *program* gives the Python arguments that start the command line. If *tls* is true, the nodes
-    get certificates and use TLS.
+    *program* gives the Python arguments that start the command line.
     """
-    with running(bootstrap(folder, count, backend=backend, program=program, tls=tls)) as nodes:
+    with running(bootstrap(folder, count, backend=backend, program=program)) as nodes:
         yield nodes
 
 
@@ -172,14 +165,11 @@ def bootstrap(
     *,
     backend: str,
     program: Sequence[str] = ("-m", "huffleraft"),
-    tls: bool = False,
 ) -> list[Node]:
     """Start the processes of a new cluster without waiting for them. The caller must stop them."""
     ports = free_ports(count)
     members = {f"n{n}": f"127.0.0.1:{port}" for n, port in enumerate(ports, 1)}
     layout = Layout(members, folder)
-    if tls:
-        layout.make_certificates()
     return [
         _started(layout, node_id, address, backend, program) for node_id, address in members.items()
     ]
@@ -221,11 +211,9 @@ def _started(
     program: Sequence[str],
 ) -> Node:
     _, _, _, *options = node_command(layout, node_id, "--backend", backend)
-    files = layout.tls_files()
-    tls = client_context(files) if files is not None else None
     command = [sys.executable, *program, *options]
     data_dir = layout.data_dir / node_id
-    return Node(node_id, address, data_dir, spawn(command, data_dir), command, tls)
+    return Node(node_id, address, data_dir, spawn(command, data_dir), command)
 
 
 def spawn(command: list[str], data_dir: Path) -> subprocess.Popen[str]:
