@@ -1,4 +1,4 @@
-# Development tasks. Run `make` with no target to list them.
+# Development tasks. Run `make` with no target to list the main ones.
 #
 # Each target first installs what it needs into .venv, so no other setup is needed.
 
@@ -32,35 +32,10 @@ INSTALL ?=
 ONLY ?=
 SEARCH = $(BIN)/python -m tests.verification.search --jobs $(CORES) $(if $(SEED),--seed $(SEED))
 QUICK_STATES := 20000
-DESCRIBE := awk -F ':.*\#\# ' '/^[a-z0-9-]+:.*\#\# / { printf "  make %-13s %s\n", $$1, $$2 }'
 
-# `make quick` runs these tests, except for those that are marked `slow`, `long` or `deep`.
-IN_MEMORY := $(addprefix tests/huffleraft/,client codec core driver http kv runtime) \
-	$(addprefix tests/jepsen_lite/,checkers history workload/catalogue)
-
-# `make properties` runs the deep tests in these paths. They must not depend on real time.
-COMPUTING := tests/lab/test_stages.py tests/lab/test_designs.py tests/project/site tests/verification \
-	$(addprefix tests/bugs/,detection known_bugs mutmut) \
-	$(addprefix tests/end_to_end/,crash_defects ext4) \
-	$(addprefix tests/huffleraft/,codec core driver kv scripts store/test_damage.py) \
-	$(addprefix tests/huffleraft/playground/test_,api.py lessons.py moves.py safety.py stories.py) \
-	$(addprefix tests/jepsen_lite/,checkers history workload/catalogue) \
-	$(addprefix tests/jepsen_lite/targets/huffleraft/,shrink simulation test_canaries.py) \
-	$(wildcard tests/huffleraft/machine/test_generated_*.py)
-
-# The deep tests in these paths have a target of their own. `make realtime` runs all the others.
-HOSTILE := $(addprefix tests/huffleraft/,http/test_hostile.py runtime/test_hostile_frames.py tls/test_hostile_callers.py)
-NAMESPACES := tests/jepsen_lite/targets/huffleraft/test_links_set_down.py tests/end_to_end/test_production.py
-CONTAINER := tests/end_to_end/container
-PATRONI := tests/end_to_end/test_patroni.py
-BROWSER_TESTS := tests/huffleraft/playground/test_browser.py
-DASK := tests/jepsen_lite/campaign/test_dask.py
-EMBEDDINGS := tests/end_to_end/embeddings tests/huffleraft/conformance
-LABS := tests/lab/languages
-OWN_TARGET := $(HOSTILE) $(NAMESPACES) $(CONTAINER) $(PATRONI) $(BROWSER_TESTS) $(DASK) $(EMBEDDINGS) $(LABS)
-
-# `make examples` runs the `repeat` tests of this file, one at a time.
-EXAMPLES := tests/project/test_example_commands.py
+# Runs the tests that .ci/stages.toml assigns to the stage with the name of the target.
+STAGE = $(BIN)/python -m pytest -m "" --stage=$@
+EVERYDAY_TESTS = $(BIN)/python -m pytest --stage=test --split-files
 
 # The tests start hundreds of short processes, so let Python cache the compiled modules.
 unexport PYTHONDONTWRITEBYTECODE
@@ -68,14 +43,10 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats examples release-check windows planted bench clean
 
-# The targets that `make help` lists first.
-EVERYDAY := quick test format chaos site
-
-help: ## list the targets
-	@echo "Everyday targets:"
-	@for target in $(EVERYDAY); do grep "^$$target:" Makefile; done | $(DESCRIBE)
-	@printf '\nOther targets:\n'
-	@grep -v $(foreach target,$(EVERYDAY),-e '^$(target):') Makefile | $(DESCRIBE)
+help: ## list the main targets
+	@for target in test chaos quick format site release-check; do grep "^$$target:" Makefile; done | \
+		awk -F ':.*## ' '{ printf "  make %-14s %s\n", $$1, $$2 }'
+	@printf '\n.ci/run runs CI. docs/verification/README.md describes the other checks.\n'
 
 venv: with-dev ## create or update .venv, with all development tools (PYTHON=)
 
@@ -110,19 +81,18 @@ types: with-test ## type-check the source with mypy in strict mode
 contracts: with-test ## check the import rules in pyproject.toml
 	$(BIN)/lint-imports --no-logo
 
-pytest: with-test ## run all tests that are not marked `deep`, in JOBS= processes
-	@# Compile the tests once, so that each worker need not. The real run reports any errors.
-	@[ -d tests/huffleraft/core/__pycache__ ] || $(BIN)/python -m pytest --collect-only -qq $(ARGS) >/dev/null || true
+pytest: with-test ## run the tests of `make test` and `make long`, in JOBS= processes
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
-quick: with-test ## run the tests that need no process and no port, in under half a minute
-	$(BIN)/python -m pytest -q -p tests.support.quick -n $(CORES) --dist worksteal -m 'not (slow or long or deep)' $(IN_MEMORY) $(ARGS)
+quick: with-test ## run only the everyday tests of the core, the driver, the state machine and the checkers
+	$(EVERYDAY_TESTS) -q -n $(CORES) tests/huffleraft/{codec,core,driver,kv} tests/jepsen_lite/{checkers,history} $(ARGS)
 
-test: with-test ## run all required checks: formatting, lint, types, import rules and tests
-	@$(MAKE) --no-print-directory -j 2 lint types contracts pytest ARGS="-m 'not (long or deep)' $(ARGS)"
+test: with-test ## check the formatting, lint and import rules, and run the everyday tests of every part
+	@$(MAKE) --no-print-directory -j 2 lint contracts
+	$(EVERYDAY_TESTS) -n $(JOBS) $(ARGS)
 
 long: with-test ## run the tests that `make test` leaves out only to save time
-	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m 'long and not deep' $(ARGS)
+	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 
 chaos: $(if $(findstring tls,$(ARGS))$(findstring machine,$(ARGS)),with-test,with-run) ## run five real nodes under faults and check the history (SEED=, TIME_LIMIT=, NODES=)
 	$(BIN)/jepsen-lite run --nodes $(NODES) --time-limit $(TIME_LIMIT) $(if $(SEED),--seed $(SEED)) $(ARGS)
@@ -131,7 +101,7 @@ campaign: with-test ## run simulated chaos tests seed after seed; report failure
 	$(BIN)/jepsen-lite campaign --simulated --jobs 2 --for $(FOR) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 dask: with-dask ## check that a campaign on a Dask cluster equals a local one, and survives the death of workers
-	$(BIN)/python -m pytest -m deep $(DASK) $(ARGS)
+	$(STAGE) $(ARGS)
 
 canaries: with-test ## check that each planted bug is caught by the check meant to catch it (SEED=)
 	$(BIN)/python -m jepsen_lite.targets.huffleraft.canaries $(if $(SEED),--seed $(SEED)) $(ARGS)
@@ -151,17 +121,17 @@ ext4: with-test ## check that the crash model can produce every state that real 
 checker: with-test ## check that the linearizability checker agrees with brute force on every small history
 	$(BIN)/python -m tests.jepsen_lite.checkers.exhaustive
 
-properties: with-proof with-spec ## run the CPU-bound deep tests, and check that breaking each rule of the core fails that rule's test
-	$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m 'deep and not repeat' $(COMPUTING) $(addprefix --ignore=,$(OWN_TARGET)) $(ARGS)
+properties: with-proof with-spec ## run the CPU-bound deep tests, with one planted bug for each check
+	$(STAGE) -n $(CORES) --dist worksteal $(ARGS)
 
 realtime: with-embeddings with-etcd3gw with-targets ## run the deep tests that depend on real time: clusters, commands and browsers
-	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m 'deep and not repeat' tests $(addprefix --ignore=,$(COMPUTING) $(OWN_TARGET)) $(ARGS)
+	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 
-repeats: with-etcd3gw with-spec with-targets ## run the deep tests that repeat another test or stage, most of them on trio
-	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal -m repeat tests $(addprefix --ignore=,$(OWN_TARGET) $(EXAMPLES)) $(ARGS)
+repeats: with-embeddings with-etcd3gw with-fuzzing with-proof with-spec with-targets ## run the tests that CI leaves out: most planted bugs, and repeats such as those on trio
+	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 
 examples: with-targets ## run the slow examples of the README and of --help, and check their exit codes (needs etcd and Redis)
-	$(BIN)/python -m pytest -v -m repeat $(EXAMPLES) $(ARGS)
+	$(STAGE) -v $(ARGS)
 
 coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone
 	HYPOTHESIS_PROFILE=brief $(BIN)/python -m coverage run -m pytest -q tests/huffleraft/core \
@@ -216,19 +186,19 @@ clientbugs: with-test ## check that a general check catches each planted bug in 
 	$(BIN)/python -m tests.verification.client_simulator.planted_bugs $(ARGS)
 
 hostile: with-fuzzing ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
-	HUFFLERAFT_FRAMES=$(FRAMES) $(BIN)/python -m pytest -m deep $(HOSTILE) $(ARGS)
+	HUFFLERAFT_FRAMES=$(FRAMES) $(STAGE) $(ARGS)
 
 namespaces: with-test ## in network namespaces, check linearizability while links are down, and the procedures in docs/operate/deploy.md
-	$(BIN)/python -m pytest -m deep $(NAMESPACES) $(ARGS)
+	$(STAGE) $(ARGS)
 
 container: with-test ## as an ordinary user in an imitated Docker container, run the README's crash test and find a lost write
-	$(BIN)/python -m pytest -m deep $(CONTAINER) $(ARGS)
+	$(STAGE) $(ARGS)
 
 arm64: with-test ## run crash tests with ptrace on an emulated arm64 kernel; needs Debian 12 and QEMU; not part of CI
 	$(BIN)/python -m tests.end_to_end.arm64
 
 patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit when the primary or the huffleraft leader dies
-	$(BIN)/python -m pytest -m deep $(PATRONI) $(ARGS)
+	$(STAGE) $(ARGS)
 
 targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL and our own missing syncs, and no others (SEED=, QUICK=1, ARGS='--only NAME')
 	$(BIN)/python -m tests.end_to_end.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
@@ -243,17 +213,17 @@ detection: with-test ## measure how often the chaos suite catches each bug of se
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)
 
 embeddings: with-embeddings ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)
-	$(BIN)/python -m pytest -n 4 --dist worksteal -m "" $(EMBEDDINGS) $(ARGS)
+	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 	$(BIN)/python -m tests.end_to_end.interpreters $(if $(INSTALL),--install $(INSTALL))
 
 site: with-site ## build the book, the playground, the guides and the API reference in build/site (needs npm)
 	$(BIN)/python -m docs.site
 
 playground: with-browser ## play every story and puzzle in Chromium, against the local process and against Pyodide (needs npm)
-	$(BIN)/python -m pytest -m deep $(BROWSER_TESTS) $(ARGS)
+	$(STAGE) $(ARGS)
 
 labs: with-test ## check the labs' skeletons in Go, Rust and JavaScript, with correct and faulty servers (needs go, cargo and node)
-	$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m deep $(LABS) $(ARGS)
+	$(STAGE) -n $(CORES) --dist worksteal $(ARGS)
 
 wheel: with-test ## install the wheel on the oldest and the newest Python, and use it as a new user would
 	$(BIN)/python .ci/wheel.py
@@ -270,7 +240,7 @@ lowest: with-test ## run the library-sensitive tests with the lowest dependency 
 		tests/huffleraft/runtime/test_clusters.py \
 		$(ARGS)
 
-release-check: ## run the stages that CI leaves out because they repeat its tests, and a sample of mutants
+release-check: ## run what CI leaves out; takes hours, and resumes on the same commit
 	.ci/run release
 
 windows: with-test ## check under Wine what works on Windows, and that the rest is refused; not part of CI

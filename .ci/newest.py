@@ -1,8 +1,8 @@
 """Run the tests on the newest Python from conda-forge (`make newest`), before a release.
 
-`make wheel` shows that the commands work on that Python. This runs all tests that are not marked
-`deep`, to find deprecations and smaller changes too. Arguments are passed on to pytest. Property
-tests get only a few examples, because more would find the same bugs on any version.
+`make wheel` shows that the commands work on that Python. This runs the tests of `make test` and
+`make long`, to find deprecations and smaller changes too. Arguments are passed on to pytest.
+Property tests get only a few examples, because more would find the same bugs on any version.
 
 The tests run in a clone of the last commit, which leaves .venv and the tools' caches untouched.
 """

@@ -8,13 +8,16 @@ import signal
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
+pytest_plugins = ["tests.stages.selection", "tests.stages.skips", "tests.stages.splitting"]
+
 # No profile has time limits. In a new checkout, Hypothesis builds its Unicode tables during some
 # test's first draws, which can take half a minute on a busy machine.
 _UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 
-# `quick` and `ci` generate the same examples on every machine. `fresh` and `long` generate new ones
-# and print the seed. They set derandomize=False explicitly, because Hypothesis derandomizes by
-# default if the variable CI is set.
+# `quick` and `ci` generate the same examples whenever the same modules are imported. Hypothesis
+# draws constants from those modules, so a test may get other examples when it runs alone. Keep a
+# failing example with `@example`. `fresh` and `long` generate new examples and print the seed. They
+# set derandomize=False, because Hypothesis derandomizes by default if the variable CI is set.
 settings.register_profile("quick", _UNTIMED, derandomize=True, print_blob=True, max_examples=25)
 settings.register_profile("ci", _UNTIMED, derandomize=True, print_blob=True, max_examples=50)
 settings.register_profile("fresh", _UNTIMED, derandomize=False, print_blob=True)
@@ -68,15 +71,15 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-_TRIO = pytest.param("trio", marks=[pytest.mark.deep, pytest.mark.repeat])
+_TRIO = pytest.param("trio", marks=pytest.mark.release)
 
 
 @pytest.fixture(scope="module", params=["asyncio", _TRIO])
 def anyio_backend(request: pytest.FixtureRequest) -> object:
     """Run each asynchronous test on asyncio and on trio.
 
-    The trio run is a `repeat`, so `make test` and CI skip it. A folder can override this fixture
-    to include trio in `make test`.
+    The trio run is left to the release check. A folder can override this fixture to
+    include trio in `make test`.
     """
     return request.param
 

@@ -29,12 +29,20 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: make test PYTHON=python
+      - run: make test PYTHON=python ARGS=--junitxml=build/ci/test.xml
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: reports-${{ matrix.python }}
+          if-no-files-found: ignore
+          retention-days: 14
+          path: |
+            build/ci
+            runs
 
   # .ci/run installs Debian packages and creates network namespaces, so it runs as root in a
   # privileged container.
   group:
-    if: github.event_name != 'pull_request'
     runs-on: ubuntu-latest
     timeout-minutes: 90
     strategy:
@@ -50,3 +58,12 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
       - run: .ci/run ${{ matrix.group }}
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: reports-${{ matrix.group }}
+          if-no-files-found: ignore
+          retention-days: 14
+          path: |
+            build/ci
+            runs

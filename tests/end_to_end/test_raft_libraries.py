@@ -38,8 +38,7 @@ def test_an_adapter_serves_clients_without_faults(name, run):
     assert "stage 6, clients: passed" in run(f"{name} --stage 6 --seed 0", 0)
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", ["core", "etcd"])
 def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
@@ -48,8 +47,7 @@ def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
     assert "does not repeat" not in output
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "arguments, finding",

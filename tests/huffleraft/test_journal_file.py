@@ -428,7 +428,6 @@ def python(program, *arguments, **options):
     return subprocess.Popen(command, text=True, stdout=subprocess.PIPE, **options)
 
 
-@pytest.mark.slow
 def test_a_second_process_is_refused_after_the_first_has_copied_the_folder(journal, path, tmp_path):
     shutil.copytree(path.parent, tmp_path / "backup")
 
@@ -449,7 +448,6 @@ sys.stdin.read()
 """
 
 
-@pytest.mark.slow
 def test_a_forked_child_neither_writes_nor_releases_nor_keeps_the_lock(path):
     with python(FORKING, path, stdin=subprocess.PIPE) as parent:
         assert "belongs to the parent process" in parent.stdout.readline()

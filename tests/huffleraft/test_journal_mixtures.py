@@ -234,14 +234,13 @@ def check_mixtures(root, host, node, count=None):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("node", STEPS)
 @pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.parametrize(
     "count",
     [
         60,
-        pytest.param(None, marks=[pytest.mark.deep, pytest.mark.repeat, pytest.mark.timeout(900)]),
+        pytest.param(None, marks=[pytest.mark.release, pytest.mark.timeout(900)]),
     ],
 )
 def test_a_mixture_serves_its_newest_data_or_is_refused_unchanged(host, node, count, tmp_path):
@@ -276,7 +275,6 @@ def snapshots_in(files):
     return {name: data for name, data in files.items() if "snapshot" in name}
 
 
-@pytest.mark.slow
 def test_a_partial_download_is_deleted_at_the_start_and_a_whole_one_at_the_next_download(tmp_path):
     moments = Run(tmp_path, "files", "learner").perform("join cut write compact heal")
     *partial, whole = itertools.islice(filter(snapshots_in, moments), 2)
@@ -293,7 +291,6 @@ def test_a_partial_download_is_deleted_at_the_start_and_a_whole_one_at_the_next_
         member.close()
 
 
-@pytest.mark.slow
 def test_a_durable_state_machine_starts_without_its_snapshot_and_nothing_is_deleted(tmp_path):
     moments = Run(tmp_path, "files", "leader").perform("write save write save")
     older = snapshots_in(next(filter(snapshots_in, moments)))
@@ -309,7 +306,6 @@ def test_a_durable_state_machine_starts_without_its_snapshot_and_nothing_is_dele
     assert snapshots_in(read_folder(tmp_path / "leader")) == older
 
 
-@pytest.mark.slow
 def test_the_file_of_another_journal_with_the_same_entries_is_not_deleted(tmp_path):
     other = snapshots_in(Run(tmp_path, "own", "leader").perform("write save")[-1])
     write_folder(tmp_path / "leader", other)

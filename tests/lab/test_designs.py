@@ -1,10 +1,9 @@
 """No correct design is accused, and none hides a planted mistake.
 
-CI tries a seeded sample of the mistakes, and the release check tries the rest.
+CI tries one mistake in each design, and the release check tries the rest.
 """
 
 from itertools import count
-from random import Random
 
 import pytest
 
@@ -15,6 +14,7 @@ from huffleraft.lab.stages import STEPS
 from tests.lab.designs import DESIGNS, FIRST_STAGES, HARMLESS
 from tests.lab.edits import mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
+from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.deep
 
@@ -24,16 +24,11 @@ CELLS = [
     for name, (stage, *_) in MISTAKES.items()
     if stage >= FIRST_STAGES.get(design, 1) and name not in HARMLESS.get(design, ())
 ]
-SAMPLE = {
-    ("sticky_pre_vote", "match-index-survives-an-election"),
-    ("large_batches", "follower-commits-beyond-a-large-batch"),
-    *Random(0).sample(CELLS, 15),
-}
 
 
 @pytest.mark.parametrize(
     "design, name",
-    [pytest.param(*one, marks=() if one in SAMPLE else pytest.mark.repeat) for one in CELLS],
+    first_in_ci(CELLS, per=lambda design, _: design),
 )
 def test_a_mistake_is_caught_in_its_stage_in_any_design(design, name, tmp_path):
     stage = Stage(MISTAKES[name][0])
@@ -50,7 +45,7 @@ def test_a_design_passes_the_first_runs(design, tmp_path):
     assert explanation is None, explanation
 
 
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.parametrize(
     "design, stage",
     [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 7)],

@@ -13,6 +13,7 @@ from huffleraft.lab.rules import Stage
 from tests.lab.edits import edited, mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
 from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
+from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.deep
 
@@ -40,7 +41,7 @@ def test_another_correct_raft_passes(name, tmp_path):
         assert explanation is None, explanation
 
 
-@pytest.mark.parametrize("name", MISTAKES)
+@pytest.mark.parametrize("name", first_in_ci(MISTAKES, per=lambda name: MISTAKES[name][1]))
 def test_a_mistake_is_caught_in_its_stage_and_not_before(name, tmp_path, monkeypatch):
     stage, rule, *_ = MISTAKES[name]
     server = server_from(mistaken(MISTAKES[name]), tmp_path)

@@ -1,1 +1,1 @@
-"""Tests of the documentation, the help, CI, the public API and generated files."""
+"""Tests of the documentation, the help, the public API and generated files."""

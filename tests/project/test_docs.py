@@ -33,7 +33,7 @@ PAGES = [
 ]
 
 needs_curl = pytest.mark.skipif(
-    shutil.which("curl") is None and "HUFFLERAFT_CI" not in os.environ,
+    shutil.which("curl") is None,
     reason="curl is not installed",
 )
 
@@ -325,9 +325,6 @@ LENIENCE = '# mypy: disable-error-code="exhaustive-match"'
 
 
 @pytest.mark.deep
-@pytest.mark.skipif(
-    not (ROOT / ".mypy_cache").exists(), reason="`make types` has not run here, so this takes long"
-)
 def test_the_types_of_the_snippets_and_of_the_examples_are_right(tmp_path: Path) -> None:
     """As a user's `mypy --strict` sees them."""
     for number, snippet in enumerate(SNIPPETS):

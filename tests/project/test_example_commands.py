@@ -16,9 +16,9 @@ import pytest
 from typer.main import get_command
 
 from tests.jepsen_lite.machine.disks.machine import require_disks
-from tests.project.test_ci import stages
 from tests.project.test_docs import ROOT, Reader
 from tests.project.test_help import APPS, help_of, validate
+from tests.stages.table import load_stages
 from tests.support.processes import Running
 
 
@@ -140,8 +140,7 @@ def test_every_example_is_run():
         found.update(*map(examples_in_help, help_pages(name, get_command(app))))
 
     assert found == {*SHORT, *LONG, *STAGES_OF_CI, INSTALL}
-    assert {shlex.join(["make", *stage[3:]]) for stage in stages()} >= STAGES_OF_CI
-    assert ["examples"] in [stage[3:] for stage in stages("release")]
+    assert {stage.command for stage in load_stages(ROOT)} >= {*STAGES_OF_CI, "make examples"}
 
 
 @pytest.mark.parametrize(
@@ -170,7 +169,7 @@ def test_the_long_examples_have_valid_options(reader, monkeypatch):
 @pytest.mark.deep
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    "example", [*SHORT, *(pytest.param(example, marks=pytest.mark.repeat) for example in LONG)]
+    "example", [*SHORT, *(pytest.param(example, marks=pytest.mark.release) for example in LONG)]
 )
 def test_an_example_exits_with_its_code(example, reader):
     expected, environment = (SHORT | LONG)[example], reader.environment
@@ -195,8 +194,7 @@ def test_an_example_exits_with_its_code(example, reader):
     assert expected.output in output
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_the_quick_start_installs_both_programs_in_a_fresh_clone(tmp_path):
     subprocess.run(["git", "clone", "--quiet", ROOT, tmp_path], check=True)

@@ -21,7 +21,7 @@ ROOT = Path(__file__).parents[2]
 PACKAGES = ("huffleraft", "jepsen_lite")
 
 
-def test_each_make_target_named_in_the_documents_is_listed_by_make_help() -> None:
+def test_make_help_is_short_and_lists_the_targets_of_the_readme() -> None:
     listed = subprocess.run(
         ["make", "--no-print-directory", "help"],
         cwd=ROOT,
@@ -31,9 +31,8 @@ def test_each_make_target_named_in_the_documents_is_listed_by_make_help() -> Non
     ).stdout
     targets = set(re.findall(r"^ *make ([a-z]+)", listed, re.MULTILINE))
 
-    for document in (ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / ".ci" / "run"):
-        named = set(re.findall(r"\bmake ([a-z]+)", re.sub(r"#.*", "", document.read_text())))
-        assert named <= targets, f"{document.name} names {named - targets}"
+    assert set(re.findall(r"\bmake ([a-z]+)", (ROOT / "README.md").read_text("utf-8"))) <= targets
+    assert len(listed.splitlines()) <= 10
 
 
 def test_the_version_is_the_newest_release_in_the_changelog() -> None:

@@ -15,6 +15,7 @@ from tests.project.rule_index.sources import (
     script_texts,
     texts_of_tests,
 )
+from tests.support.planted import first_in_ci
 
 PRODUCT, TESTS, SCRIPTS = product_texts(), texts_of_tests(), script_texts()
 BUILT = [rule for rule in RULES if rule.built]
@@ -32,7 +33,7 @@ def test_every_rule_has_code_that_cites_it_a_test_and_any_required_planted_bug(r
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
+@pytest.mark.parametrize("rule", first_in_ci(BUILT), ids=lambda rule: rule.id)
 def test_a_missing_citation_is_reported(rule: Rule) -> None:
     id_ = re.compile(rf"(?<![\w.]){re.escape(rule.id)}(?![\w])")
     product = {
@@ -43,7 +44,7 @@ def test_a_missing_citation_is_reported(rule: Rule) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("rule", BUILT, ids=lambda rule: rule.id)
+@pytest.mark.parametrize("rule", first_in_ci(BUILT), ids=lambda rule: rule.id)
 def test_a_missing_test_is_reported(rule: Rule) -> None:
     tests = {file: text.replace(rule.test_prefix, "test_of_") for file, text in TESTS.items()}
 

@@ -9,6 +9,7 @@ from benchmarks.detection.service.settings import Bug
 from tests.bugs.detection.cluster import Cluster
 from tests.bugs.detection.linearizable import is_linearizable
 from tests.support.amounts import amount
+from tests.support.planted import first_in_ci
 
 
 def inject(cluster, random):
@@ -89,7 +90,7 @@ def test_the_correct_service_is_linearizable_and_recovers(seed):
     check(seed)
 
 
-@pytest.mark.deep
+@pytest.mark.release
 @pytest.mark.parametrize("first", range(10, 1010, 250))
 def test_the_correct_service_survives_many_more_schedules(first):
     for seed in range(first, first + amount(250, in_ci=50)):
@@ -97,12 +98,14 @@ def test_the_correct_service_survives_many_more_schedules(first):
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("bug", ["ack-before-replication", "no-truncation", "term-not-stored"])
+@pytest.mark.parametrize(
+    "bug", first_in_ci(["ack-before-replication", "no-truncation", "term-not-stored"])
+)
 def test_the_simulation_finds_a_bug(bug):
     assert not all(is_linearizable(simulate(seed, bug)[0].calls.values()) for seed in range(200))
 
 
-@pytest.mark.deep
+@pytest.mark.release
 @pytest.mark.parametrize("bug", get_args(Bug))
 def test_no_bug_gives_itself_away_by_an_exception(bug):
     for seed in range(15):

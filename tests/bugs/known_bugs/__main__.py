@@ -34,7 +34,7 @@ def main() -> int:
         "--tier",
         choices=["1", "all"],
         default="all",
-        help="1 is a short check for CI: the worst bugs and all controls, with nothing saved",
+        help="1 is a short check: the worst bugs and all controls, with nothing saved",
     )
     add("--seconds", type=float, default=30.0, help="the CPU time limit for each bug and layer")
     add("--jobs", type=int, default=2, help="the number of bugs to run in parallel")

@@ -37,12 +37,12 @@ class Script(Check):
 class Schedules(Check):
     """The Hypothesis state machine *machine* must report a violation of *invariant*.
 
-    Seeds are tried in order, starting at *seed*.
+    If the first seed misses the bug, also store the script of a run that catches it, in
+    `tests/verification/properties/counterexamples`.
     """
 
     machine: str
     invariant: str
-    seed: int = 1
 
 
 @dataclass(frozen=True)

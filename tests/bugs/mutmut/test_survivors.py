@@ -27,7 +27,7 @@ def test_the_mutation_report_names_only_core_modules_that_exist() -> None:
     modules = set(re.findall(r"^\| (\w+) \| \d", text, re.MULTILINE))
 
     if not modules:
-        pytest.skip("the page gives no rate, because the core has changed since the last sample")
+        pytest.skip("the mutation page gives no rate")
     assert modules <= {file.stem for file in CORE.glob("*.py")}, ADVICE.format("core")
 
 

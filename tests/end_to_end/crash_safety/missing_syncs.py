@@ -5,12 +5,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 from unittest.mock import patch
 
-import pytest
-
 from huffleraft.store.database import Database
-
-BEFORE_A_RELEASE = [pytest.mark.deep, pytest.mark.repeat]
-"""Marks a case that repeats one of CI with another sync, or with more states."""
 
 
 def without_sync(run, pattern):

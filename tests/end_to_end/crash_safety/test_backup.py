@@ -10,7 +10,7 @@ from huffleraft.errors import ConfigurationInvalid
 from huffleraft.store.backup import read_backup
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.recovery import open_directory
-from tests.end_to_end.crash_safety.missing_syncs import BEFORE_A_RELEASE, without_sync
+from tests.end_to_end.crash_safety.missing_syncs import without_sync
 from tests.huffleraft.client.test_both_clients import server
 from tests.huffleraft.raftstore.test_restoring import GOLDEN
 
@@ -66,8 +66,8 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
     "model, states",
     [
         ("ext4", 350),
-        pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
-        pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
+        pytest.param("ext4", 2000, marks=pytest.mark.release),
+        pytest.param("strict", 2000, marks=pytest.mark.release),
     ],
 )
 def test_a_restored_node_has_all_keys_or_cannot_serve(crash_test, model, states):

@@ -7,7 +7,7 @@ import pytest
 from huffleraft.core import Halt, Limits
 from huffleraft.driver import ApplyCommand, Replica, RestoreSnapshot, RestoreState, decode_journal
 from huffleraft.journal_file import JournalFile
-from tests.end_to_end.crash_safety.missing_syncs import BEFORE_A_RELEASE, without_sync
+from tests.end_to_end.crash_safety.missing_syncs import without_sync
 
 pytestmark = pytest.mark.long
 
@@ -81,8 +81,8 @@ def options(files, model):
     [
         (False, "ext4"),
         (True, "strict"),
-        pytest.param(False, "strict", marks=BEFORE_A_RELEASE),
-        pytest.param(True, "ext4", marks=BEFORE_A_RELEASE),
+        pytest.param(False, "strict", marks=pytest.mark.release),
+        pytest.param(True, "ext4", marks=pytest.mark.release),
     ],
 )
 def test_no_applied_command_is_lost(crash_test, files, model):
@@ -94,10 +94,10 @@ def test_no_applied_command_is_lost(crash_test, files, model):
     [
         ("n1/journal", "ext4", 1, "command was lost"),
         ("n1/journal.snapshot-*", "strict", 1, "the snapshot file"),
-        pytest.param("n1/journal.new", "ext4", 2000, "is damaged", marks=BEFORE_A_RELEASE),
-        pytest.param("n1/journal.lock", "ext4", 2000, "is damaged", marks=BEFORE_A_RELEASE),
-        pytest.param("n1", "strict", 2000, "was lost", marks=BEFORE_A_RELEASE),
-        pytest.param(".", "strict", 2000, "command was lost", marks=BEFORE_A_RELEASE),
+        pytest.param("n1/journal.new", "ext4", 2000, "is damaged", marks=pytest.mark.release),
+        pytest.param("n1/journal.lock", "ext4", 2000, "is damaged", marks=pytest.mark.release),
+        pytest.param("n1", "strict", 2000, "was lost", marks=pytest.mark.release),
+        pytest.param(".", "strict", 2000, "command was lost", marks=pytest.mark.release),
     ],
 )
 def test_a_missing_sync_is_caught(crash_test, path, model, states, message):

@@ -15,7 +15,6 @@ from huffleraft.ports import Flush, Row
 from huffleraft.store.memory import MemoryDisk, open_memory
 from huffleraft.store.sqlite import open_sqlite
 from tests.end_to_end.crash_safety.missing_syncs import (
-    BEFORE_A_RELEASE,
     with_synchronous,
     without_sync,
 )
@@ -96,8 +95,8 @@ def _before_the_forks(tmp_path):
     "model, states",
     [
         ("strict", 620),
-        pytest.param("strict", 2000, marks=BEFORE_A_RELEASE),
-        pytest.param("ext4", 2000, marks=BEFORE_A_RELEASE),
+        pytest.param("strict", 2000, marks=pytest.mark.release),
+        pytest.param("ext4", 2000, marks=pytest.mark.release),
     ],
 )
 @pytest.mark.timeout(600)  # Each state opens a database.

@@ -61,7 +61,6 @@ def test_a_failure_is_a_huffleraft_error_and_survives_pickling() -> None:
     assert str(again) == str(error)
 
 
-@pytest.mark.slow
 def test_threads_that_share_a_client_share_no_session() -> None:
     """Each writes once more than any other would let it, if a number were used twice."""
     failures: list[BaseException] = []
@@ -84,7 +83,6 @@ def test_threads_that_share_a_client_share_no_session() -> None:
         assert len(set(client.sessions)) == len(client.sessions)
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_cancelled_write_gives_its_session_back_for_the_next_number() -> None:
     async with open_server() as opened, Client(opened.address) as client:

@@ -12,7 +12,7 @@ from tests.huffleraft.client.bad_nodes import unused_address
 from tests.huffleraft.client.both_clients import PINNED, SWIFT, Connect
 from tests.huffleraft.http.server import open_server
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.parametrize("key", ["a", "a/b", "..", ".", "a%2Fb", "ä\n?#&", " ", "\x00"])

@@ -29,7 +29,6 @@ def asked(store: SyncRaftStore, request: pytest.FixtureRequest) -> Iterator[obje
             yield client
 
 
-@pytest.mark.slow
 def test_only_a_missing_key_and_a_failed_cas_are_false(asked: SyncRaftStore | SyncClient) -> None:
     assert not asked.get("k")
     assert not asked.get("k", consistency="stale")
@@ -42,7 +41,6 @@ def test_only_a_missing_key_and_a_failed_cas_are_false(asked: SyncRaftStore | Sy
     assert all(done)
 
 
-@pytest.mark.slow
 def test_each_job_is_claimed_once(asked: SyncRaftStore | SyncClient) -> None:
     jobs = [f"job-{number}" for number in range(4)]
     claims = [
@@ -56,7 +54,6 @@ def test_each_job_is_claimed_once(asked: SyncRaftStore | SyncClient) -> None:
         asked.delete(job)
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_tasks_are_told_the_same() -> None:
     async def askers() -> AsyncIterator[RaftStore | Client]:
@@ -78,7 +75,6 @@ async def test_tasks_are_told_the_same() -> None:
         assert all([await asked.delete("k")])
 
 
-@pytest.mark.slow
 def test_what_is_missing_has_no_value(store: SyncRaftStore) -> None:
     """So that `get(key).value` may be asked, and checked by types, wherever `get` is."""
     missing = store.get("k")

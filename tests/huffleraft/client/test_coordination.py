@@ -18,8 +18,6 @@ from huffleraft.raftstore import SyncRaftStore
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, stores
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(scope="module")
 def store() -> Iterator[SyncRaftStore]:

@@ -51,7 +51,6 @@ def in_child(work):
     assert os.waitstatus_to_exitcode(os.waitpid(forked(report), 0)[1]) == 7
 
 
-@pytest.mark.slow
 def test_loops_one_after_another_leave_no_connections(client):
     for number, backend in enumerate(["asyncio", "asyncio", "trio", "trio", "asyncio"]):
         anyio.run(use, client, number, backend=backend)
@@ -59,7 +58,6 @@ def test_loops_one_after_another_leave_no_connections(client):
         assert pool._idle.take_all() == []
 
 
-@pytest.mark.slow
 def test_loops_in_several_threads_at_once(client):
     def run(number):
         anyio.run(use, client, number, backend=BACKENDS[number % 2])
@@ -68,7 +66,6 @@ def test_loops_in_several_threads_at_once(client):
         list(threads.map(run, range(8)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_a_child_that_is_forked_in_a_running_loop_leaves_the_parent_alone(client, backend):
     def child():
@@ -83,7 +80,6 @@ def test_a_child_that_is_forked_in_a_running_loop_leaves_the_parent_alone(client
     anyio.run(parent, backend=backend)
 
 
-@pytest.mark.slow
 def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(client):
     def shut_down():
         (pool,) = pools
@@ -96,7 +92,6 @@ def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(clie
         runner.run(use(client, "after"))
 
 
-@pytest.mark.slow
 def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
     def child():
         with pytest.raises(StopIteration):
@@ -110,7 +105,6 @@ def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
     asyncio.run(parent())
 
 
-@pytest.mark.slow
 def test_a_child_does_not_get_the_session_of_a_write_that_was_in_flight():
     state = ClientState("127.0.0.1:1", None, None)
     state.return_session(Session(1))

@@ -2,13 +2,9 @@
 
 import os
 
-import pytest
-
 from huffleraft import RaftStore, SyncClient
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.store.test_fork_safety import forked
-
-pytestmark = pytest.mark.slow
 
 
 def test_a_forked_child_writes_under_no_session_of_its_parents() -> None:

@@ -20,7 +20,7 @@ from tests.huffleraft.http.access.test_revocation import TOKEN, change, rules
 from tests.huffleraft.http.access.wire import Call, exchange, open_node
 from tests.huffleraft.raftstore.stores import PATIENCE
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 TTL = 600
 NO_WATCHES = HttpSettings(streams=0)

@@ -22,8 +22,6 @@ from huffleraft.kv.limits import STEPS_MAX, VALUE_BYTES_MAX
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import PATIENCE
 
-pytestmark = pytest.mark.slow
-
 TTL = 600
 """Long enough that nothing expires, and nothing is renewed, unless a test moves the clock."""
 

@@ -10,7 +10,7 @@ from tests.huffleraft.client.bad_nodes import LOST, bad_node, said
 from tests.huffleraft.client.both_clients import HASTY, PINNED, SWIFT, AnyClient, Connect
 from tests.huffleraft.http.server import open_server
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 HERE = "127.0.0.1:2"
 

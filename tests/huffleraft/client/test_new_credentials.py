@@ -18,7 +18,7 @@ from tests.huffleraft.http.server import Server, open_server
 from tests.huffleraft.tls import certificates
 from tests.huffleraft.tls.test_credentials import put, tls
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 RIGHTS = """
 [callers.alice]

@@ -22,7 +22,6 @@ async def until_asked(server: Server, count: int) -> None:
             await anyio.lowlevel.checkpoint()
 
 
-@pytest.mark.slow
 async def test_each_of_many_gets_its_own_answers(connect: Connect) -> None:
     async def work(key: str) -> None:
         for version in range(1, 6):
@@ -41,7 +40,6 @@ async def test_each_of_many_gets_its_own_answers(connect: Connect) -> None:
             tasks.start_soon(work, str(number))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("retries", [True, False])
 async def test_only_what_would_be_sent_again_shares_a_connection(retries: bool) -> None:
     patience = replace(SWIFT, retries=retries)
@@ -54,7 +52,6 @@ async def test_only_what_would_be_sent_again_shares_a_connection(retries: bool) 
         assert len(pool._idle._idle[server.address]) == (5 if retries else MANY)
 
 
-@pytest.mark.slow
 async def test_the_others_are_written_once_where_their_carrier_is_cancelled() -> None:
     scopes, written = [], []
 

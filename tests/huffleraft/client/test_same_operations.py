@@ -71,7 +71,6 @@ def test_values_without_request_attempts_are_shared():
         assert getattr(client, name) is getattr(raftstore, name)
 
 
-@pytest.mark.slow
 def test_the_generated_classes_are_current():
     for path, text in generate_sync.generate().items():
         assert path.read_text("utf-8") == text, "run `python -m tests.project.generate_sync`"
@@ -131,7 +130,6 @@ def connect(request):
         yield connect
 
 
-@pytest.mark.slow
 def test_one_script_works_on_every_class(connect):
     store = connect(RaftStore.open(MemoryDisk(), node_id="n1", settings=SWIFT))
     first = store.set("a/1", b"x")
@@ -170,7 +168,6 @@ def test_one_script_works_on_every_class(connect):
     assert store.take_snapshot().index > first.index
 
 
-@pytest.mark.slow
 def test_every_class_rejects_a_wrong_argument_before_sending_anything(connect):
     store = connect(RaftStore.open(MemoryDisk(), settings=SWIFT))
     first = store.set("a", b"").index
@@ -206,7 +203,6 @@ class Greeter:
     def unmarked(self): ...
 
 
-@pytest.mark.slow
 def test_every_class_calls_a_method_by_reference_or_by_name(connect):
     machine = connect(RaftMachine.open(Greeter, MemoryDisk(), settings=SWIFT))
     assert machine.call(Greeter.greet, "ann") == "a!"
@@ -220,7 +216,6 @@ def test_every_class_calls_a_method_by_reference_or_by_name(connect):
         machine.call(Greeter.unmarked)
 
 
-@pytest.mark.slow
 def test_a_client_reports_why_a_node_is_not_ready():
     members = {"n1": "127.0.0.1:1", "n2": "127.0.0.1:2"}
     disk = MemoryDisk()
@@ -230,7 +225,6 @@ def test_a_client_reports_why_a_node_is_not_ready():
         assert remote.ready() == node.ready() == client.Readiness(False, "no leader is known", 0)
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_embedded_nodes_without_sockets_take_a_lock_in_order():
     held = []

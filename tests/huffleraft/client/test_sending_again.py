@@ -14,7 +14,7 @@ from tests.huffleraft.client.both_clients import HASTY, SWIFT, AnyClient, Connec
 from tests.huffleraft.http.server import open_server
 from tests.huffleraft.http.single_node import SingleNodeStore
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.mark.long

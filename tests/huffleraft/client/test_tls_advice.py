@@ -35,7 +35,6 @@ def address():
         yield store.address
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("group, words", COMMANDS, ids=[words for _, words in COMMANDS])
 def test_a_missing_ca_is_named(address, monkeypatch, group, words):
     monkeypatch.setattr(security, "_given", [])
@@ -45,7 +44,6 @@ def test_a_missing_ca_is_named(address, monkeypatch, group, words):
     assert "majority" not in result.output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_tls, advice", [(True, "the cluster's CA"), (False, "leave out")])
 def test_a_ca_that_is_wrong_or_not_needed_is_named(has_tls, advice):
     files = tls(certificates.node())

@@ -28,7 +28,6 @@ async def server(callers: Callers) -> AsyncIterator[Server]:
         yield opened
 
 
-@pytest.mark.slow
 async def test_a_token_lets_a_client_in(
     server: Server, callers: Callers, connect: Connect, tmp_path: Path
 ) -> None:
@@ -41,7 +40,6 @@ async def test_a_token_lets_a_client_in(
             assert len(client.state.free_sessions) == 1
 
 
-@pytest.mark.slow
 async def test_who_has_a_prefix_writes_without_a_session(
     server: Server, callers: Callers, connect: Connect
 ) -> None:
@@ -56,7 +54,6 @@ async def test_who_has_a_prefix_writes_without_a_session(
     assert (failed.value.code, failed.value.definite) == ("forbidden", True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name, code", [("reader", "forbidden"), (None, "unauthenticated")])
 async def test_a_refusal_is_definite_and_not_repeated(
     server: Server, callers: Callers, connect: Connect, name: str | None, code: str
@@ -72,7 +69,6 @@ async def test_a_refusal_is_definite_and_not_repeated(
     assert server.store.applied == 0
 
 
-@pytest.mark.slow
 async def test_a_token_is_shown_nowhere(
     server: Server, callers: Callers, connect: Connect, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -12,7 +12,7 @@ from tests.huffleraft.client.both_clients import HASTY, PINNED, SWIFT, Connect
 from tests.huffleraft.client.test_members import HERE
 from tests.huffleraft.http.server import Server, open_server
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 def with_n2(server: Server) -> None:

@@ -29,7 +29,6 @@ async def watcher(request):
         yield client if request.param == "client" else store
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("embedded", [False, True])
 @pytest.mark.parametrize("keys", [{"key": "k"}, {"prefix": "k"}, {}], ids=str)
 def test_a_sync_watch_starts_before_it_returns(embedded, keys):
@@ -46,7 +45,6 @@ def test_a_sync_watch_starts_before_it_returns(embedded, keys):
         changes.close()
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_an_async_watch_starts_on_entry_and_ends_on_exit(watcher):
     changes = watcher.watch("k")
@@ -59,7 +57,6 @@ async def test_an_async_watch_starts_on_entry_and_ends_on_exit(watcher):
         assert await anext(changes, None) is None
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_cancelled_wait_neither_ends_a_watch_nor_loses_a_change(watcher):
     with anyio.fail_after(PATIENCE):
@@ -75,7 +72,6 @@ async def test_a_cancelled_wait_neither_ends_a_watch_nor_loses_a_change(watcher)
     assert [int(change.keys[0].value) for change in seen] == list(range(20))
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_an_async_watch_behaves_as_a_generator(watcher):
     async with aclosing(watcher.watch("k", after=0)) as changes:
@@ -100,7 +96,6 @@ async def test_an_error_ends_an_async_watch():
         assert await anext(changes, None) is None
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 @pytest.mark.parametrize("threads", [False, True], ids=["tasks", "threads"])
 @pytest.mark.parametrize("client_limit, node_limit", [(12, 12), (5, 12), (12, 5)])

@@ -15,7 +15,6 @@ from huffleraft.errors import FrameInvalid
 from tests.huffleraft.codec.strategies import batches
 
 
-@pytest.mark.slow
 @given(batches(7, 1, NUMBER_MAX))
 def test_a_batch_survives_packing(entries: tuple[Entry, ...]) -> None:
     assert unpack_entries(7, pack_entries(entries)) == entries

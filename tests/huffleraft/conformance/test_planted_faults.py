@@ -17,6 +17,7 @@ from tests.huffleraft.conformance.hosts import (
     StepHost,
 )
 from tests.huffleraft.conformance.world import World
+from tests.support.planted import first_in_ci
 
 
 def work(world):
@@ -198,17 +199,14 @@ FAULTS = [
 QUICK = {"reply first", "written early", "no cancel", "other timing", "same boot", "ignores halt"}
 
 
-@pytest.mark.long
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "obligations, host, fault, scenario, words",
-    [
-        pytest.param(
-            *row,
-            id=f"{row[0]}-{row[1].__name__}-{row[2] or row[4]}",
-            marks=() if row[2] in QUICK else pytest.mark.deep,
-        )
-        for row in FAULTS
-    ],
+    first_in_ci(
+        sorted(FAULTS, key=lambda row: row[2] not in QUICK),
+        per=lambda obligations, *_: obligations,
+        name=lambda *row: f"{row[0]}-{row[1].__name__}-{row[2] or row[4]}",
+    ),
 )
 def test_a_planted_fault_is_named(tmp_path, obligations, host, fault, scenario, words):
     with World(tmp_path, host, 1, fault, lease="lease" in fault) as world:
@@ -229,14 +227,20 @@ def join_from_a_snapshot(world):
 @pytest.mark.deep
 @pytest.mark.parametrize(
     "host, fault, words",
-    [
-        (ReplicaHost, "no tick on n2", "n2 never had tick() called"),
-        (ReplicaHost, "no written on n2", "n2 was never told of a write that was synced (O2)"),
-        (ReplicaHost, "sends nothing on n2", "n2 produced messages, but its host never sent one"),
-        (ReplicaHost, "other cluster on n4", "n4 never received a message"),
-        (DriverHost, "error swallowed on n2", "n2 was left waiting for a write (O2)"),
-        (DriverHost, "stream forgotten", "waiting for the end of a snapshot stream"),
-    ],
+    first_in_ci(
+        [
+            (ReplicaHost, "no tick on n2", "n2 never had tick() called"),
+            (ReplicaHost, "no written on n2", "n2 was never told of a write that was synced (O2)"),
+            (
+                ReplicaHost,
+                "sends nothing on n2",
+                "n2 produced messages, but its host never sent one",
+            ),
+            (ReplicaHost, "other cluster on n4", "n4 never received a message"),
+            (DriverHost, "error swallowed on n2", "n2 was left waiting for a write (O2)"),
+            (DriverHost, "stream forgotten", "waiting for the end of a snapshot stream"),
+        ]
+    ),
 )
 def test_one_stuck_node_is_named(tmp_path, host, fault, words):
     with World(tmp_path, host, 1, fault) as world:

@@ -141,7 +141,6 @@ def compare_all(longest: int, terms: tuple[int, ...], *, snapshots: bool) -> Non
     assert outcomes == {(False, False), (True, False), (True, True)}
 
 
-@pytest.mark.slow
 def test_append_entries_matches_the_model_for_all_logs_of_up_to_three_entries() -> None:
     compare_all(3, (TERM,), snapshots=False)
 

@@ -290,7 +290,6 @@ def _contradicts_committed(server: Server, message: AppendEntriesRequest) -> boo
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("relation", [-1, 0, 1], ids=["older", "same", "newer"])
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
 def test_every_message_is_handled_in_every_role(role: type[Role], relation: int) -> None:
@@ -305,7 +304,6 @@ def test_every_message_is_handled_in_every_role(role: type[Role], relation: int)
             recovered(new, new.last_applied)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("role", SERVERS, ids=lambda role: role.__name__)
 def test_every_event_other_than_a_message_is_handled_in_every_role(role: type[Role]) -> None:
     make: Callable[[], list[Server]] = SERVERS[role]

@@ -548,7 +548,6 @@ def test_a_correct_step_violates_no_invariant(make: Callable[[], Step]) -> None:
     check_step(*make())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name,make,corrupt", CORRUPTIONS, ids=[name for name, _, _ in CORRUPTIONS])
 def test_a_corrupted_step_violates_the_expected_invariant(
     name: str, make: Callable[[], Step], corrupt: Callable[[Step], Step]

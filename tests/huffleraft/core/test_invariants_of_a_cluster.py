@@ -178,7 +178,6 @@ CORRUPTIONS: list[tuple[str, Corruption]] = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name,corrupt", CORRUPTIONS, ids=[name for name, _ in CORRUPTIONS])
 def test_a_corrupted_cluster_violates_the_expected_invariant(
     name: str, corrupt: Corruption

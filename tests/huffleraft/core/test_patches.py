@@ -8,7 +8,7 @@ import sys
 import pytest
 
 
-@pytest.mark.deep  # a fork for each patch
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_every_planted_bug_is_caught_by_the_test_for_the_rule_that_it_breaks() -> None:
     command = [sys.executable, "-m", "tests.huffleraft.core.patches"]
@@ -18,7 +18,6 @@ def test_every_planted_bug_is_caught_by_the_test_for_the_rule_that_it_breaks() -
     assert run.returncode == 0, f"{' '.join(command)}\n{run.stdout}{run.stderr}"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "old,new",
     [
@@ -42,3 +41,14 @@ def test_an_invalid_or_harmless_patch_is_not_reported_as_a_caught_bug(old: str, 
     )
 
     assert run.stdout.splitlines()[-1] == "SURVIVED", run.stdout
+
+
+@pytest.mark.long
+def test_the_test_of_a_rule_and_a_script_each_catch_a_planted_bug() -> None:
+    program = (
+        "from tests.huffleraft.core.patches import *; "
+        "bug, check = select(RuleTest)[0]; print(verdict(check.file, check.tests, bug.patches)); "
+        "bug, check = select(Script)[0]; print(verdict(SCRIPTS, check.name, bug.patches))"
+    )
+
+    assert subprocess.check_output([sys.executable, "-c", program]) == b"killed by\n" * 2

@@ -123,9 +123,9 @@ def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
 @pytest.mark.parametrize(
     "cases",
     [
-        pytest.param(Random(1).sample(CASES, 12), id="some", marks=pytest.mark.slow),
+        pytest.param(Random(1).sample(CASES, 12), id="some"),
         pytest.param(Random(2).sample(CASES, 256), id="many", marks=pytest.mark.deep),
-        pytest.param(CASES, id="all", marks=[pytest.mark.deep, pytest.mark.repeat]),
+        pytest.param(CASES, id="all", marks=pytest.mark.release),
     ],
 )
 def test_evidence_is_reported_and_no_restart_erases_it(cases):

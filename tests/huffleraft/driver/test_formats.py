@@ -54,7 +54,6 @@ RECORDS = [encode_image(FIRST), *(encode_writes([write]) for write in WRITES)]
 JOURNAL = b"".join(RECORDS)
 
 
-@pytest.mark.slow
 @given(messages)
 def test_a_message_survives_encoding(message):
     assert decode_message(encode_message(message)) == message

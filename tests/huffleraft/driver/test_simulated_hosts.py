@@ -17,7 +17,6 @@ REACHED = {
 }
 
 
-@pytest.mark.slow
 def test_replicas_agree_under_faults_and_recover_after_them():
     simulate(seed=1)
 
@@ -60,11 +59,10 @@ def test_a_leader_serves_no_stale_lease_read_after_it_leaves_one_voter(seed):
     assert world.leader() is heir
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 def test_many_runs_pass_and_reach_every_part_of_the_protocol():
     reached = Counter()
-    with seed_on_failure("pytest -m deep tests/huffleraft/driver/test_simulated_hosts.py"):
+    with seed_on_failure("pytest -m release tests/huffleraft/driver/test_simulated_hosts.py"):
         for seed in range(SEED, SEED + 75):
             reached += simulate(seed).reached
     assert reached.keys() >= REACHED

@@ -139,7 +139,6 @@ def test_a_newer_snapshot_replaces_a_partial_download():
     assert world.chunks.count(0) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seconds_per_chunk", [0.25, 0.5])
 def test_a_slow_link_is_not_filled_with_copies_of_a_chunk(seconds_per_chunk):  # Zeebe
     world = Transfer(commands=8)

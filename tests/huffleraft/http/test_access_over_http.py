@@ -11,7 +11,7 @@ from huffleraft.kv.limits import VALUE_BYTES_MAX
 from tests.huffleraft.http.callers import Callers
 from tests.huffleraft.http.server import Server, open_server, response
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

@@ -52,7 +52,6 @@ class SingleBytes:
         return b"x"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "sent",
     [b"GET / HTTP/1.1\r\nX: ", PUT.replace(b": 5", b": 99")],

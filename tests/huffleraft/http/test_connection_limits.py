@@ -16,7 +16,7 @@ from huffleraft.runtime.peers.frames import MAGIC
 from tests.huffleraft.http.server import open_server, response, until_closed
 from tests.huffleraft.runtime.parts import PATIENCE
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 PUT = b"PUT /v1/kv/a HTTP/1.1\r\nHost: n1\r\nContent-Length: 5\r\n\r\nhello"
 GET = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"

@@ -10,7 +10,7 @@ from huffleraft.kv.limits import VALUE_BYTES_MAX
 from huffleraft.service.results import Member
 from tests.huffleraft.http.server import Server, open_server, response
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 CONTINUE = b"HTTP/1.1 100 Continue\r\n\r\n"
 

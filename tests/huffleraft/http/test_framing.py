@@ -75,7 +75,6 @@ def test_odd_ways_to_say_the_same_are_understood(make_parser: MakeParser, sent: 
         assert meant(told(make_parser, *pieces)) == [("PUT", INNER), ("GET", b"")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "sent",
     [

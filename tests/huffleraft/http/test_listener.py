@@ -13,7 +13,7 @@ from huffleraft.kv.limits import VALUE_BYTES_MAX
 from huffleraft.runtime.peers.frames import MAGIC
 from tests.huffleraft.http.server import BROKEN, open_server, response, until_closed
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 HASTY = HttpSettings(
     head_timeout=0.2, body_timeout=0.2, send_timeout=0.2, idle_timeout=0.2, linger=0.2

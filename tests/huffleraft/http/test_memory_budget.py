@@ -45,7 +45,6 @@ async def hang(server: Server, stream: SocketStream) -> anyio.Event:
     return server.store.hang
 
 
-@pytest.mark.slow
 async def test_a_small_body_of_unknown_length_gives_back_what_was_reserved_for_it() -> None:
     head = ["PUT /v1/kv/a HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
     async with open_server(NARROW) as server, await server.connect() as first:
@@ -61,7 +60,6 @@ async def test_a_small_body_of_unknown_length_gives_back_what_was_reserved_for_i
             assert b"200 OK" in await response(second)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size,is_counted", [(1, False), (LARGE, True)])
 async def test_a_watch_keeps_memory_only_for_a_large_body(size: int, is_counted: bool) -> None:
     head = ["POST /v3/watch HTTP/1.1", "Host: n1", "Transfer-Encoding: chunked"]
@@ -75,7 +73,6 @@ async def test_a_watch_keeps_memory_only_for_a_large_body(size: int, is_counted:
         assert bool(bodies.used) == is_counted
 
 
-@pytest.mark.slow
 async def test_a_body_that_finds_no_memory_is_refused_for_certain_and_small_ones_are_not() -> None:
     async with open_server(NARROW) as server, await server.connect() as first:
         answer_it = await hang(server, first)
@@ -98,7 +95,6 @@ async def until_last(server: Server, sent: bytes) -> bytes:
         return await response(stream)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("write", [put, swap])
 async def test_a_body_waits_until_there_is_memory_and_that_counts_as_its_requests_time(
     write: Callable[[str, str], bytes],
@@ -117,7 +113,6 @@ async def test_a_body_waits_until_there_is_memory_and_that_counts_as_its_request
         assert server.store.asked[1] < 50
 
 
-@pytest.mark.slow
 async def test_a_body_waits_for_no_more_than_its_requests_time_however_that_is_written() -> None:
     async with open_server(PATIENT) as server, await server.connect() as first:
         await hang(server, first)
@@ -125,7 +120,6 @@ async def test_a_body_waits_for_no_more_than_its_requests_time_however_that_is_w
             assert b"overloaded" in await server.ask(put("second", "?timeout=.1"))
 
 
-@pytest.mark.slow
 async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -191,7 +185,6 @@ async def test_slow_clients_keep_nobody_waiting_and_are_answered(
         assert (budgets.bodies.used, budgets.slow_bodies.used) == (0, 0)
 
 
-@pytest.mark.slow
 async def test_memory_is_reserved_for_a_body_that_is_being_answered(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -204,7 +197,6 @@ async def test_memory_is_reserved_for_a_body_that_is_being_answered(
         assert b"200 OK" in await response(first)
 
 
-@pytest.mark.slow
 async def test_large_answers_that_nobody_takes_leave_no_memory_for_more() -> None:
     settings = HttpSettings(responses_bytes=1 << 20, memory_timeout=0.1)
     get = b"GET /v1/kv/a HTTP/1.1\r\nHost: n1\r\n\r\n"

@@ -173,7 +173,6 @@ def test_a_node_tells_what_it_is_and_what_happened_to_it(tmp_path: Path) -> None
     assert disk["write_ahead_log"] > 0
 
 
-@pytest.mark.slow
 async def test_messages_between_nodes_are_counted(tmp_path: Path) -> None:
     """One of two founders, alone: what it sends meets no link."""
     founders = {"n1": "127.0.0.1:7901", "n2": "127.0.0.1:7902"}

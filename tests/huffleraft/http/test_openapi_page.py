@@ -44,9 +44,7 @@ async def test_every_operation_stands_there_with_its_parameters_and_answers() ->
 
 
 @pytest.mark.long
-@pytest.mark.skipif(
-    shutil.which("curl") is None and "HUFFLERAFT_CI" not in os.environ, reason="there is no curl"
-)
+@pytest.mark.skipif(shutil.which("curl") is None, reason="there is no curl")
 async def test_each_line_for_curl_asks_what_is_documented(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

@@ -40,7 +40,6 @@ async def both_ends() -> AsyncIterator[tuple[ByteStream, SocketStream]]:
                 await anyio.aclose_forcefully(stream)
 
 
-@pytest.mark.slow
 async def test_the_system_probes_an_idle_connection() -> None:
     async with both_ends() as (stream, _):
         raw = stream.extra(SocketAttribute.raw_socket)
@@ -53,7 +52,6 @@ def reset(caller: SocketStream) -> None:
     raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("anyio_backend", ["asyncio", UVLOOP])
 async def test_a_connection_that_was_reset_early_has_no_remote_port(anyio_backend) -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -67,7 +65,6 @@ async def test_a_connection_that_was_reset_early_has_no_remote_port(anyio_backen
     assert stream.extra(SocketAttribute.remote_port, None) is None
 
 
-@pytest.mark.slow
 async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> None:
     async with both_ends() as (stream, caller):
         await caller.send(b"0123456789")
@@ -80,7 +77,6 @@ async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> 
         assert await caller.receive() == b"an answer"
 
 
-@pytest.mark.slow
 async def test_much_goes_both_ways_whole() -> None:
     much = bytes(range(256)) * 40_000
     async with both_ends() as (stream, caller), anyio.create_task_group() as tasks:
@@ -97,7 +93,6 @@ async def test_much_goes_both_ways_whole() -> None:
         assert heard == much
 
 
-@pytest.mark.slow
 async def test_a_send_waits_for_who_takes_nothing_and_ends_with_the_connection() -> None:
     async with both_ends() as (stream, caller):
         with anyio.move_on_after(0.05) as patience:
@@ -111,7 +106,6 @@ async def test_a_send_waits_for_who_takes_nothing_and_ends_with_the_connection()
         await caller.aclose()
 
 
-@pytest.mark.slow
 async def test_what_the_other_end_has_not_taken_is_known_until_the_stream_is_closed() -> None:
     async with both_ends() as (stream, _), anyio.create_task_group() as tasks:
         assert bytes_unsent(stream) == 0
@@ -127,7 +121,6 @@ async def a_broken_send(stream: ByteStream) -> None:
         await stream.send(bytes(50_000_000))
 
 
-@pytest.mark.slow
 async def test_a_reset_is_told_to_who_receives_and_to_who_sends() -> None:
     async with both_ends() as (stream, caller):
         reset(caller)
@@ -138,7 +131,6 @@ async def test_a_reset_is_told_to_who_receives_and_to_who_sends() -> None:
             await stream.send(b"x")
 
 
-@pytest.mark.slow
 async def test_a_closed_stream_says_so() -> None:
     async with both_ends() as (stream, _):
         await stream.aclose()
@@ -194,7 +186,6 @@ def test_a_socket_is_watched_until_bytes_come_that_nobody_waits_for() -> None:
     assert asyncio.run(story()) == ["pause", "resume"]
 
 
-@pytest.mark.slow
 async def test_no_more_is_read_ahead_than_was_asked_for_however_much_has_come() -> None:
     """libuv reads again and again, before anybody has run."""
     async with both_ends() as (stream, caller):
@@ -206,7 +197,6 @@ async def test_no_more_is_read_ahead_than_was_asked_for_however_much_has_come() 
             assert len(accepted.recv(10_000, socket.MSG_PEEK)) >= 9_800
 
 
-@pytest.mark.slow
 async def test_a_cancelled_send_does_not_cancel_the_next() -> None:
     async with both_ends() as (stream, _):
         for _ in range(2):
@@ -216,7 +206,6 @@ async def test_a_cancelled_send_does_not_cancel_the_next() -> None:
             assert scope.cancel_called
 
 
-@pytest.mark.slow
 def test_a_stream_can_be_closed_again_after_its_buffer_drained_while_it_closed() -> None:
     async def main() -> None:
         async with both_ends() as (stream, caller):

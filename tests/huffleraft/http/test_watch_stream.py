@@ -21,7 +21,7 @@ from huffleraft.service.coordination import Coordination
 from huffleraft.store.memory import MemoryDisk
 from tests.huffleraft.raftstore.stores import PATIENCE
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 class Watcher:

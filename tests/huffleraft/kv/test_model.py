@@ -40,7 +40,6 @@ def run(seed):
     anyio.run(run_replicas, Random(seed), ENTRIES)
 
 
-@pytest.mark.slow
 @settings(  # no shrinking: a smaller seed is not a simpler case
     max_examples=settings().max_examples // 2, phases=[Phase.reuse, Phase.generate]
 )

@@ -4,7 +4,6 @@ Drawing is slow, so the tests compare every frame as data, but draw only some of
 """
 
 import json
-import os
 from importlib.util import find_spec
 
 import pytest
@@ -20,7 +19,7 @@ pytestmark = [
     pytest.mark.deep,
     pytest.mark.timeout(900),
     pytest.mark.skipif(
-        not (CHROMIUM and find_spec("playwright")) and os.environ.get("HUFFLERAFT_CI") != "1",
+        not (CHROMIUM and find_spec("playwright")),
         reason="needs chromium and playwright; run `make playground`",
     ),
 ]

@@ -46,7 +46,6 @@ async def until_reported(node: RaftStore, *, full: bool) -> None:
     assert not (full and (status["ready"] or readiness.ready))
 
 
-@pytest.mark.slow
 async def test_only_a_write_that_was_not_accepted_is_refused_definitely() -> None:
     async with MemoryCluster.of_stores(1, settings=QUICK) as cluster:
         node = cluster["n1"]
@@ -66,7 +65,6 @@ async def test_only_a_write_that_was_not_accepted_is_refused_definitely() -> Non
         assert not await node.get("refused")
 
 
-@pytest.mark.slow
 async def test_a_full_follower_forwards_writes_and_names_the_disk_when_a_read_fails() -> None:
     async with MemoryCluster.of_stores(settings=QUICK) as cluster:
         leader = await cluster.leader()

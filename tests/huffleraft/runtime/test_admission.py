@@ -31,7 +31,6 @@ pytestmark = pytest.mark.anyio
 MIB = 1 << 20
 
 
-@pytest.mark.slow
 async def test_commands_that_a_slow_disk_cannot_take_in_time_are_refused_for_certain() -> None:
     """All at once they would stand before the next heartbeat, and none could be taken back."""
     disk, steps = HandDisk(), Steps()

@@ -30,7 +30,6 @@ def batches(steps: Steps) -> list[int]:
     return [len(one.requests) for one in steps.events if isinstance(one, ClientRequested)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ends", ["round", "time", "size"])
 async def test_commands_wait_for_the_round_under_way_within_bounds(ends: str) -> None:
     disk, steps, clock = HandDisk(), Steps(), HandClock()
@@ -77,7 +76,6 @@ ROUND = replace(COMMIT, read_round=1)
 OTHER = a_message("n1", 2)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "sent,heard",
     [

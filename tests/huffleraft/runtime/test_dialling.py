@@ -45,7 +45,6 @@ async def is_silent(stream: SocketStream) -> None:
         await stream.receive()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "answer",
     [

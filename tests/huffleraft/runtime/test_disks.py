@@ -124,7 +124,6 @@ async def test_what_waits_for_a_dead_disk_is_bounded() -> None:
     assert len(node._loop._driver._held) == 3
 
 
-@pytest.mark.slow
 async def test_a_read_does_not_wait_for_a_disk_longer_than_it_may() -> None:
     class StuckRows(MemoryRows):
         async def fetch(self, keys: Collection[str]) -> Mapping[str, Row]:

@@ -141,7 +141,6 @@ def test_a_removed_member_learns_of_a_split_that_the_cluster_has_long_passed(ter
     assert (removed.loss and removed.loss.held) == (EntryId(2, 3) if halts else None)
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_both_sides_report_a_different_cluster_id_as_another_cluster():
     caller, callee = (Peer(node, cluster=node, settings=NodeSettings()) for node in ("n1", "n2"))
@@ -189,7 +188,6 @@ def test_the_gate_forgets_the_id_that_it_has_not_met_for_longest():
     assert (gate.highest_boot("n2"), gate.highest_boot("x0")) == (5, 0)
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 @pytest.mark.parametrize("receiver, halts", [("n1", True), ("n3", False)])
 async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(receiver, halts):
@@ -200,7 +198,6 @@ async def test_a_passport_for_the_previous_owner_of_our_address_is_no_evidence(r
         assert (peer.network.gate.loss is not None) == halts
 
 
-@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_new_passport_arrives_before_the_next_message():
     one, two = Peer("n1", settings=NodeSettings()), Peer("n2", settings=NodeSettings())

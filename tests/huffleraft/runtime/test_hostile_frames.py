@@ -25,8 +25,6 @@ from tests.support.nodes import FAST, ask, founded, knows_a_leader, stop
 from tests.support.processes import Running
 from tests.support.seed import SEED, seed_on_failure
 
-pytestmark = pytest.mark.slow
-
 FEW = 1_000
 MANY = int(os.environ.get("HUFFLERAFT_FRAMES") or 100_000)
 CALLER = "n4"

@@ -54,7 +54,6 @@ def loyal_and_silent(name: str, wire: Wire, lost: str, heard_at: int = 0) -> tup
     return round(loyal, -1), round(now, -1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name,turn", [("n2", 30), ("n3", 130)])
 @pytest.mark.parametrize("network,loyal", [(Wire, 600), (WithLeases, 600), (WithoutLeases, 200)])
 async def test_the_voters_stand_in_turn_when_loyalty_ends(name, turn, network, loyal) -> None:
@@ -69,7 +68,6 @@ async def test_the_loss_of_another_follower_changes_nothing() -> None:
     assert loyal_and_silent("n2", WithoutLeases(), "n3") == (600, 1200)
 
 
-@pytest.mark.slow
 async def test_the_process_that_was_heard_last_says_whether_it_keeps_leases() -> None:
     follower, before = Peer("n2"), Peer("n1")
     after = Peer("n1", boot=2, settings=replace(HASTY, lease_reads=True))
@@ -87,7 +85,6 @@ def test_a_node_of_the_first_release_may_keep_leases() -> None:
     assert decode_hello(msgspec.msgpack.encode(["hello", [1], "c1", "n1", 1, "a:1"])).leases
 
 
-@pytest.mark.slow
 async def test_a_peer_that_has_started_again_is_dialled_without_a_pause() -> None:
     slow = replace(HASTY, redial_min=4 * PATIENCE, redial_max=4 * PATIENCE)
     leader, before, after = Peer("n1", settings=slow), Peer("n2"), Peer("n2", boot=2)

@@ -174,7 +174,6 @@ def test_some_wishes_are_refused_by_name(
     assert words in str(refused)
 
 
-@pytest.mark.slow
 def test_a_cluster_has_so_many_members_and_no_more() -> None:
     many = " ".join(f"l{number}" for number in range(MEMBERS_MAX - 3))
     server, _ = take(ready(), ask_for(1, "n1 n2 n3", many))

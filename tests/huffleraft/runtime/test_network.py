@@ -31,7 +31,7 @@ from tests.huffleraft.runtime.peers import (
     until_closed,
 )
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 class Log(logging.Handler):

@@ -20,7 +20,7 @@ from tests.huffleraft.runtime.peers import (
     until_closed,
 )
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 async def test_a_newcomer_too_many_is_closed_and_a_member_still_heard() -> None:

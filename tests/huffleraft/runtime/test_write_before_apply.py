@@ -41,7 +41,6 @@ async def follower():
         tasks.cancel_scope.cancel()
 
 
-@pytest.mark.slow
 async def test_it_applies_when_the_write_has_ended() -> None:
     async with follower() as (node, disk):
         await append(node, 3)
@@ -50,7 +49,6 @@ async def test_it_applies_when_the_write_has_ended() -> None:
         assert node.applied == 2
 
 
-@pytest.mark.slow
 async def test_a_write_that_does_not_end_holds_it_back_for_one_turn_alone() -> None:
     async with follower() as (node, _):
         await append(node, 3)
@@ -58,7 +56,6 @@ async def test_a_write_that_does_not_end_holds_it_back_for_one_turn_alone() -> N
         assert node.applied == 2
 
 
-@pytest.mark.slow
 async def test_it_applies_at_once_while_a_client_waits() -> None:
     async with follower() as (node, _):
         read = LocalRequest(encode_query(Get("k")), Kind.READ, node.now() + 5)

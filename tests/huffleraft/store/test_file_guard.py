@@ -401,7 +401,6 @@ def read_in_another_process(node: Path) -> str:
 
 
 @needs_descriptor_locks
-@pytest.mark.slow
 async def test_other_connections_stay_locked_out_after_the_directory_was_copied(node: Path) -> None:
     store = await started(node)
     assert "database is locked" in read_in_another_process(node)
@@ -427,7 +426,6 @@ async def test_a_second_store_is_refused_even_if_the_lock_file_was_deleted(node:
     assert last_index(node) == 6
 
 
-@pytest.mark.slow
 async def test_without_descriptor_locks_the_write_after_another_reader_fails(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

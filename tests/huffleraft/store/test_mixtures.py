@@ -107,23 +107,20 @@ def test_a_sample_of_the_mixtures_loses_nothing(life, node, names):
     assert list(losses(life, chosen, node)) == []
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.parametrize("log", [WAL, KEPT_WAL])
 def test_no_pair_of_a_database_and_a_log_loses_anything(life, node, log):
     chosen = [{WAL: None} | mixture for mixture in mixtures(life, (DATABASE, log))]
     assert list(losses(life, chosen, node)) == []
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 def test_no_mixture_with_both_names_of_the_log_loses_anything(life, node):
     chosen = filter(is_close, mixtures(life, (DATABASE, WAL, KEPT_WAL)))
     assert list(losses(life, chosen, node)) == []
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 @pytest.mark.parametrize(
     "module, check, names",
     [

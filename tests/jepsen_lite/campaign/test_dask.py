@@ -1,7 +1,6 @@
 """Campaigns on a real Dask scheduler and workers, with separate working folders (`make dask`)."""
 
 import json
-import os
 import shutil
 import socket
 from contextlib import contextmanager
@@ -18,7 +17,7 @@ pytestmark = [
     pytest.mark.deep,
     pytest.mark.timeout(400),
     pytest.mark.skipif(
-        find_spec("distributed") is None and "HUFFLERAFT_CI" not in os.environ,
+        find_spec("distributed") is None,
         reason="the dask extra is not installed",
     ),
 ]

@@ -92,7 +92,6 @@ def history_of_calls(calls):
     return history(*(lines[number] for number in sorted(lines)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 @pytest.mark.parametrize("count", [300, pytest.param(2_000, marks=pytest.mark.deep)])
 def test_the_verdict_and_the_proof_are_those_of_brute_force(name, count):

@@ -3,8 +3,6 @@
 import cProfile
 import pstats
 
-import pytest
-
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.outcome.verdict import Verdict
@@ -29,6 +27,5 @@ def function_calls(keys):
     return pstats.Stats(profile).total_calls
 
 
-@pytest.mark.slow
 def test_the_work_grows_no_faster_than_the_number_of_keys():
     assert function_calls(400) < 11 * function_calls(40)

@@ -8,8 +8,6 @@ import json
 from functools import partial
 from pathlib import Path
 
-import pytest
-
 from jepsen_lite.checkers import check_history, check_model
 from jepsen_lite.checkers.availability import check_availability, with_availability
 from jepsen_lite.history import MalformedHistory
@@ -168,7 +166,6 @@ def report(run):
         yield from (f"  {line}" for line in (*finding.explanation, *finding.cycle))
 
 
-@pytest.mark.slow
 def test_every_report_is_as_recorded(request):
     text = "".join("\n".join((f"# {name}", *report(run), "\n")) for name, run in cases())
     if request.config.getoption("--rewrite"):

@@ -26,8 +26,7 @@ from tests.jepsen_lite.checkers.wrong_rules import WRONG_RULES, wrong_search
 SEED = 20_260_101
 
 
-@pytest.mark.deep
-@pytest.mark.repeat  # of `make checker`
+@pytest.mark.release  # repeats `make checker`
 @pytest.mark.parametrize("length", [1, 2, 3])
 def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_calls(
     length: int,
@@ -38,8 +37,7 @@ def test_the_search_agrees_with_brute_force_on_every_history_of_up_to_three_call
     assert tally.histories > tally.impossible > 0
 
 
-@pytest.mark.deep
-@pytest.mark.repeat  # of `make checker`
+@pytest.mark.release  # repeats `make checker`
 def test_the_search_agrees_with_brute_force_on_a_sample_of_the_histories_of_four_calls() -> None:
     dice = Random(SEED)
 
@@ -82,7 +80,6 @@ def test_the_search_is_correct_on_the_counterexample_to_each_wrong_rule(rule: st
     assert disagreement(trap.calls) is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rule", TRAPS)
 def test_each_wrong_rule_fails_on_its_counterexample(rule: str) -> None:
     trap = TRAPS[rule]
@@ -96,7 +93,6 @@ def test_each_wrong_rule_fails_on_its_counterexample(rule: str) -> None:
         assert replay(trap.calls, order) is not None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "load",
     [

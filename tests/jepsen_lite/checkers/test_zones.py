@@ -63,7 +63,6 @@ def test_a_long_history_with_unique_values_needs_no_search(kinds):
     assert (type(outcome), core) == (Found, None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_the_first_of_several_violations_is_the_one_that_the_search_reports(seed):
     calls = closed_loop(Load(calls=1_100, clients=5), seed)

@@ -10,7 +10,7 @@ from jepsen_lite.nemeses import machine
 from jepsen_lite.run.launch import new_run, run_target
 from jepsen_lite.targets.maelstrom import Maelstrom
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 
 
 @pytest.mark.parametrize(

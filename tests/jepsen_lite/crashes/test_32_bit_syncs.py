@@ -49,7 +49,7 @@ def test_a_32_bit_call_is_recorded_or_is_a_gap(tmp_path, number, syncs, gaps):
 
     require_disks()
     if platform.machine() != "x86_64" or call_as_on_i386(GETPID) != 0:
-        pytest.skip("this machine runs no programs for i386")
+        pytest.skip("this kernel runs no 32-bit programs")
     take = record_with("fuse")(run, StillDisk(CrashModel.EXT4, now=0), tmp_path, 100)
     assert sum(event.name in SYNCS for event in take.events) == syncs
     assert [gap.code for gap in take.gaps] == gaps

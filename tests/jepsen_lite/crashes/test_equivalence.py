@@ -17,6 +17,7 @@ from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.crashes.generated import program
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
+from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.long
 
@@ -89,7 +90,7 @@ PLANTED_BUGS = {
 }
 
 
-@pytest.mark.parametrize("bug", PLANTED_BUGS)
+@pytest.mark.parametrize("bug", first_in_ci(PLANTED_BUGS))
 def test_a_planted_bug_gives_other_states(tmp_path, monkeypatch, bug):
     plant, first_seed = PLANTED_BUGS[bug]
     plant(monkeypatch)

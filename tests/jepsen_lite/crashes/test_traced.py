@@ -449,7 +449,7 @@ def call_as_on_i386(number):
     ctypes.CFUNCTYPE(ctypes.c_int)(ctypes.addressof(ctypes.c_char.from_buffer(code)))()
 
 
-@pytest.mark.skipif(NATIVE is not X86_64, reason="only x86-64 lets a program mix two ABIs")
+@pytest.mark.skipif(NATIVE is not X86_64, reason="needs x86-64")  # to mix two ABIs in a program
 @pytest.mark.parametrize("number", [20, 2], ids=["getpid", "fork"])
 def test_a_call_of_another_abi_is_doubted(trace, number):
     def child():

@@ -60,7 +60,6 @@ def text(layout, steps, keys):
     return "".join(lines)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keys", [[None], [7, ":k"]], ids=["one object", "independent keys"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_each_layout_gets_the_right_verdicts(load, layout, keys):

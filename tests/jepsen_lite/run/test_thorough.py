@@ -265,7 +265,6 @@ def test_only_the_sweep_of_a_further_workload_may_run_out_of_time(thorough, work
     assert sum("every-message" in gap.subject for gap in result.gaps) == 1
 
 
-@pytest.mark.slow
 def test_side_by_side_the_sweep_starts_at_once(thorough):
     result = thorough(["endless", "false"], kinds=REQUEST_FAULTS, time_limit=60, jobs=2)
     assert names(result) == ["register every-message"]
@@ -297,20 +296,17 @@ def test_each_part_ends_with_how_much_is_left(thorough):
     assert lines[9].endswith("(5 of 6 parts done, about 1 min left)")
 
 
-@pytest.mark.slow
 def test_jobs_do_not_change_the_result(thorough):
     alone, forked = (thorough(["true sampled:x"] * 6, ["set"], jobs=jobs) for jobs in (1, 4))
     assert (names(forked), forked.gaps, forked.verdict) == (names(alone), alone.gaps, alone.verdict)
 
 
-@pytest.mark.slow
 def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
     result = thorough(["endless", "false"], jobs=2)
     assert (result.verdict, names(result)) == (Verdict.FALSE, ["register power-loss"])
     assert {path.name for path in tmp_path.iterdir()} == {"1", "latest"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "ending, error, message",
     [

@@ -21,7 +21,7 @@ TOOLS = {"go": "go", "rust": "cargo", "javascript": "node"}
 class Lab:
     def __init__(self, folder, language):
         if not shutil.which(TOOLS[language]):
-            (pytest.fail if IN_CI else pytest.skip)(f"{TOOLS[language]} is not installed")
+            pytest.skip(f"{TOOLS[language]} is not installed")
         write_lab(folder, language)
         self.folder, self.language = folder, language
         self.file = folder / SERVER_FILES[language]

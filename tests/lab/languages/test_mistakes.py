@@ -7,6 +7,7 @@ import pytest
 
 from tests.lab.languages.labs import IN_CI
 from tests.lab.mistakes import MISTAKES
+from tests.support.planted import first_in_ci
 
 pytestmark = [pytest.mark.deep, pytest.mark.timeout(900)]  # A test may run six whole stages.
 
@@ -38,7 +39,7 @@ IN_GO = {
 }
 
 
-@pytest.mark.parametrize("name", IN_GO)
+@pytest.mark.parametrize("name", first_in_ci(IN_GO))
 def test_a_mistake_is_caught_in_its_stage_and_not_before(name, labs, monkeypatch):
     stage, rule, *_ = MISTAKES[name]
     lab = labs("go").solution(*IN_GO[name])

@@ -14,8 +14,7 @@ pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 simulate = partial(search, program="client_simulator")
 
 
-@pytest.mark.deep
-@pytest.mark.repeat  # of `make simulation`
+@pytest.mark.release  # repeats `make simulation`
 def test_locks_watches_and_requests_pass_all_checks_under_faults():
     ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
 

@@ -10,11 +10,11 @@ import pytest
 from jepsen_lite.history import Event, EventType
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import History
+from tests.support.planted import first_in_ci
 from tests.verification.core_simulator.judging import LINEARIZABLE, ONCE, judge
 from tests.verification.search.testing import search
 
 SEEDS = {bug.name: check.seed for bug, check in select(History)}
-SOON = ["X01", "X03"]
 
 pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
 
@@ -27,9 +27,7 @@ def simulate(bug: str, cpu: int, seed: int = 1, judge: str = "history") -> str:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "bug", [pytest.param(bug, marks=[] if bug in SOON else [pytest.mark.deep]) for bug in SEEDS]
-)
+@pytest.mark.parametrize("bug", first_in_ci(sorted(SEEDS, key=SEEDS.get)))
 def test_a_bug_is_caught_from_the_clients_history_alone(bug: str) -> None:
     said = simulate(bug, 60, SEEDS[bug])
 
@@ -43,8 +41,7 @@ def test_a_node_that_keeps_running_on_a_failed_disk_is_caught() -> None:
     assert "core: BrokenDisksEndNodes" in said, said
 
 
-@pytest.mark.deep
-@pytest.mark.repeat  # of `make mutants`
+@pytest.mark.release  # repeats `make mutants`
 def test_a_harmless_change_is_not_flagged() -> None:
     said = simulate("O4", 3)
 

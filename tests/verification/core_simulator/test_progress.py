@@ -1,13 +1,10 @@
 """A healed quorum of cores makes progress. `make progress` tries many more seeds."""
 
-import pytest
-
 from tests.verification.core_simulator.progress import SITUATIONS, run_progress
 
 SEEDS = (1, 2, 6, 12, 20, 24)
 
 
-@pytest.mark.slow
 def test_a_healed_quorum_makes_progress_in_every_situation() -> None:
     reached = {situation for seed in SEEDS for situation in run_progress(seed)}
 

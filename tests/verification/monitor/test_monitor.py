@@ -15,6 +15,7 @@ from huffleraft.scripts.scenario import ScriptError
 from spec.proof import protocol
 from tests.bugs.known_bugs.running import run_layers
 from tests.huffleraft.core.test_scripts import SCRIPTS
+from tests.support.planted import first_in_ci
 from tests.verification.core_simulator.running import Judge, run
 from tests.verification.monitor.scripts import follow_script, writes_logs_directly
 from tests.verification.monitor.violation import ProtocolViolation
@@ -114,12 +115,14 @@ def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protoc
 @pytest.mark.deep
 @pytest.mark.parametrize(
     "row,by",
-    [
-        ("E01", "send_vote: send only a durable vote"),
-        ("C08", "commit: commit with a quorum"),
-        ("M06", "compare: snapshot's configuration"),
-        ("Q14", "confirm_round: confirm with a quorum"),
-    ],
+    first_in_ci(
+        [
+            ("E01", "send_vote: send only a durable vote"),
+            ("C08", "commit: commit with a quorum"),
+            ("M06", "compare: snapshot's configuration"),
+            ("Q14", "confirm_round: confirm with a quorum"),
+        ]
+    ),
 )
 def test_the_monitor_alone_catches_a_planted_bug(row, by):
     (result,) = run_layers(row, ["monitor"], steps=100_000)

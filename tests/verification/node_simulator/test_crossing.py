@@ -4,6 +4,7 @@ import pytest
 
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Crossing
+from tests.support.planted import first_in_ci
 from tests.verification.search.testing import search
 
 pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
@@ -23,10 +24,7 @@ def test_a_loss_or_a_split_is_reported_across_restarts(seed, situation):
     assert situation in ran.stdout
 
 
-@pytest.mark.repeat
-@pytest.mark.parametrize(
-    "bug, check", [pytest.param(bug, check, id=bug.name) for bug, check in select(Crossing)]
-)
+@pytest.mark.parametrize("bug, check", first_in_ci(select(Crossing), name=lambda bug, _: bug.name))
 def test_a_planted_bug_is_caught(bug, check):
     ran = search("crossing", f"--seed={check.seed}", "--count=1", f"--bug={bug.name}")
 

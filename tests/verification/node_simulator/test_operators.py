@@ -6,6 +6,7 @@ import pytest
 
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Operators
+from tests.support.planted import first_in_ci
 from tests.verification.search.testing import search
 
 pytestmark = [pytest.mark.deep, pytest.mark.timeout(300)]
@@ -19,10 +20,7 @@ def test_nodes_survive_every_kind_of_mistake():
 
 @pytest.mark.parametrize(
     "bug, check",
-    [
-        pytest.param(bug, check, id=bug.name, marks=[pytest.mark.repeat] * (number > 0))
-        for number, (bug, check) in enumerate(select(Operators))
-    ],
+    first_in_ci(select(Operators), name=lambda bug, _: bug.name),
 )
 def test_a_planted_bug_is_caught(bug, check):
     # These seeds start with the same mistake. Some bugs show only if its victim is a follower.

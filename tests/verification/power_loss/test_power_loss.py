@@ -12,6 +12,7 @@ from huffleraft.store import directory, identity
 from huffleraft.store.database import Database
 from huffleraft.store.snapshots import files
 from tests.huffleraft.store.directories import in_memory
+from tests.support.planted import first_in_ci
 from tests.support.seed import SEED
 from tests.verification.power_loss.campaign import Broken, Tally, run_one
 
@@ -29,8 +30,7 @@ def folder() -> Iterator[Path]:
         yield Path(name)
 
 
-@pytest.mark.deep
-@pytest.mark.repeat
+@pytest.mark.release
 def test_a_node_restarts_with_all_acknowledged_data_after_a_power_loss(
     folder: Path,
 ) -> None:
@@ -77,13 +77,15 @@ def identity_named_before_it_is_synced(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.deep
 @pytest.mark.parametrize(
     "plant,what",
-    [
-        (lax_commits, "is missing, and [] is unexpected"),
-        (checkpoints_without_syncs, "newer than huffleraft.db"),
-        (copies_named_before_they_are_synced, "snapshots/incoming is damaged"),
-        (names_of_copies_never_synced, "it is missing and has not been installed yet"),
-        (identity_named_before_it_is_synced, "identity.json is damaged"),
-    ],
+    first_in_ci(
+        [
+            (lax_commits, "is missing, and [] is unexpected"),
+            (checkpoints_without_syncs, "newer than huffleraft.db"),
+            (copies_named_before_they_are_synced, "snapshots/incoming is damaged"),
+            (names_of_copies_never_synced, "it is missing and has not been installed yet"),
+            (identity_named_before_it_is_synced, "identity.json is damaged"),
+        ]
+    ),
 )
 def test_a_missing_sync_is_caught(
     plant: Callable[[pytest.MonkeyPatch], None],

@@ -9,6 +9,7 @@ import pytest
 
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Hosts, Leases, Progress
+from tests.support.planted import first_in_ci
 from tests.verification.search.testing import ROOT, search
 
 SEEDS_TRIED = 150
@@ -40,10 +41,11 @@ def find_failure(bug, check):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "bug, check",
-    [
-        pytest.param(bug, one, id=f"{search_of(one)}-{bug.name}")
-        for bug, one in (*select(Progress), *select(Hosts), *select(Leases))
-    ],
+    first_in_ci(
+        [*select(Progress), *select(Hosts), *select(Leases)],
+        per=lambda _, check: search_of(check),
+        name=lambda bug, check: f"{search_of(check)}-{bug.name}",
+    ),
 )
 def test_a_run_fails_with_the_bug_and_passes_without_it(bug, check):
     seed = find_failure(bug, check)

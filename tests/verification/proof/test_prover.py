@@ -16,6 +16,8 @@ z3 = pytest.importorskip("z3")
 from spec.proof import lemmas, outline, prover  # noqa: E402
 from spec.proof.formulas import Formula  # noqa: E402
 
+pytestmark = pytest.mark.deep
+
 ENOUGH = prover.LIMIT // 5
 
 
@@ -23,13 +25,11 @@ def lemma_step(statement):
     return next(step for step in prover.lemma_steps() if step.name == statement.__name__)
 
 
-@pytest.mark.deep
 def test_the_proof_has_headroom_under_another_seed():
     failed = [step.name for step in prover.steps() if step.check(1, ENOUGH) is None]
     assert failed == [], "see python -m spec.proof --seed 1"
 
 
-@pytest.mark.deep
 def test_the_proof_fails_without_any_one_rule():
     def is_proved(rule, actions):
         steps = prover.action_steps(actions, without=rule)
@@ -38,7 +38,6 @@ def test_the_proof_fails_without_any_one_rule():
     assert [rule for rule, actions in prover.rules().items() if is_proved(rule, actions)] == []
 
 
-@pytest.mark.deep
 def test_the_command_names_the_step_that_needs_a_rule(capsys):
     assert main(["--without", "commit only an entry of this term"]) == 1
     output = capsys.readouterr()
@@ -46,18 +45,15 @@ def test_the_command_names_the_step_that_needs_a_rule(capsys):
     assert "Proved for" not in output.out
 
 
-@pytest.mark.deep
 def test_every_rule_has_a_counterexample():
     assert set(prover.rules()) == set(COUNTEREXAMPLES)
 
 
-@pytest.mark.deep
 def test_the_page_explains_each_condition_that_is_not_a_rule():
     page = (Path(__file__).parents[3] / "docs" / "verification" / "proof.md").read_text("utf-8")
     assert set(re.findall(r"^\| (the [a-z ]+) \| `", page, re.MULTILINE)) == prover.givens()
 
 
-@pytest.mark.deep
 def test_nothing_is_called_proved_while_a_theorem_has_no_counterexample(monkeypatch, capsys):
     monkeypatch.setattr(prover, "steps", lambda _: [])
     for rule, example in list(COUNTEREXAMPLES.items()):
@@ -69,14 +65,12 @@ def test_nothing_is_called_proved_while_a_theorem_has_no_counterexample(monkeypa
     assert "Proved for" not in output.out
 
 
-@pytest.mark.deep
 def test_a_proof_that_does_not_need_a_rule_is_refused(monkeypatch, capsys):
     monkeypatch.setattr(prover, "steps", lambda _: [])
     assert main(["--without", "vote once per term"]) == 1
     assert "The proof is unsound" in capsys.readouterr().err
 
 
-@pytest.mark.deep
 def test_a_step_fails_at_the_limit():
     step = lemma_step(lemmas.quorums_overlap)
     work = step.check()
@@ -84,13 +78,11 @@ def test_a_step_fails_at_the_limit():
     assert step.check(limit=work // 2) is None
 
 
-@pytest.mark.deep
 def test_the_facts_of_an_action_are_not_contradictory():
     for step in prover.action_steps([protocol.restart]):
         assert replace(step, goal=Formula(z3.BoolVal(False))).check(limit=20_000) is None, step.name
 
 
-@pytest.mark.deep
 def test_a_false_lemma_is_not_proved(monkeypatch):
     def logs_never_diverge(s, one: Entry, other: Entry):
         return one.contains(other) | other.contains(one)
@@ -99,7 +91,6 @@ def test_a_false_lemma_is_not_proved(monkeypatch):
     assert lemma_step(logs_never_diverge).check() is None
 
 
-@pytest.mark.deep
 def test_a_lemma_cannot_use_itself(monkeypatch):
     circular = {theorems.log_matching: outline.Lemma((theorems.log_matching,))}
     monkeypatch.setattr(prover, "LEMMAS", circular)
@@ -107,14 +98,12 @@ def test_a_lemma_cannot_use_itself(monkeypatch):
         list(prover.lemma_steps())
 
 
-@pytest.mark.deep
 def test_a_theorem_cannot_be_left_out(monkeypatch):
     monkeypatch.delitem(outline.LEMMAS, theorems.state_machine_safety)
     with pytest.raises(ValueError, match="does not prove state_machine_safety"):
         next(prover.steps())
 
 
-@pytest.mark.deep
 @pytest.mark.parametrize(
     "arguments, message",
     [

@@ -1,8 +1,7 @@
 """Plant one bug in the core, and run a Hypothesis state machine until an invariant fails.
 
-The search tries one seed after another, and prints the seed that caught the bug. Record that seed
-in the bug's entry in `tests.bugs.known_bugs.catalogue`. The exit code is 0 if the bug was caught,
-and 1 if it was not.
+The search tries one seed after another, and prints the script of the run that caught the bug. The
+exit code is 0 if the bug was caught, and 1 if it was not.
 """
 
 from __future__ import annotations

@@ -14,37 +14,18 @@ import pytest
 
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Schedules
+from tests.support.planted import first_in_ci
+from tests.verification.properties.test_counterexamples import STORED
 
 Arguments: TypeAlias = tuple[str, ...]
 """The arguments of `python -m tests.verification.properties.canary`."""
 
 pytestmark = pytest.mark.timeout(600)  # most need seconds; a missed bug runs many schedules
 
-SOON = {"R21", "E20"}
-"""The bugs that are caught within seconds.
-
-`make properties` runs all bugs, and the tests of scripts run one for each other machine.
-"""
-
 REPLAYED = {"C01", "a-request-of-any-size", "M11", "T08", "Q06b"}
 """The bugs whose printed counterexample must violate the same invariant when it is replayed."""
 
-CAUGHT = [
-    pytest.param(
-        (bug.name, "--machine", check.machine, f"--seed={check.seed}")
-        + ("--retell",) * (bug.name in REPLAYED),
-        check.invariant,
-        marks=[] if bug.name in SOON else [pytest.mark.deep],
-    )
-    for bug, check in select(Schedules)
-]
-
 CAUGHT_BETWEEN_SERVERS = [
-    pytest.param(
-        ("E04b", "--cluster-checks-only"),
-        {"StateMachineSafety", "LeaderCompleteness", "ElectableComplete", "NobodyHalts"},
-        marks=pytest.mark.deep,
-    ),
     (
         ("E03b", "--cluster-checks-only"),
         {"ElectionSafety", "VoteOnce", "NobodyHalts"},
@@ -52,6 +33,10 @@ CAUGHT_BETWEEN_SERVERS = [
     (
         ("D18b", "--cluster-checks-only"),
         {"AckTruth", "MatchTruth", "VoteOnce", "CommitDurable"},
+    ),
+    (
+        ("E04b", "--cluster-checks-only"),
+        {"StateMachineSafety", "LeaderCompleteness", "ElectableComplete", "NobodyHalts"},
     ),
 ]
 
@@ -72,15 +57,24 @@ def run_canary(canary: Arguments) -> str:
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("canary,broken", CAUGHT, ids=name)
-def test_a_planted_bug_is_caught(canary: Arguments, broken: str) -> None:
-    line = run_canary(canary)
+@pytest.mark.parametrize(
+    "bug,check",
+    first_in_ci(
+        sorted(select(Schedules), key=lambda case: case[0].name in STORED),
+        per=lambda _, check: check.machine,
+        name=lambda bug, _: bug.name,
+    ),
+)
+def test_a_planted_bug_is_caught(bug, check) -> None:
+    retell = ["--retell"] if bug.name in REPLAYED else []
 
-    assert any(f"{canary[0]}: {one} " in line for one in broken.split("|")), line
+    line = run_canary((bug.name, "--machine", check.machine, *retell))
+
+    assert any(f"{bug.name}: {one} " in line for one in check.invariant.split("|")), line
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("canary,broken", CAUGHT_BETWEEN_SERVERS, ids=name)
+@pytest.mark.parametrize("canary,broken", first_in_ci(CAUGHT_BETWEEN_SERVERS), ids=name)
 def test_a_planted_bug_is_caught_by_the_cluster_invariants_alone(
     canary: Arguments, broken: set[str]
 ) -> None:

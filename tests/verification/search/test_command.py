@@ -5,14 +5,15 @@ import shlex
 
 import pytest
 
+from tests.support.planted import first_in_ci
 from tests.verification.search.command import parse
 from tests.verification.search.table import SEARCHES
 from tests.verification.search.testing import ROOT, search
 
 CAUGHT = {
+    "alone": "N30",  # The others have a planted bug in CI elsewhere.
     "core": "E01",
     "hosts": "H04",
-    "alone": "N30",
     "schedules": "E01",
     "power-loss": "N30",
     "conformance": "H04",
@@ -23,9 +24,8 @@ CAUGHT = {
 
 
 @pytest.mark.deep
-@pytest.mark.repeat
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name,bug", CAUGHT.items())
+@pytest.mark.parametrize("name,bug", first_in_ci(CAUGHT.items()))
 def test_a_planted_bug_fails_the_search(name, bug, tmp_path):
     ran = search(name, f"--bug={bug}", "--seed=1", "--count=20", cwd=tmp_path)
 

@@ -24,8 +24,7 @@ from tests.verification.trace_check.recording import record, rewritten
 from tests.verification.trace_check.scenarios import SCENARIOS
 
 
-@pytest.mark.deep
-@pytest.mark.repeat  # of `make core-traces`
+@pytest.mark.release  # repeats `make core-traces`
 def test_a_trace_with_each_scenario_is_accepted(tlc: Tools) -> None:
     traces = [rewritten(seed) for seed in range(len(SCENARIOS) + 1)]
 
@@ -152,7 +151,7 @@ def test_a_changed_value_of_any_field_is_noticed(tlc: Tools) -> None:
     assert [one.name for place, one in enumerate(traces) if place not in rejected] == []
 
 
-@pytest.mark.deep
+@pytest.mark.release
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("fields", [FIELDS[place::6] for place in range(6)])
 def test_at_most_one_of_many_changed_values_of_a_field_goes_unnoticed(

@@ -16,6 +16,7 @@ from huffleraft.core import Timer, replication
 from huffleraft.driver import Timing
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import World
+from tests.support.planted import first_in_ci
 from tests.verification.state_explorer.__main__ import WORLD_BUGS
 from tests.verification.state_explorer.bounds import PRE_VOTES, Bounds
 from tests.verification.state_explorer.catalogue import WORLDS
@@ -76,19 +77,10 @@ def test_an_exhaustive_search_with_small_bounds_finds_no_violation(name: str) ->
     assert set(world.decisions) >= DECISIONS.get(name, set())
 
 
-SOON = {"figure-8"}
-"""The world whose bug `make test` searches for. `make properties` also covers the others."""
-
-
-@pytest.mark.long
+@pytest.mark.deep
 @pytest.mark.parametrize(
     "bug,world",
-    [
-        pytest.param(
-            bug, world, id=bug.name, marks=[] if world.name in SOON else [pytest.mark.deep]
-        )
-        for bug, world in select(World)
-    ],
+    first_in_ci(select(World), per=lambda _, world: world.name, name=lambda bug, _: bug.name),
 )
 def test_each_exhaustive_search_catches_its_planted_bug(bug, world) -> None:
     command = [

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from tests.bugs.detection.ordinary.world import LATENCY, drain, play
+from tests.support.planted import first_in_ci
 
 FAILED = ("refused", "unknown")
 
@@ -173,7 +174,7 @@ def search(check, bug, seeds):
 
 @pytest.mark.deep
 @pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop])
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", first_in_ci(range(10)))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
 
@@ -181,15 +182,18 @@ def test_the_correct_service_keeps_its_promise(check, seed):
 @pytest.mark.deep
 @pytest.mark.parametrize(
     "check, bug",
-    [
-        (ledger, "commit-error-as-abort"),
-        (ledger, "retry-without-key"),
-        (cache, "invalidation-missed"),
-        (jobs, "deferred-fsync"),
-        (pair, "async-fallback"),
-        (shop, "write-after-lease"),
-        (ids, "clock-goes-back"),
-    ],
+    first_in_ci(
+        [
+            (ledger, "commit-error-as-abort"),
+            (ledger, "retry-without-key"),
+            (cache, "invalidation-missed"),
+            (jobs, "deferred-fsync"),
+            (pair, "async-fallback"),
+            (shop, "write-after-lease"),
+            (ids, "clock-goes-back"),
+        ],
+        per=lambda check, _: check,
+    ),
 )
 def test_the_same_faults_expose_a_bug(check, bug):
     with pytest.raises(BrokenPromiseError):

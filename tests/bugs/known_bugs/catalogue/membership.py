@@ -296,7 +296,7 @@ BUGS = (
              "    index = server.configuration.reached_by_quorum(lambda voter:"
              " matched.get(voter, 0))",
              "    index = sorted(matched.values())[-2]")),
-    bug("second-change-while-one-is-pending", Schedules("members", "OneUncommittedConfig", seed=3),
+    bug("second-change-while-one-is-pending", Schedules("members", "OneUncommittedConfig"),
         core("membership",
              "    if server.configuration.is_joint or server.last_applied <"
              " server.membership.index:",

@@ -39,7 +39,7 @@ BUGS = (
              "            return (server, ()) if stale else"
              " handle_append_entries_response(server, message)")),
     bug("Q04b", "a follower accepts the response to an earlier read index request",
-        safety("ra #483"), Schedules("reads", "ReadByLeadersWord", seed=3), History(seed=58),
+        safety("ra #483"), Schedules("reads", "ReadByLeadersWord"), History(seed=58),
         core("forwarded_reads",
              "if (response.boot, response.number) != (server.boot, reads.number):",
              "if reads.number is None:")),

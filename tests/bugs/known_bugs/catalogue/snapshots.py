@@ -17,7 +17,7 @@ BUGS = (
         safety("etcd f3e61d4; NuRaft #657",
                monitor="installing a snapshot again changes nothing in the protocol, and no run"
                        " within the time limit showed the commit index falling"),
-        Schedules("snapshots", "CommitMonotone|SnapshotPrefix", seed=11),
+        Schedules("snapshots", "CommitMonotone|SnapshotPrefix"),
         World("snapshot", "SnapshotPrefix", by_steps=True),
         core("snapshot", "    if snapshot.last_included_index > server.commit_index:",
              "    if snapshot.last_included_index >= server.log.base.index:")),
@@ -57,7 +57,7 @@ BUGS = (
              "server.configuration")),
     bug("S13", "a peer never leaves snapshot mode", liveness("etcd #10308"),
         RuleTest("§5.1", "figure_5_3", "5_1_a_snapshot_that_could"),
-        Schedules("snapshots", "NobodyLags", seed=10),
+        Schedules("snapshots", "NobodyLags"),
         core("progress", "        case Installing() if progress.is_heard and not streaming:",
              "        case Installing() if False:")),
     bug("S14", "a restart does not restore the state machine",

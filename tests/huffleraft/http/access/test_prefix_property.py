@@ -24,6 +24,7 @@ from tests.huffleraft.http.access.planted_bugs import PLANTED_BUGS
 from tests.huffleraft.http.access.wire import Call, exchange, open_node
 from tests.huffleraft.http.access.worlds import SECRET, Names, World
 from tests.huffleraft.raftstore.stores import CALM
+from tests.support.planted import first_in_ci
 from tests.support.seed import SEED, seed_on_failure
 
 pytestmark = pytest.mark.anyio
@@ -119,7 +120,7 @@ async def test_nothing_outside_the_prefix_is_read_or_changed(tmp_path, request, 
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("plant", PLANTED_BUGS, ids=lambda plant: plant.__name__)
+@pytest.mark.parametrize("plant", first_in_ci(PLANTED_BUGS), ids=lambda plant: plant.__name__)
 async def test_a_planted_bug_is_caught(tmp_path, monkeypatch, plant):
     plant(monkeypatch)
 

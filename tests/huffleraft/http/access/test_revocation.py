@@ -17,7 +17,7 @@ from tests.huffleraft.http.server import open_server
 from tests.huffleraft.tls import certificates
 from tests.huffleraft.tls.test_credentials import tls
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 KEY, TOKEN = "shop/a/price", "shop.test"
 BY_TOKEN = f'token-sha256 = "{hash_token(TOKEN.encode())}"'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -16,15 +15,12 @@ from tests.huffleraft.raftstore.stores import PATIENCE, free_addresses
 
 ETCD = shutil.which("etcd")
 
-needs_etcd = pytest.mark.skipif(
-    ETCD is None and os.environ.get("HUFFLERAFT_CI") != "1", reason="there is no etcd here"
-)
+needs_etcd = pytest.mark.skipif(ETCD is None, reason="there is no etcd here")
 
 
 @asynccontextmanager
 async def etcd(directory: Path) -> AsyncIterator[str]:
     """The URL of an etcd that is alone, and keeps everything in *directory*."""
-    assert ETCD is not None, "HUFFLERAFT_CI=1 says that etcd must be here, and it is not"
     client, peer = (f"http://{address}" for address in free_addresses(2))
     options = {
         "name": "alone",

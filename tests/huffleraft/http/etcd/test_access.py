@@ -18,7 +18,7 @@ from tests.huffleraft.http.etcd.stories import ALL, Document, Teller, b
 from tests.huffleraft.raftstore.stores import CALM, PATIENCE, free_addresses
 from tests.huffleraft.tls import certificates
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

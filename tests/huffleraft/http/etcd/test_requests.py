@@ -17,7 +17,7 @@ from tests.huffleraft.http.test_metrics import families
 from tests.huffleraft.raftstore.test_levels import unpacked
 from tests.support.seed import SEED, seed_on_failure
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 async def test_numbers_are_signed_64_bit_integers_and_base64_may_have_line_breaks() -> None:

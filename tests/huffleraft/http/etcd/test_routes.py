@@ -16,7 +16,7 @@ from tests.huffleraft.http.etcd.stories import ALL, Document, Teller, b
 from tests.huffleraft.raftstore.stores import CALM, PATIENCE, SWIFT, stores
 from tests.huffleraft.raftstore.test_levels import unpacked
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture

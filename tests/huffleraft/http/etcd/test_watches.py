@@ -28,7 +28,6 @@ def create(key: str, **more: object) -> Document:
     return {"create_request": {"key": b(key), **more}}
 
 
-@pytest.mark.slow
 async def test_only_a_watch_that_asks_for_progress_gets_messages_without_events() -> None:
     async with (
         alone() as (_, ask),
@@ -75,7 +74,6 @@ async def test_a_watch_outlasts_the_leader_unless_it_requires_one(tmp_path: Path
                 assert (await patient.next())["result"]["events"][0]["kv"]["key"] == b("k")
 
 
-@pytest.mark.slow
 async def test_a_compacted_watch_does_not_end_the_others_of_its_stream(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -90,7 +88,6 @@ async def test_a_compacted_watch_does_not_end_the_others_of_its_stream(
         assert event["events"][0]["kv"]["mod_revision"] == revisions[2]
 
 
-@pytest.mark.slow
 async def test_each_watch_of_a_stream_gets_exactly_its_own_events() -> None:
     rng, keys = Random(SEED), "abcde"
     log: list[tuple[int, str, str, str | None]] = []  # revision, key, type, previous value

@@ -78,7 +78,6 @@ def compare_with_brute_force(sample, seeds, levels=COMPLETE):
     return verdicts
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("sample", ["lists", "registers", "blind-writes"])
 @pytest.mark.parametrize("count", [15, pytest.param(120 * ROUNDS, marks=pytest.mark.deep)])
 def test_the_verdict_is_that_of_brute_force(sample, count):
@@ -95,7 +94,6 @@ def test_the_verdict_is_that_of_brute_force_if_the_search_must_guess():
     assert len(verdicts) == 4
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("level", [name for name in LEVELS if name not in COMPLETE])
 def test_a_partial_level_lies_between_two_others_and_a_pass_says_that_it_is_partial(level):
     for seed in range(10):

@@ -101,7 +101,9 @@ def test_only_the_wall_clock_of_the_one_node_moves_and_waits_keep_their_length(c
                 assert before <= begin <= end - 0.029 <= time.monotonic()
 
 
-@pytest.mark.skipif(os.uname().machine != "x86_64", reason="libfaketime gets this wrong on Arm")
+@pytest.mark.skipif(
+    os.uname().machine != "x86_64", reason="needs x86-64"
+)  # libfaketime errs on Arm
 def test_a_wait_on_a_monotonic_condition_variable_keeps_its_length(clocks):
     clocks.set_offset("n1", 3600)
     with started(clocks, CONDITION) as process:

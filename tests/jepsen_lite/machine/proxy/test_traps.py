@@ -8,7 +8,7 @@ from jepsen_lite.machine.proxy import CLIENTS, Link, ProxyFailed
 from jepsen_lite.machine.proxy.messages.keys import MessageKey, Party, Release
 from tests.jepsen_lite.machine.proxy.network import PATIENCE, Line, Network, hello, network
 
-pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+pytestmark = pytest.mark.anyio
 
 LINK = Link(CLIENTS, "n2")
 SECOND_PUT = MessageKey(LINK, "PUT", 2)

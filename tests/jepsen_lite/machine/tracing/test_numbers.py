@@ -7,7 +7,7 @@ from struct import pack, unpack_from
 import pytest
 
 from jepsen_lite.machine.tracing import filter as seccomp
-from jepsen_lite.machine.tracing.numbers import ARM64, X86_64
+from jepsen_lite.machine.tracing.numbers import ARM64, NATIVE, X86_64
 
 
 @pytest.mark.parametrize(
@@ -15,6 +15,8 @@ from jepsen_lite.machine.tracing.numbers import ARM64, X86_64
     [(X86_64, "x86_64-linux-gnu/asm/unistd_64.h"), (ARM64, "asm-generic/unistd.h")],
 )
 def test_the_numbers_are_those_in_the_kernels_headers(architecture, header):
+    if architecture is X86_64 and NATIVE is not X86_64:
+        pytest.skip("needs x86-64")
     if not (path := Path("/usr/include", header)).exists():
         pytest.skip(f"{path} is not installed")
     found = re.findall(r"#define __NR(?:3264)?_(\w+)\s+(\d+)", path.read_text())

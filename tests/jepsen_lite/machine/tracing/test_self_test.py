@@ -9,8 +9,6 @@ from jepsen_lite.machine.tracing import ptrace, self_test
 from jepsen_lite.machine.tracing.numbers import NATIVE
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(autouse=True)
 def _working_tracer():

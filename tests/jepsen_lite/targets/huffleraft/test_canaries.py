@@ -14,6 +14,7 @@ from jepsen_lite.run_checks import Check, Results
 from jepsen_lite.support.folders import TRACEBACK
 from jepsen_lite.targets.huffleraft.canaries import SCHEDULES, problem_with
 from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
+from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 
 NAMES = ("linearizable", "once", "leaders", "alive", "agreement")
@@ -89,3 +90,20 @@ def test_a_simulated_canary_is_caught_by_its_check_and_its_logs_tell_that_it_act
     assert told == sorted(told), "the harness has one clock, whatever nodes have"
     log = (tmp_path / "act" / "log").read_text()
     assert "planted bug forgotten-vote acted 1 times" in log
+
+
+FIRST_CANARIES = {
+    bug.check: bug.name
+    for bug in reversed(PLANTED_BUGS.values())
+    if bug.check not in {None, "leaders"} and not why_skipped(bug.name, simulated=True)
+}
+"""One bug for each check but that of the test above. `make canaries` runs all bugs."""
+
+
+@pytest.mark.deep
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("check, name", FIRST_CANARIES.items())
+def test_each_check_catches_a_canary(check: str, name: str, tmp_path: Path) -> None:
+    _, summary = run_one(name, 1, tmp_path, simulated=True)
+
+    assert summary.startswith(f"caught by {check}: "), summary

@@ -20,6 +20,7 @@ from jepsen_lite.run_checks.record import HISTORY
 from jepsen_lite.targets.maelstrom.target import MaelstromRun
 from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.clients.request import REFUSED
+from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.deep
 
@@ -232,18 +233,20 @@ def test_kafka_accepts_other_correct_nodes(play, bug):
 
 @pytest.mark.parametrize(
     "bug, kind",
-    [
-        (
-            ("f\"log/{request['key']}\"", "f\"log/{request['key']}{node.id}\""),
-            "inconsistent-offsets",
-        ),
-        (('request["msg"]]', 'request["msg"], request["msg"]]'), "duplicated"),
-        (("log[start : start + POLL_MAX]", "log[start : start + POLL_MAX : 2]"), "skipped"),
-        (("log[start : start + POLL_MAX]", "log[start:-1]"), "lost"),
-        (("log[start : start + POLL_MAX]", "log"), "nonmonotonic-poll"),
-        (("max(old or 0, offset)", "offset + 2"), "uncommitted-offset"),
-        (("await commit(key, offset)", "pass"), "lost-commit"),
-    ],
+    first_in_ci(
+        [
+            (
+                ("f\"log/{request['key']}\"", "f\"log/{request['key']}{node.id}\""),
+                "inconsistent-offsets",
+            ),
+            (('request["msg"]]', 'request["msg"], request["msg"]]'), "duplicated"),
+            (("log[start : start + POLL_MAX]", "log[start : start + POLL_MAX : 2]"), "skipped"),
+            (("log[start : start + POLL_MAX]", "log[start:-1]"), "lost"),
+            (("log[start : start + POLL_MAX]", "log"), "nonmonotonic-poll"),
+            (("max(old or 0, offset)", "offset + 2"), "uncommitted-offset"),
+            (("await commit(key, offset)", "pass"), "lost-commit"),
+        ]
+    ),
 )
 def test_kafka_catches_a_bug(play, bug, kind):
     result = play(produce_and_consume, "kafka.py", "kafka", bug=bug)

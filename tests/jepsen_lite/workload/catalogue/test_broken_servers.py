@@ -5,6 +5,7 @@ Each such run must be false, unless one of the tables gives a reason.
 
 import os
 from dataclasses import replace
+from itertools import product
 
 import pytest
 
@@ -25,6 +26,7 @@ from tests.jepsen_lite.workload.catalogue.servers import (
     ReadsThePast,
 )
 from tests.jepsen_lite.workload.catalogue.virtual_runs import LOSSY, RELIABLE, SLOW, history_of_run
+from tests.support.planted import first_in_ci
 
 SEEDS = range(int(os.environ.get("HUFFLERAFT_ROUNDS", "1")))
 
@@ -118,9 +120,15 @@ def test_every_workload_has_a_row():
     assert ALLOWED.keys() == KINDS.keys()
 
 
+def is_allowed(name, server):
+    return server in ALLOWED[name] or server in HIDDEN.get(name, ())
+
+
 @pytest.mark.deep
-@pytest.mark.parametrize("server", BROKEN)
-@pytest.mark.parametrize("name", KINDS)
+@pytest.mark.parametrize(
+    "name, server",
+    first_in_ci(product(KINDS, BROKEN), per=lambda name, server: (name, is_allowed(name, server))),
+)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_broken_server_is_caught_unless_the_promise_allows_its_damage(name, server, seed):
     for level, check in checks(name, server, LOSSY, seed):
@@ -149,7 +157,6 @@ def test_a_correct_server_is_never_accused(name, network, seed):
             assert check.valid is Verdict.TRUE, check.message
 
 
-@pytest.mark.slow
 def test_a_queue_that_removes_a_value_before_it_is_acknowledged_is_caught_without_faults():
     class Hasty(Correct):
         def handle(self, now, method, arguments):

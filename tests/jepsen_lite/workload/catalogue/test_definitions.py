@@ -362,7 +362,6 @@ def compare(case, seeds):
     return verdicts
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [100, pytest.param(500, marks=pytest.mark.deep)])
 @pytest.mark.parametrize("case", CASES)
 def test_a_checker_agrees_with_its_definition_and_each_finding_is_a_proof(case, count):

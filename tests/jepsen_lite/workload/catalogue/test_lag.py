@@ -78,7 +78,6 @@ def run(coroutine):
         return runner.run(coroutine)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("replica", REPLICAS)
 @pytest.mark.parametrize(
     "name",

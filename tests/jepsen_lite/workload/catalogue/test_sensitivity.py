@@ -104,7 +104,6 @@ ADDS = [(ok, "add", 1, 1, {})] * 60
     ],
     ids=["no reads", "two reads", "no writes", "one value", "many timeouts"],
 )
-@pytest.mark.slow
 def test_a_run_that_could_hardly_have_failed_is_unknown(tmp_path, model, operations):
     results = run_of(tmp_path, model, operations)
 

@@ -149,7 +149,6 @@ def steal(system, owner):
 NAMES = ["register", "set", "set-full", "bank", "counter", "unique-ids", "queue", "lock"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("seed", range(2))
 def test_a_correct_system_passes(name, seed):
@@ -157,7 +156,6 @@ def test_a_correct_system_passes(name, seed):
     assert result.valid is Verdict.TRUE, result.message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name, method, replacement, kind",
     [

@@ -11,6 +11,7 @@ from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.machine.disks.model.folder import Folder
 from tests.jepsen_lite.machine.disks.model.oracle import State
 from tests.jepsen_lite.machine.disks.model.programs import Run, check_memory, seeded_program
+from tests.support.planted import first_in_ci
 
 EXT4, STRICT = CrashModel
 OLD, NEW, HOLE = b"o" * 4096, b"n" * 4096, bytes(4096)
@@ -191,7 +192,7 @@ PLANTED = {
 
 @pytest.mark.long
 @pytest.mark.parametrize("seeds", [(), range(12)], ids=["outcomes", "seeds"])
-@pytest.mark.parametrize("message", PLANTED)
+@pytest.mark.parametrize("message", first_in_ci(PLANTED))
 def test_the_oracle_catches_a_model_that_loses_too_much(message, seeds, monkeypatch):
     def search():
         for seed in range(100):

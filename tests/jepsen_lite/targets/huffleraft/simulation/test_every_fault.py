@@ -20,6 +20,7 @@ from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
 from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 from tests.jepsen_lite.targets.huffleraft.simulation.test_runs import run
+from tests.support.planted import first_in_ci
 
 CATALOGUE = {kind.name: kind for kinds in fault_names(Huffleraft()).values() for kind in kinds}
 SERIES = {"crash", "freeze", "churn"}
@@ -132,11 +133,13 @@ def test_a_default_run_of_half_a_minute_has_each_series_alone_and_passes(tmp_pat
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     "fault, bug",
-    [
-        ("crash", "early-durable"),
-        ("freeze", "lease-drift"),
-        ("slow-followers", "forwarded-read-old-number"),
-    ],
+    first_in_ci(
+        [
+            ("crash", "early-durable"),
+            ("freeze", "lease-drift"),
+            ("slow-followers", "forwarded-read-old-number"),
+        ]
+    ),
 )
 def test_a_fault_catches_the_bug_that_it_is_meant_for(tmp_path, fault, bug):
     options = f"--faults {fault} --time-limit 14 --plant {bug}"

@@ -1,0 +1,44 @@
+# Runs the release check, and an hour of searches with fresh seeds. This workflow passes actionlint,
+# but it has not been run on GitHub yet.
+name: Weekly
+
+on:
+  schedule:
+    - cron: "23 2 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: release-check
+            command: make release-check
+          - name: fresh-seeds
+            command: .ci/programs java && make -k search schedules FOR=1h 2>&1 | tee build/ci/search.log
+    container: # for the same reasons as in tests.yml
+      image: python:3.11-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory '*' && mkdir -p build/ci
+      - run: ${{ matrix.command }}
+        shell: bash # sets pipefail
+      - if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: reports-${{ matrix.name }}
+          if-no-files-found: ignore
+          retention-days: 14
+          path: |
+            build/ci
+            runs

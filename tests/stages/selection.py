@@ -1,0 +1,69 @@
+"""The pytest plugin for `--stage NAME`, which selects the tests of one stage.
+
+Collecting all tests takes longer than some stages do. So a file is not even imported if its path
+and its `pytestmark` show that it has no test for the stage.
+"""
+
+import re
+from collections.abc import Iterable
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from tests.stages.table import TABLE, TIERS, find_stage, load_stages
+
+_PYTESTMARK = re.compile(r"^pytestmark = (\[\n(?: .*\n)+|.*)", re.MULTILINE)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--stage", metavar="NAME", help=f"run only the tests of this stage of {TABLE}")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if name := config.getoption("--stage"):
+        config.pluginmanager.register(Selection(config.rootpath, name))
+
+
+class Selection:
+    """Keeps the tests of the stage *name*, and of the stages that are called *name*-SOMETHING."""
+
+    def __init__(self, root: Path, name: str) -> None:
+        stages = load_stages(root)
+        names = [stage.name for stage in stages if stage.tier]
+        chosen = {known for known in names if name in {known, known.partition("-")[0]}}
+        if not chosen:
+            raise pytest.UsageError(f"no stage {name!r} has tests; choose from: {' '.join(names)}")
+
+        @cache
+        def is_chosen(file: Path, tier: str) -> bool:
+            return find_stage(stages, file.relative_to(root / "tests"), tier).name in chosen
+
+        self._is_chosen = is_chosen
+
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        if not collection_path.match("test_*.py"):
+            return None
+        possible = TIERS[TIERS.index(_file_tier(collection_path)) :]
+        return None if any(self._is_chosen(collection_path, tier) for tier in possible) else True
+
+    def pytest_collection_modifyitems(
+        self, config: pytest.Config, items: list[pytest.Item]
+    ) -> None:
+        kept, others = [], []
+        for item in items:
+            # The file's tier counts too, so that a misread `pytestmark` cannot lose a test.
+            tier = _last_tier([_file_tier(item.path), *(mark.name for mark in item.iter_markers())])
+            (kept if self._is_chosen(item.path, tier) else others).append(item)
+        config.hook.pytest_deselected(items=others)
+        items[:] = kept
+
+
+@cache
+def _file_tier(file: Path) -> str:
+    marks = "".join(_PYTESTMARK.findall(file.read_text("utf-8")))
+    return _last_tier(re.findall(r"pytest\.mark\.(\w+)", marks))
+
+
+def _last_tier(markers: Iterable[str]) -> str:
+    return max((name for name in markers if name in TIERS), key=TIERS.index, default=TIERS[0])
