@@ -1,7 +1,11 @@
 """The table of planted bugs counts only a false verdict as a catch."""
 
+import pytest
+
 from benchmarks.planted_bugs import is_expected, row
 from jepsen_lite.campaign.results import FinishedRun
+
+pytestmark = pytest.mark.long
 
 RUNS = [
     FinishedRun(seed=1, command="", **fields)

@@ -24,6 +24,8 @@ from tests.huffleraft.store import system_calls
 from tests.support.nodes import ALONE, FAST, alone, ask, knows_a_leader, stop
 from tests.support.processes import Running
 
+pytestmark = pytest.mark.long
+
 KEYS = 30
 
 
@@ -136,7 +138,6 @@ def content_of(file: Path) -> bytes:
     return file.read_bytes() if file.exists() else b""
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "end,damage,file",
     [
@@ -212,7 +213,6 @@ def test_a_disk_that_fails_halts_the_node_and_takes_nothing_acknowledged(tmp_pat
         stop(running)
 
 
-@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_full_disk_makes_writes_late_and_takes_nothing_acknowledged(
     tmp_path: Path,

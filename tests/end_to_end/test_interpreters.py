@@ -9,6 +9,8 @@ from huffleraft.driver import DiskImage, Driver
 from tests.end_to_end.interpreters import __main__ as launcher
 from tests.end_to_end.interpreters import checks, finding
 
+pytestmark = pytest.mark.long
+
 SCRIPT = checks.TESTS / "core/scripts/durability_a_crash_undoes_an_unsynced_truncation.txt"
 
 

@@ -17,6 +17,8 @@ from huffleraft.runtime.peers.handshake import VERSIONS, Hello, opening
 from tests.support.nodes import alone, ask, stop
 from tests.support.processes import PATIENCE, Running
 
+pytestmark = pytest.mark.long
+
 
 class Node:
     """A node with one acknowledged write."""
@@ -155,7 +157,6 @@ def test_a_peer_that_sends_what_no_peer_sends_is_cut_off(
     node.assert_serves()
 
 
-@pytest.mark.long
 def test_connections_that_hang_in_the_middle_keep_nobody_waiting(node: Node) -> None:
     """Half of everything, on open connections; the last one is given up in words."""
     hello = opening(Hello(VERSIONS, node.cluster_id, "n2", 1))
@@ -171,7 +172,6 @@ def test_connections_that_hang_in_the_middle_keep_nobody_waiting(node: Node) -> 
         node.assert_serves()
 
 
-@pytest.mark.long
 def test_a_node_with_hanging_connections_stops_in_time(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> None:

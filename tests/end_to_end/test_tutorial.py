@@ -11,6 +11,8 @@ import pytest
 
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 EXAMPLE = ROOT / "examples" / "guest_list"
 PAGE = (ROOT / "docs" / "jepsen-lite" / "tutorial.md").read_text("utf-8")

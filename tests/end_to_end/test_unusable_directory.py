@@ -17,6 +17,8 @@ from tests.huffleraft.store import system_calls
 from tests.support.nodes import ALONE, FAST, alone, ask, knows_a_leader, stop
 from tests.support.processes import Running
 
+pytestmark = pytest.mark.long
+
 KEYS = 10
 
 
@@ -67,7 +69,6 @@ def assert_refused(
 # Whose it is, and of which version.
 
 
-@pytest.mark.long
 def test_another_cluster_on_the_directory_is_refused_by_name(data_dir: Path) -> None:
     assert_refused(data_dir, 13, "the data directory has cluster", ("--cluster", "another"))
     assert_nothing_is_lost(data_dir)
@@ -95,7 +96,6 @@ def test_a_port_in_use_leaves_the_data_as_it_was(data_dir: Path) -> None:
     assert_nothing_is_lost(data_dir)
 
 
-@pytest.mark.long
 def test_a_file_in_the_place_of_the_directory_is_refused(data_dir: Path) -> None:
     away = data_dir.rename(data_dir.with_name("away"))
     data_dir.write_text("a file")
@@ -107,7 +107,6 @@ def test_a_file_in_the_place_of_the_directory_is_refused(data_dir: Path) -> None
 
 
 @pytest.mark.parametrize("name", [LOCK, IDENTITY, DATABASE, WAL])
-@pytest.mark.long
 def test_a_directory_in_the_place_of_a_file_is_refused(data_dir: Path, name: str) -> None:
     saved = data_dir.with_name("saved")
     shutil.copytree(data_dir, saved)
@@ -127,7 +126,6 @@ def full_disk(pages: int) -> Sequence[str]:
     return ("-m", "tests.huffleraft.cli.full_disk", str(pages))
 
 
-@pytest.mark.long
 def test_a_disk_too_full_to_found_on_says_so_and_may_be_used_later(tmp_path: Path) -> None:
     assert_refused(tmp_path, 18, "there is no space left for", module=full_disk(3))
     with alone(tmp_path) as (running, address):
@@ -135,7 +133,6 @@ def test_a_disk_too_full_to_found_on_says_so_and_may_be_used_later(tmp_path: Pat
         stop(running)
 
 
-@pytest.mark.long
 def test_a_disk_that_is_full_while_it_serves_loses_nothing(data_dir: Path) -> None:
     filler = b"x" * 20_000
     command = ("serve", "--data-dir", data_dir, *ALONE, *FAST)

@@ -34,6 +34,7 @@ def example(fact: type[HuffleraftError]) -> HuffleraftError:
     return fact(*(values[name] for name in types))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fact", FACTS)
 def test_every_error_has_one_sentence_that_tells_its_fields(fact: type[HuffleraftError]) -> None:
     error = example(fact)
@@ -45,6 +46,7 @@ def test_every_error_has_one_sentence_that_tells_its_fields(fact: type[Huffleraf
             assert str(part) in str(error)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fact", FACTS)
 def test_every_error_survives_pickling(fact: type[HuffleraftError]) -> None:
     error = example(fact)

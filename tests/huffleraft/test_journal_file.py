@@ -161,6 +161,7 @@ def check_crashes(kind, folder, faults=(), tries=20):
             check_power_losses(calls, folder / "left", 4, seen)
 
 
+@pytest.mark.long
 def test_a_power_loss_at_any_system_call_loses_no_finished_write(tmp_path):
     check_crashes(JournalFile, tmp_path)
 
@@ -183,6 +184,7 @@ PLANTED = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name",
     [pytest.param(one, marks=[pytest.mark.long] * (one == "own folder")) for one in PLANTED],
@@ -315,6 +317,7 @@ def swap_folder(path):
     shutil.copytree(path.parent.rename(path.parent.with_name("away")), path.parent)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("replaces", [False, True])
 @pytest.mark.parametrize("during", [False, True])
 @pytest.mark.parametrize(
@@ -428,6 +431,7 @@ def python(program, *arguments, **options):
     return subprocess.Popen(command, text=True, stdout=subprocess.PIPE, **options)
 
 
+@pytest.mark.long
 def test_a_second_process_is_refused_after_the_first_has_copied_the_folder(journal, path, tmp_path):
     shutil.copytree(path.parent, tmp_path / "backup")
 
@@ -448,6 +452,7 @@ sys.stdin.read()
 """
 
 
+@pytest.mark.long
 def test_a_forked_child_neither_writes_nor_releases_nor_keeps_the_lock(path):
     with python(FORKING, path, stdin=subprocess.PIPE) as parent:
         assert "belongs to the parent process" in parent.stdout.readline()

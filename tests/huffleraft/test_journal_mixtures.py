@@ -234,6 +234,7 @@ def check_mixtures(root, host, node, count=None):
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("node", STEPS)
 @pytest.mark.parametrize("host", HOSTS)
 @pytest.mark.parametrize(
@@ -275,6 +276,7 @@ def snapshots_in(files):
     return {name: data for name, data in files.items() if "snapshot" in name}
 
 
+@pytest.mark.long
 def test_a_partial_download_is_deleted_at_the_start_and_a_whole_one_at_the_next_download(tmp_path):
     moments = Run(tmp_path, "files", "learner").perform("join cut write compact heal")
     *partial, whole = itertools.islice(filter(snapshots_in, moments), 2)

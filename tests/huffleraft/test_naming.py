@@ -68,6 +68,7 @@ def test_the_harness_reaches_no_other_port_either() -> None:
         asyncio.run(Connection.open("127.0.0.1:72737"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "command",
     [

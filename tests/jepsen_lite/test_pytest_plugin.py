@@ -68,6 +68,7 @@ def test_the_entry_point_has_the_name_of_its_module():
     assert project["entry-points"]["pytest11"] == {PLUGIN: PLUGIN}
 
 
+@pytest.mark.long
 def test_only_the_expected_verdict_passes(pytester, calls):
     pytester.makepyfile("""
         import pytest
@@ -108,6 +109,7 @@ def test_the_summary_shows_what_a_pass_did_not_test(pytester, calls):
     result.stdout.fnmatch_lines(lines, consecutive=True)
 
 
+@pytest.mark.long
 def test_the_option_makes_runs_fail_on_gaps_unless_a_test_decides_itself(pytester, calls):
     pytester.makepyfile("""
         def test(jepsen):
@@ -138,6 +140,7 @@ def test_the_summary_of_a_real_run_arrives_from_an_xdist_worker(pytester):
     result.stdout.fnmatch_lines(["  warning: Typo.fault_second *", "  not tested: *fsync*"])
 
 
+@pytest.mark.long
 def test_a_failure_ends_with_the_command_that_repeats_it(pytester, calls, monkeypatch):
     pytester.makeini("[pytest]\naddopts = -m 'not slow'\nmarkers = slow")
     pytester.makepyfile(

@@ -134,6 +134,7 @@ def reader(tmp_path):
         yield reader
 
 
+@pytest.mark.long
 def test_every_example_is_run():
     found = examples_in_markdown((ROOT / "README.md").read_text("utf-8"))
     for name, app in APPS.items():

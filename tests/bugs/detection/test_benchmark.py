@@ -13,6 +13,8 @@ from benchmarks.detection.table import meets_aim, report
 from benchmarks.detection.target import Service
 from tests.bugs.detection.ordinary.test_scenes import SCENES
 
+pytestmark = pytest.mark.long
+
 BY_NAME = {case.name: case for case in CASES}
 
 

@@ -13,6 +13,8 @@ import pytest
 from benchmarks.detection.service.journal import Journal
 from benchmarks.detection.service.store import CorruptJournalError
 
+pytestmark = pytest.mark.long
+
 VOTE, ENTRY = ["vote", 1, "n1"], ["entry", 1, 1, ["write", "a\nb", "é"]]
 
 

@@ -11,6 +11,8 @@ from tests.bugs.detection.linearizable import is_linearizable
 from tests.support.amounts import amount
 from tests.support.planted import first_in_ci
 
+pytestmark = pytest.mark.long
+
 
 def inject(cluster, random):
     leaders = list(filter(cluster.leads, cluster.names))

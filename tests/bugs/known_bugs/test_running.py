@@ -17,7 +17,7 @@ from tests.bugs.known_bugs.results import Result, Results
 from tests.bugs.known_bugs.running import run_all, run_layers
 from tests.bugs.known_bugs.table import holes, page
 
-pytestmark = pytest.mark.timeout(300)  # seconds of computing, beside other tests
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 
 def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result:
@@ -25,7 +25,6 @@ def known(row: str, layer: str, verdict: Verdict, limit: float = 30.0) -> Result
     return Result(row, layer, core, tests, limit, verdict.value, "", 1, 1.0)
 
 
-@pytest.mark.long
 def test_the_result_for_a_caught_bug_is_saved_and_reused(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
 
@@ -54,7 +53,6 @@ def test_each_kind_of_test_catches_a_typical_bug(row: str, layer: str, by: str) 
     assert (one.verdict, one.by) == ("killed", by)
 
 
-@pytest.mark.long
 def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> None:
     (searched,) = run_layers("R08", ["simulation"], steps=100_000)
     (repeated,) = run_layers("R08", ["simulation"], steps=1, first_seed=searched.seed)
@@ -63,7 +61,6 @@ def test_a_stored_seed_is_tried_first_and_the_search_goes_on_if_it_misses() -> N
     assert list(islice(Budget(first_seed=3).seeds(1), 4)) == [3, 1, 2, 4]
 
 
-@pytest.mark.long
 def test_the_remaining_kinds_of_test_are_skipped_once_enough_have_caught_a_bug() -> None:
     results, layers = Results(), ["simulation", "worlds", "history"]
 
@@ -76,7 +73,6 @@ def test_the_remaining_kinds_of_test_are_skipped_once_enough_have_caught_a_bug()
 
 
 @pytest.mark.parametrize("digest", ["core", "tests"])
-@pytest.mark.long
 def test_a_result_that_was_measured_on_other_source_code_is_discarded(digest: str) -> None:
     results = Results()
     results.add(replace(known("E01", "worlds", Verdict.KILLED), **{digest: "another"}))

@@ -12,6 +12,8 @@ from tests.bugs.mutmut.page import PAGE, row, section, section_in, with_section
 from tests.bugs.mutmut.parts import PARTS
 from tests.bugs.mutmut.survivors import REASONS
 
+pytestmark = pytest.mark.long
+
 CORE = Path(huffleraft.core.__file__).parent
 ADVICE = "run make mutation PART={} ARGS=--write, and explain new survivors in survivors.py"
 

@@ -7,6 +7,8 @@ import pytest
 from jepsen_lite.machine.disks.values import Call
 from tests.end_to_end.crash_defects.cases import DEFECTS, problems
 
+pytestmark = pytest.mark.long
+
 CAUSES = DEFECTS["tantivy_commit"]
 
 

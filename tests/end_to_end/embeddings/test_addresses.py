@@ -16,6 +16,8 @@ from huffleraft.driver import DiskImage, encode_image
 from huffleraft.journal_file import JournalFile
 from tests.end_to_end.embeddings.cluster import EXAMPLES, NAMES, Cluster, Process
 
+pytestmark = pytest.mark.long
+
 INVALID = [
     *("", ":", "127.0.0.1", "127.0.0.1:", ":1", "127.0.0.1:http", "127.0.0.1:-1", "127.0.0.1:²"),
     *("127.0.0.1:65536", "127.0.0.1:" + "9" * 5000, "127.0.0.1:1:2", "127.0.0.1\0:1", "::1:1"),

@@ -10,6 +10,8 @@ from huffleraft.driver import DecodeError, Replica, now
 from tests.end_to_end.embeddings.cluster import EXAMPLES
 from tests.project.test_docs import DOCS, blocks
 
+pytestmark = pytest.mark.long
+
 MEMBERS = {"n1": "a", "n2": "b"}
 
 
@@ -45,7 +47,6 @@ def test_many_different_reasons_do_not_flood_the_log(refusals, caplog):
     assert len(caplog.messages) == 20
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("page", ["core.md", "conformance.md"])
 def test_a_listing_logs_a_refusal_once_for_each_member(page, caplog, monkeypatch, tmp_path):
     def receive_and_refuse(*arguments, receive=Replica.receive):

@@ -8,6 +8,8 @@ from tests.end_to_end.ext4 import image
 from tests.end_to_end.ext4.model import Model, can_leave
 from tests.end_to_end.ext4.sequences import KNOWN, play
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("backing", ["ours", "another", "ours (deleted)", None])
 def test_only_the_loop_device_of_the_image_is_shut_down(backing, tmp_path, monkeypatch):

@@ -183,6 +183,7 @@ def test_what_the_cluster_refuses_is_told_in_its_words(shell: Shell) -> None:
     assert len(shell.server.store.asked) == 3
 
 
+@pytest.mark.long
 def test_a_newcomer_that_does_not_answer_is_called_until_the_time_is_up(shell: Shell) -> None:
     told = shell.sentence("join", "127.0.0.1:3", "--timeout", "1", code=cluster_members.NO_EFFECT)
     assert "join 127.0.0.1:3 did not finish within 1 s" in told
@@ -223,6 +224,7 @@ def test_a_change_in_doubt_is_told_from_one_without_effect(shell: Shell) -> None
     assert "(change-pending); it had no effect" in told
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("args", [("members",), ("join", HERE), ("remove", "n1")])
 def test_nobody_answers(args: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
     with socket.create_server(("127.0.0.1", 0)) as gone:
@@ -253,6 +255,7 @@ USAGE = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("args, code, words", USAGE)
 def test_what_cannot_be_meant_is_told_before_anybody_is_asked(
     args: list[str], code: int, words: str, capsys: pytest.CaptureFixture[str]

@@ -356,6 +356,7 @@ def test_members_of_two_clusters_are_not_one(tmp_path: Path) -> None:
     assert run.stdout.count("leader") == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("endpoints", ["7201", "a:b", "", "127.0.0.1:7201,"])
 def test_what_is_no_endpoint_is_a_usage_error(endpoints: str) -> None:
     run = status("--endpoints", endpoints)

@@ -34,6 +34,7 @@ def test_a_refusal_is_told_in_the_words_of_the_cluster(pair: Shell) -> None:
     assert told.startswith("huffleraft: transfer n9 was refused (transfer-refused): n9 is no voter")
 
 
+@pytest.mark.long
 def test_what_has_no_effect_is_told_from_what_is_in_doubt(pair: Shell) -> None:
     pair.server.store.instead = errors.TransferPending(60_000)  # it is asked once: then time is up
     told = pair.sentence("transfer", "--timeout", "1", code=cluster_members.NO_EFFECT)

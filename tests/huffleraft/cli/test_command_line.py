@@ -68,6 +68,7 @@ def sentence_of(capsys: pytest.CaptureFixture[str], code: int, *args: str | Path
     return told[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options,words", UNREADABLE)
 def test_an_unreadable_option_is_a_usage_error(
     options: list[str], words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -78,6 +79,7 @@ def test_an_unreadable_option_is_a_usage_error(
     assert not data_dir.exists()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options,words", UNWORKABLE)
 def test_options_that_cannot_work_together_are_told(
     options: list[str], words: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -19,6 +19,7 @@ FACTS = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fact", FACTS)
 def test_the_number_of_every_fact_is_in_the_help(fact: type[errors.HuffleraftError]) -> None:
     assert fact.exit_code in exits.EXIT_CODES

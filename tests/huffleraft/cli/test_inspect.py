@@ -107,6 +107,7 @@ def test_damage_is_named_by_file_and_place(
     assert (wrong["sound"], wrong["file"], wrong["where"]) == (False, WAL, "frame 3")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("what", ["log", "state", "verify"])
 def test_what_cannot_be_looked_at_is_refused(
     what: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -120,6 +121,7 @@ def test_what_cannot_be_looked_at_is_refused(
     assert "is not a node's data directory" in sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name, text, code",
     [

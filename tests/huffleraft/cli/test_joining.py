@@ -62,6 +62,7 @@ def one(directory: Path) -> Iterator[tuple[Running, str]]:
         yield running, address
 
 
+@pytest.mark.long
 def test_a_node_joins_three_is_a_voter_and_holds_what_was_written(tmp_path: Path) -> None:
     with three_with_one_leader(tmp_path) as nodes:
         where = {node: running.ready()["advertise"] for node, running in nodes.items()}

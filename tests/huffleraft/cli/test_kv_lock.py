@@ -68,6 +68,7 @@ def job(store, tmp_path):
     os.close(job.reader)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "script, signum",
     [

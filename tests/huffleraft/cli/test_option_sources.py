@@ -102,6 +102,7 @@ def test_every_option_of_a_command_has_a_variable_and_a_row(
     assert len({one.envvar for one in options}) == len(options)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_a_file_reads_the_same_whoever_saved_it(
@@ -155,6 +156,7 @@ WRONG = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("text,words", WRONG)
 def test_what_a_file_says_wrong_is_told_by_file_and_key(
     text: str, words: str, file: Path, capsys: pytest.CaptureFixture[str]
@@ -208,6 +210,7 @@ def test_a_check_is_silent_where_a_node_could_start(
     assert list(file.parent.iterdir()) == [file]
 
 
+@pytest.mark.long
 def test_a_check_tells_that_the_directory_is_another_nodes(
     file: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -63,6 +63,7 @@ def python(*args: str, encoding: str = "utf-8") -> subprocess.CompletedProcess[b
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("module", ["huffleraft", "jepsen_lite"])
 def test_a_closed_standard_output_is_told_by_either_program(module: str) -> None:
     done = python("sh", "-c", 'exec "$@" >&-', "sh", sys.executable, "-m", module, "--version")

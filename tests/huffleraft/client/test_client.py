@@ -15,6 +15,7 @@ from tests.huffleraft.http.server import open_server
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", ["a", "a/b", "..", ".", "a%2Fb", "ä\n?#&", " ", "\x00"])
 async def test_every_operation_means_the_same_key(connect: Connect, key: str) -> None:
     async with open_server() as server, connect([server.address]) as client:
@@ -98,6 +99,7 @@ async def test_a_scan_goes_through_all_pages(connect: Connect) -> None:
         assert len(server.store.asked) - before == 5
 
 
+@pytest.mark.long
 async def test_a_page_of_the_strangest_keys_is_read_whole(connect: Connect) -> None:
     """In JSON each of these bytes takes six."""
     async with open_server() as server, connect([server.address]) as client:

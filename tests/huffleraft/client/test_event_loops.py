@@ -51,6 +51,7 @@ def in_child(work):
     assert os.waitstatus_to_exitcode(os.waitpid(forked(report), 0)[1]) == 7
 
 
+@pytest.mark.long
 def test_loops_one_after_another_leave_no_connections(client):
     for number, backend in enumerate(["asyncio", "asyncio", "trio", "trio", "asyncio"]):
         anyio.run(use, client, number, backend=backend)
@@ -58,6 +59,7 @@ def test_loops_one_after_another_leave_no_connections(client):
         assert pool._idle.take_all() == []
 
 
+@pytest.mark.long
 def test_loops_in_several_threads_at_once(client):
     def run(number):
         anyio.run(use, client, number, backend=BACKENDS[number % 2])
@@ -66,6 +68,7 @@ def test_loops_in_several_threads_at_once(client):
         list(threads.map(run, range(8)))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_a_child_that_is_forked_in_a_running_loop_leaves_the_parent_alone(client, backend):
     def child():
@@ -92,6 +95,7 @@ def test_a_child_that_shuts_down_the_inherited_loop_leaves_the_parent_alone(clie
         runner.run(use(client, "after"))
 
 
+@pytest.mark.long
 def test_a_child_can_close_the_client_as_it_leaves_the_parents_loop(client):
     def child():
         with pytest.raises(StopIteration):

@@ -41,6 +41,7 @@ def get(client):
     return stepping(client).get("k")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("total", [5, 120])
 def test_reads_and_writes_succeed_promptly(connect, fault, total):
@@ -60,6 +61,7 @@ def test_a_lease_of_two_seconds_is_renewed_in_time(connect, fault):
         assert cluster.run(coordination_requests.renew(connect(cluster), 1, max_seconds=2 * 2 / 3))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("endpoints", [NODES, [BALANCER]], ids=["direct", "balanced"])
 def test_a_watch_reports_every_change_once_and_in_time(connect, fault, endpoints):
@@ -76,6 +78,7 @@ def test_a_watch_reports_every_change_once_and_in_time(connect, fault, endpoints
         assert seen == [1, 2, 3, 4, 5, 6], cluster
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("seconds", [0.2, 1.0, 3.0])
 def test_a_caller_that_cancels_every_wait_still_leaves_the_node(connect, fault, seconds):

@@ -170,6 +170,7 @@ async def test_a_thousand_waiters_share_one_client():
         await serve_crowd(node, client, 1000)
 
 
+@pytest.mark.long
 async def test_only_the_first_waiters_of_a_client_hold_connections(monkeypatch):
     monkeypatch.setattr("huffleraft.client.locking.queue.POLLING_WAITERS", 3)
     async with open_node(None) as node, connect(node) as client:
@@ -216,6 +217,7 @@ async def test_a_holder_does_not_wait_for_the_connections_of_other_requests():
         assert not await node.get("job")
 
 
+@pytest.mark.long
 async def test_waiters_beyond_the_limit_on_watches_keep_their_order(monkeypatch):
     monkeypatch.setattr("huffleraft.http.limits.clients_allowed", lambda: 40)
     monkeypatch.setattr("huffleraft.client.long_polls._INTERVAL", (0.05, 0.1))
@@ -242,6 +244,7 @@ async def test_a_caller_limited_to_a_prefix_queues_until_its_token_is_revoked(tm
                 await use(client, "shop/job")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "query, status, code",
     [

@@ -229,6 +229,7 @@ def test_the_largest_transaction_of_the_previous_release_still_fits(client, key)
 # Giving up.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_taken", [False, True], ids=["free", "taken"])
 @pytest.mark.parametrize("arrives", ["never", "in time", "late"])
 def test_an_interruption_at_any_request_leaves_nothing_behind(client, rival, arrives, is_taken):
@@ -301,6 +302,7 @@ def test_invalid_arguments_leave_no_lease(client, key, arguments, error):
     assert not any(b'"end"' in request.body for request in sent)
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 @pytest.mark.parametrize("leave", [sys.exit, lambda: None], ids=["exit", "fall through"])
 def test_a_forked_child_leaves_the_lock_to_its_parent(client, rival, key, leave):
@@ -347,6 +349,7 @@ class Waiter:
                 served.append((self, lock.number))
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("queues")
 def test_waiters_are_served_in_order_and_each_writes_three_times(store, client, key):
     served = []

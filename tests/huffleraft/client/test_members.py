@@ -81,6 +81,7 @@ async def test_force_and_the_name_are_passed_on(connect: Connect) -> None:
         assert len(failed.value.attempts) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "error, code",
     [
@@ -102,6 +103,7 @@ async def test_what_the_leader_refuses_is_not_asked_again(
     assert attempt.detail == str(error)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", [errors.ChangePending(1), errors.MemberUnreachable(HERE, "no")])
 async def test_what_passes_is_asked_again_until_the_time_is_up(
     connect: Connect, error: errors.HuffleraftError
@@ -122,6 +124,7 @@ CHANGES: dict[str, Callable[[AnyClient], Awaitable[object]]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 @pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
 async def test_a_change_in_doubt_is_sent_again_without_a_session(

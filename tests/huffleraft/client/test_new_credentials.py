@@ -71,6 +71,7 @@ async def test_a_new_token_counts_and_what_is_none_does_not(
     assert len(told) == 2
 
 
+@pytest.mark.long
 async def test_a_new_certificate_is_shown_and_a_request_under_way_is_not_lost(
     server: Server, tmp_path: Path, connect: Connect
 ) -> None:
@@ -123,6 +124,7 @@ async def test_what_cannot_be_used_leaves_the_certificate_as_it_was(
     assert len(told) == len(unusable) + 1
 
 
+@pytest.mark.long
 async def test_a_new_authority_is_believed(tmp_path: Path, connect: Connect) -> None:
     new = certificates.another_authority()
     files = put(certificates.client(), tmp_path / "client")

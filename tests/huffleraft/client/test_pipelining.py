@@ -22,6 +22,7 @@ async def until_asked(server: Server, count: int) -> None:
             await anyio.lowlevel.checkpoint()
 
 
+@pytest.mark.long
 async def test_each_of_many_gets_its_own_answers(connect: Connect) -> None:
     async def work(key: str) -> None:
         for version in range(1, 6):

@@ -71,6 +71,7 @@ def test_values_without_request_attempts_are_shared():
         assert getattr(client, name) is getattr(raftstore, name)
 
 
+@pytest.mark.long
 def test_the_generated_classes_are_current():
     for path, text in generate_sync.generate().items():
         assert path.read_text("utf-8") == text, "run `python -m tests.project.generate_sync`"

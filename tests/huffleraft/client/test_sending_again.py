@@ -33,6 +33,7 @@ async def test_a_definite_refusal_is_tried_again_until_the_time_is_up(connect: C
         assert failed.value.definite == last.definite
 
 
+@pytest.mark.long
 async def test_a_refusal_is_not_put_in_doubt_by_a_request_that_comes_too_late(
     connect: Connect,
 ) -> None:
@@ -55,6 +56,7 @@ async def test_a_mistake_in_the_request_is_not_tried_again(connect: Connect) -> 
         assert "makes no sense" in str(failed.value)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
 async def test_a_write_in_doubt_is_not_sent_again_without_a_session(
     connect: Connect, answer: bytes
@@ -69,6 +71,7 @@ async def test_a_write_in_doubt_is_not_sent_again_without_a_session(
         assert failed.value.code in ("connection-lost", "foreign-answer")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("answer", LOST.values(), ids=LOST)
 async def test_a_write_in_doubt_is_sent_again_under_its_session(
     connect: Connect, answer: bytes
@@ -132,6 +135,7 @@ async def test_an_answer_that_bears_a_node_s_name_and_is_none_leaves_a_write_in_
     assert (failed.value.code, failed.value.definite) == ("foreign-answer", definite)
 
 
+@pytest.mark.long
 async def test_a_session_that_cannot_be_begun_leaves_no_write_in_doubt(connect: Connect) -> None:
     async with bad_node() as (bad, heard), connect([bad], patience=HASTY) as client:
         with pytest.raises(OperationFailed) as failed:
@@ -141,6 +145,7 @@ async def test_a_session_that_cannot_be_begun_leaves_no_write_in_doubt(connect: 
     assert failed.value.definite
 
 
+@pytest.mark.long
 async def test_a_read_is_never_in_doubt(connect: Connect) -> None:
     async with bad_node() as (bad, _), connect([bad], patience=HASTY) as client:
         with pytest.raises(OperationFailed) as failed:

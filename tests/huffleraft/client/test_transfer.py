@@ -36,6 +36,7 @@ async def test_a_refusal_is_not_asked_again(connect: Connect) -> None:
     assert len(failed.value.attempts) == 1
 
 
+@pytest.mark.long
 async def test_what_passes_is_asked_again_until_the_time_is_up(connect: Connect) -> None:
     async with open_server() as server, connect([server.address], patience=HASTY) as client:
         server.store.instead = errors.TransferPending(1)

@@ -29,6 +29,7 @@ async def watcher(request):
         yield client if request.param == "client" else store
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("embedded", [False, True])
 @pytest.mark.parametrize("keys", [{"key": "k"}, {"prefix": "k"}, {}], ids=str)
 def test_a_sync_watch_starts_before_it_returns(embedded, keys):
@@ -57,6 +58,7 @@ async def test_an_async_watch_starts_on_entry_and_ends_on_exit(watcher):
         assert await anext(changes, None) is None
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_cancelled_wait_neither_ends_a_watch_nor_loses_a_change(watcher):
     with anyio.fail_after(PATIENCE):
@@ -96,6 +98,7 @@ async def test_an_error_ends_an_async_watch():
         assert await anext(changes, None) is None
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("threads", [False, True], ids=["tasks", "threads"])
 @pytest.mark.parametrize("client_limit, node_limit", [(12, 12), (5, 12), (12, 5)])

@@ -250,6 +250,7 @@ def test_one_stuck_node_is_named(tmp_path, host, fault, words):
     assert words in reason
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "host, fault, words",
     [

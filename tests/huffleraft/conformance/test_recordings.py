@@ -43,6 +43,7 @@ def start(recorder):
     return Replica("n1", b"", 0, members=INITIAL, observer=recorder)
 
 
+@pytest.mark.long
 def test_a_pass_says_what_the_run_covered(recording):
     (recording / "n1.journal").write_text("other files are ignored")
     report = assert_conforms(recording)
@@ -51,6 +52,7 @@ def test_a_pass_says_what_the_run_covered(recording):
     assert re.fullmatch(r"Conforms \(nodes: 4, starts: 5, .*\nCovered: .*\nNot .*", str(report))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "fault, reason",
     [
@@ -127,6 +129,7 @@ def test_a_member_that_was_not_recorded_cannot_pass(recording):
     assert "node n2 sent messages but was not recorded" in check(recording).missing[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("cut", [1, 20, 30])
 def test_a_torn_last_record_is_ignored(recording, cut):
     path = recording / "n2.0001.rec"
@@ -134,6 +137,7 @@ def test_a_torn_last_record_is_ignored(recording, cut):
     assert_conforms(recording)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [0, 10, 70])
 def test_a_start_that_was_killed_before_its_first_record_is_ignored(recording, size):
     (recording / "n2.0002.rec").write_bytes((recording / "n2.0001.rec").read_bytes()[:size])
@@ -221,6 +225,7 @@ def test_a_misused_recorder_says_what_to_do(tmp_path):
     assert check(tmp_path).records == 3
 
 
+@pytest.mark.long
 def test_progress_is_shown_only_on_a_terminal(recording, capsys, monkeypatch):
     monkeypatch.setattr(checker, "_RECORDS_PER_PROGRESS", 100)
     assert (run(recording, as_json=False), capsys.readouterr().err) == (0, "")

@@ -28,6 +28,8 @@ from huffleraft.core import (
 )
 from tests.huffleraft.core.building import THREE, entries, persisted, sent
 
+pytestmark = pytest.mark.long
+
 TERM = 3
 """The follower's term, and the highest in any log."""
 

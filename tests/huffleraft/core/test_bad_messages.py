@@ -49,6 +49,7 @@ SERVERS = (*followers(), *campaigning(), *leaders())
 HUGE = 1 << 63
 
 
+@pytest.mark.long
 @settings(max_examples=10 * settings().max_examples)
 @given(st.sampled_from(SERVERS), st.lists(messages, min_size=1, max_size=3))
 def test_random_messages_never_raise_or_violate_an_invariant(

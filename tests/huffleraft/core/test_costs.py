@@ -80,6 +80,7 @@ def least_memory(server: Server, event: Callable[[int], Event]) -> int:
     return min(peaks)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("waiting", [unanswered, unwritten, lagging])
 def test_the_memory_used_by_a_command_does_not_grow_with_the_backlog(
     waiting: Callable[[int], Server],

@@ -178,6 +178,7 @@ CORRUPTIONS: list[tuple[str, Corruption]] = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name,corrupt", CORRUPTIONS, ids=[name for name, _ in CORRUPTIONS])
 def test_a_corrupted_cluster_violates_the_expected_invariant(
     name: str, corrupt: Corruption

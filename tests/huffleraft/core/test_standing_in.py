@@ -33,6 +33,7 @@ def interrupted(start=LEARNER, voters="n1,n2,n3,n4", then=TO_N4):
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "case",
     [

@@ -52,6 +52,7 @@ def test_a_member_that_missed_its_own_move_is_reached_at_its_new_address():
     assert world.commits()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("knows_address", [False, True])
 def test_a_move_that_no_configuration_has_needs_the_address_argument(knows_address):
     world = Cluster(3)
@@ -61,6 +62,7 @@ def test_a_move_that_no_configuration_has_needs_the_address_argument(knows_addre
     assert world.commits() == knows_address
 
 
+@pytest.mark.long
 def test_a_member_keeps_its_new_address_when_the_entry_with_it_is_truncated():
     world = Cluster(5)
     leader, moved, *others = world.roles

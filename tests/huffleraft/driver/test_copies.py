@@ -132,6 +132,7 @@ def test_a_copy_cannot_replace_an_original_that_was_not_asked():
         follower.receive(packet, cluster.now)
 
 
+@pytest.mark.long
 def test_two_copies_do_not_hide_each_other():
     cluster = led_by(working(), "a")
     for name in "c1", "c2":

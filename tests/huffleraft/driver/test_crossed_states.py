@@ -120,6 +120,7 @@ def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
     assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "cases",
     [

@@ -69,6 +69,7 @@ def test_changed_contents_are_refused_or_are_the_encoding_of_another_message(mes
         assert encode_message(decode_message(changed)) == changed
 
 
+@pytest.mark.long
 @given(messages, messages, st.lists(st.tuples(st.text(max_size=1), st.booleans())))
 def test_the_encoder_that_remembers_bodies_gives_the_same_packets(first, second, sends):
     remembering = PacketEncoder()
@@ -113,6 +114,7 @@ def test_a_message_that_no_server_could_send_is_refused(payload, index):
         decode_message(encode_message(append))
 
 
+@pytest.mark.long
 @given(st.lists(messages, max_size=4), st.integers(1, 200))
 def test_a_stream_is_split_into_its_frames_however_it_arrives(sent, size):
     stream, reader = b"".join(map(encode_message, sent)), FrameReader()

@@ -119,6 +119,7 @@ def run(script, sender=SENDER):
     return replica, journal
 
 
+@pytest.mark.long
 @settings(suppress_health_check=[HealthCheck.too_slow])
 @given(st.sampled_from([[], ELECTION]), st.lists(st.tuples(bodies, actions), max_size=12), senders)
 def test_only_decode_error_escapes_from_receive(prelude, script, sender):

@@ -90,6 +90,7 @@ def test_a_request_waits_for_an_entry_with_identities(index, request_):
     assert isinstance(cluster.outcomes[name, 1], core.Committed | core.HandedOver)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("reason", [core.Reason.HALTED, core.Reason.NOT_LEADER])
 @pytest.mark.parametrize(
     "index, request_", [(2, ("propose", b"")), (3, ("transfer_leadership", None))]
@@ -129,6 +130,7 @@ def test_only_an_earlier_proposal_that_is_not_final_can_have_been_replaced():
 # Lost storage.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("members", [None, "abc"])
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_a_wiped_member_halts_at_every_start_even_if_all_peers_have_restarted(
@@ -161,6 +163,7 @@ def test_a_members_own_log_shows_which_storage_is_wrong():
     assert check_passport(server, 1, "z", Passport(None, 1, 2, 0, 0)) is Mismatch.SELF_REPLACED
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_twin", [False, True])
 @pytest.mark.parametrize("leader", ["b", "d"])
 def test_a_survivor_refuses_a_second_bootstrap_and_keeps_running(leader, has_twin):
@@ -195,6 +198,7 @@ def test_a_second_bootstrap_cannot_halt_a_member_whose_data_has_no_identity():
 # Removed members.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [Replica, EarlierRelease])
 def test_a_removed_member_cannot_be_added_again(kind):
     cluster = led_by(working(kind=kind), "b")
@@ -230,6 +234,7 @@ def lease_read_when_cut_off(cluster):
     return ask(cluster, "a", "read", lease=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "peer, has_lease",
     [
@@ -269,6 +274,7 @@ def test_a_promise_is_kept_across_restarts_and_then_dropped(lease):
 # Earlier releases.
 
 
+@pytest.mark.long
 @RELEASES
 def test_identities_survive_a_leader_of_an_earlier_release(release):
     cluster = working(kind=release)
@@ -288,6 +294,7 @@ def test_identities_survive_a_leader_of_an_earlier_release(release):
     assert [node for node, storage in now.storages if storage] == ["a", "b", "c"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [Replica, ReleaseWithGreetings])
 @pytest.mark.parametrize("lost", range(3))
 def test_another_cluster_stays_refused_after_restarts_and_a_lost_packet(kind, lost):

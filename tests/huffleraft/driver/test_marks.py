@@ -61,6 +61,7 @@ def test_a_lower_boot_number_is_refused():
     assert "boot 3 was already seen" in cluster.up["a"].refused_peers["c"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("compacts, elections", list(product([False, True], [0, 2])))
 def test_a_witness_that_was_only_cut_off_keeps_the_last_copy(compacts, elections):
     cluster = led_by(working(), "a")
@@ -82,6 +83,7 @@ def test_a_witness_that_was_only_cut_off_keeps_the_last_copy(compacts, elections
     assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed, writes", list(product(range(2), (0, 1, 2, 5))))
 def test_older_copies_that_use_the_term_of_a_witness_again_are_noticed(seed, writes):
     cluster = working()

@@ -5,6 +5,8 @@ import pytest
 from huffleraft import core
 from tests.huffleraft.driver.instant_cluster import addresses, working
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize(
     "voters, learners, remaining",

@@ -97,6 +97,7 @@ def test_a_snapshot_may_be_serialized_while_the_log_moves_on():  # etcd
         assert list(replica.results()) == [RestoreState(b"after a", 5), ApplyCommand(b"b", 6, None)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("downtime", [0, 3])
 def test_a_follower_that_is_killed_during_a_transfer_catches_up(downtime):  # etcd, openraft
     world = Transfer()
@@ -117,6 +118,7 @@ def test_the_last_chunk_is_not_repeated_when_only_its_acknowledgement_is_lost():
     assert not world.sender.replica.server.streams
 
 
+@pytest.mark.long
 def test_a_transfer_that_timed_out_resumes_where_it_stopped():  # Zeebe
     world = Transfer()
     world.halfway()
@@ -139,6 +141,7 @@ def test_a_newer_snapshot_replaces_a_partial_download():
     assert world.chunks.count(0) == 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seconds_per_chunk", [0.25, 0.5])
 def test_a_slow_link_is_not_filled_with_copies_of_a_chunk(seconds_per_chunk):  # Zeebe
     world = Transfer(commands=8)
@@ -147,6 +150,7 @@ def test_a_slow_link_is_not_filled_with_copies_of_a_chunk(seconds_per_chunk):  #
     assert world.chunks == list(range(8))
 
 
+@pytest.mark.long
 def test_an_install_may_take_longer_than_any_timeout():  # NuRaft
     world = Transfer()
     world.halfway()
@@ -159,6 +163,7 @@ def test_an_install_may_take_longer_than_any_timeout():  # NuRaft
     assert world.chunks == list(range(CHUNKS))
 
 
+@pytest.mark.long
 def test_a_member_joins_from_a_snapshot_that_does_not_name_it():  # etcd, raft-rs
     world = Transfer()
     world.sender.request(

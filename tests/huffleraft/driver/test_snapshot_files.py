@@ -398,6 +398,7 @@ def test_the_journal_that_follows_a_save_leaves_out_most_trailing_entries(sole):
     assert [type(one) for one in member.settle()] == [RestoreSnapshot]
 
 
+@pytest.mark.long
 def test_saving_and_restoring_need_memory_for_a_few_blocks(sole):
     tracemalloc.start()
     try:

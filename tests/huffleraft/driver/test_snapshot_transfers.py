@@ -66,6 +66,7 @@ def test_the_leader_stays_while_its_followers_write_snapshots_into_their_journal
     conformance.assert_conforms(cluster.recordings)
 
 
+@pytest.mark.long
 def test_the_leader_does_not_wait_for_ever_for_followers_that_write_snapshots(tmp_path):
     cluster = Cluster(tmp_path, in_memory=("follower", "third"))
     stall_followers(cluster, 1000)
@@ -74,6 +75,7 @@ def test_the_leader_does_not_wait_for_ever_for_followers_that_write_snapshots(tm
     cluster.until(lambda: cluster.leader.replica.server.leader is None, seconds=3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [0, 50_000, 120_001])
 @pytest.mark.parametrize("in_memory", [(), ("leader",), ("follower",)])
 def test_members_with_and_without_files_exchange_snapshots(tmp_path, in_memory, size):
@@ -132,6 +134,7 @@ def test_a_crash_after_any_step_leaves_a_member_that_recovers_and_cleans_up(tmp_
         assert crashes > 15
 
 
+@pytest.mark.long
 def test_the_file_that_is_being_sent_outlives_a_newer_snapshot(tmp_path):
     cluster = Cluster(tmp_path, limits=replace(LIMITS, trailing_entries=4))
     cluster.bandwidth, leader = 400_000, cluster.leader
@@ -155,6 +158,7 @@ def write_steadily(cluster, seconds):
         cluster.run(0.25)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
 def test_one_snapshot_is_enough_under_steady_writes(tmp_path, in_memory):  # openraft, Consul
     cluster = Cluster(tmp_path, in_memory=in_memory)
@@ -208,6 +212,7 @@ def test_a_leader_that_restarts_without_its_retained_entries_conforms(tmp_path):
     conformance.assert_conforms(cluster.recordings)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("in_memory", [(), ("follower",)])
 def test_a_transfer_starts_again_if_the_receiver_restarts_at_once(tmp_path, in_memory):  # LogCabin
     cluster = Cluster(tmp_path, in_memory=in_memory)
@@ -221,6 +226,7 @@ def test_a_transfer_starts_again_if_the_receiver_restarts_at_once(tmp_path, in_m
     assert len(follower.stored()) == (0 if in_memory else 1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "limits, bandwidth, latency",
     [(LIMITS, 30_000, 0), (LIMITS, 500_000, 0.02), (DATAGRAMS, 500_000, 0.1)],
@@ -244,6 +250,7 @@ def test_a_transfer_survives_a_link_on_which_one_chunk_outlasts_the_election_tim
     cluster.catch_up(seconds=15)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("loss, jitter", [(0.1, 0), (0, 0.02), (0.2, 0.02)])
 def test_loss_and_reordering_cause_few_repeated_chunks(tmp_path, loss, jitter):
     cluster = Cluster(tmp_path, limits=DATAGRAMS)
@@ -336,6 +343,7 @@ def test_a_member_acknowledges_entries_during_a_long_restore_whose_file_stays(tm
     assert len(follower.stored()) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     recordings = tmp_path / "recordings"
@@ -360,6 +368,7 @@ def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     assert conformance.check(recordings).violations == ()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("proof", ["checked", "sent"])
 def test_the_loss_of_a_file_is_reported_even_after_an_earlier_read_error(proof, tmp_path):
     cluster = Cluster(tmp_path)

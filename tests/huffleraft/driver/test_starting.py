@@ -61,6 +61,7 @@ def test_late_members_with_a_longer_list_halt_and_the_cluster_goes_on(is_compact
     assert cluster.commits("a")
 
 
+@pytest.mark.long
 def test_clusters_that_formed_apart_refuse_each_other_when_they_meet():
     cluster = Cluster()
     cluster.passes = lambda source, target, _: (source in "ab") == (target in "ab")
@@ -76,6 +77,7 @@ def test_clusters_that_formed_apart_refuse_each_other_when_they_meet():
     assert {"a", "b", "c"} <= set(cluster.refusals)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_data", [False, True])
 @pytest.mark.parametrize("knows_origin", [False, True])
 def test_a_joiner_that_lists_only_itself_is_named_and_disturbs_nobody(has_data, knows_origin):
@@ -131,6 +133,7 @@ def test_greetings_stop_once_the_members_agree():
 # Existing data.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("index", [1, 5000])
 def test_a_cluster_starts_from_existing_data_and_passes_it_to_new_members(index):
     cluster = Cluster()
@@ -170,6 +173,7 @@ def test_imports_with_equal_checksums_are_told_apart():
     assert cluster.causes == dict.fromkeys("ab", core.HaltCause.WRONG_CLUSTER)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("data", [None, b"other"])
 @pytest.mark.parametrize("index", [1, 50])
 def test_a_late_member_with_other_data_applies_nothing_although_greetings_are_lost(index, data):

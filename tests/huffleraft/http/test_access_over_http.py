@@ -33,6 +33,7 @@ def shown(token: str) -> str:
     return f"Authorization: Bearer {token}"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "lines",
     [

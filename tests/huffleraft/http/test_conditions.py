@@ -19,6 +19,7 @@ async def node() -> Node:
     return node
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", ["GET", "HEAD"])
 @pytest.mark.parametrize(
     "headers, status",

@@ -44,6 +44,7 @@ def follow(server: Server) -> None:
     members.leader = "n2"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method, target", WITH_A_BODY)
 async def test_a_body_goes_to_who_can_take_it(server: Server, method: str, target: str) -> None:
     assert await told(server, method, target) == CONTINUE
@@ -63,6 +64,7 @@ async def test_a_body_goes_to_who_can_take_it(server: Server, method: str, targe
         assert b'"code":"no-leader"' in nobody
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "method, target, lines, status",
     [

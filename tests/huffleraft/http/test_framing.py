@@ -75,6 +75,7 @@ def test_odd_ways_to_say_the_same_are_understood(make_parser: MakeParser, sent: 
         assert meant(told(make_parser, *pieces)) == [("PUT", INNER), ("GET", b"")]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "sent",
     [
@@ -138,6 +139,7 @@ def test_a_proxys_word_that_it_will_close_is_taken(make_parser: MakeParser) -> N
     assert meant(stays) == [("PUT", b""), ("GET", b"")]
 
 
+@pytest.mark.long
 @given(
     sent=st.lists(
         st.tuples(

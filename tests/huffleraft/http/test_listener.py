@@ -159,6 +159,7 @@ async def send_what_it_takes(stream: SocketStream, sent: bytes) -> None:
         pass
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "sent, what",
     [(b"GET / HT", b"head"), (PUT[:-2], b"body"), (PUT + GET[:5], b"head")],

@@ -170,6 +170,7 @@ async def test_what_a_change_meets_is_told_by_code_and_whether_it_is_definite(
     assert told.json["detail"] == str(error)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "body, words",
     [

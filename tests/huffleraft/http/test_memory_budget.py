@@ -120,6 +120,7 @@ async def test_a_body_waits_for_no_more_than_its_requests_time_however_that_is_w
             assert b"overloaded" in await server.ask(put("second", "?timeout=.1"))
 
 
+@pytest.mark.long
 async def test_all_waits_of_a_body_take_half_of_its_requests_time_together(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -48,6 +48,7 @@ async def test_a_method_that_is_not_documented_is_refused_by_naming_those_that_a
         assert documented <= set(told.headers["Allow"].split(", "))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("path, method", sorted(operations()))
 async def test_what_is_documented_as_good_is_what_is_answered(
     path: str, method: str, caplog: pytest.LogCaptureFixture

@@ -31,6 +31,7 @@ async def test_a_timeout_is_in_seconds_and_passed_on(node: Node) -> None:
     assert node.store.asked == [0.6, 2.0, None, 1.0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "target",
     [

@@ -345,6 +345,7 @@ async def test_who_does_not_lead_sends_on_to_who_does(node: Node, method: str, p
     assert told.json["definite"] is True
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "error, status, code, definite, retry_after_ms",
     [

@@ -77,6 +77,7 @@ async def test_bytes_come_in_pieces_no_larger_than_wanted_and_then_the_end() -> 
         assert await caller.receive() == b"an answer"
 
 
+@pytest.mark.long
 async def test_much_goes_both_ways_whole() -> None:
     much = bytes(range(256)) * 40_000
     async with both_ends() as (stream, caller), anyio.create_task_group() as tasks:
@@ -93,6 +94,7 @@ async def test_much_goes_both_ways_whole() -> None:
         assert heard == much
 
 
+@pytest.mark.long
 async def test_a_send_waits_for_who_takes_nothing_and_ends_with_the_connection() -> None:
     async with both_ends() as (stream, caller):
         with anyio.move_on_after(0.05) as patience:
@@ -206,6 +208,7 @@ async def test_a_cancelled_send_does_not_cancel_the_next() -> None:
             assert scope.cancel_called
 
 
+@pytest.mark.long
 def test_a_stream_can_be_closed_again_after_its_buffer_drained_while_it_closed() -> None:
     async def main() -> None:
         async with both_ends() as (stream, caller):

@@ -154,6 +154,7 @@ async def test_nothing_is_left_of_who_has_gone() -> None:
                 await checkpoint()
 
 
+@pytest.mark.long
 async def test_who_reads_too_slowly_is_told_that_changes_are_gone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -77,6 +77,7 @@ async def test_where_a_token_is_needed_the_page_asks_for_one_and_tells_nothing(
     assert "n1" not in page
 
 
+@pytest.mark.long
 async def test_with_tls_the_page_needs_no_certificate_and_is_not_sent_in_the_clear(
     tmp_path: Path,
 ) -> None:

@@ -85,6 +85,7 @@ class Asked(Notes):
         return ""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [Drawn, Forgetful, Asked])
 def test_the_kit_finds_a_class_that_nodes_could_not_agree_on(kind: type) -> None:
     with pytest.raises(NotConforming):

@@ -195,6 +195,7 @@ def test_the_same_for_every_pair_of_annotations_in_every_collection(
     for_many_seeds(check, 1, request.node.nodeid)
 
 
+@pytest.mark.long
 def test_a_node_gets_all_arguments_of_any_other_version_or_stops(
     request: pytest.FixtureRequest,
 ) -> None:

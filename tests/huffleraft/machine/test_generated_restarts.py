@@ -271,6 +271,7 @@ def test_rows_and_results_are_equal_on_all_nodes_and_can_be_read(
     for_many_seeds(check, count, request.node.nodeid)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", COUNTS)
 def test_a_result_arrives_unchanged_as_json_or_is_refused(
     count: int, request: pytest.FixtureRequest

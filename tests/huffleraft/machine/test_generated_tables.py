@@ -15,6 +15,8 @@ from huffleraft.classes.messages import Result, Returned
 from huffleraft.machine import row_reader
 from tests.huffleraft.machine.replica import Replica, for_many_seeds
 
+pytestmark = pytest.mark.long
+
 ROWS_MAX = 6
 LARGE = 400_000
 """Three such values are more than one read of a range returns."""
@@ -80,7 +82,6 @@ def value_of(result: Result) -> Any:
 
 
 @pytest.mark.parametrize("count", [4, pytest.param(25, marks=pytest.mark.deep)])
-@pytest.mark.long
 def test_a_table_is_a_dict_whenever_its_node_flushes(
     count: int, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:

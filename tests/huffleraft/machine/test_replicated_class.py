@@ -73,6 +73,7 @@ async def test_a_node_that_was_away_comes_back_by_a_snapshot() -> None:
         assert len(hashes) == 1
 
 
+@pytest.mark.long
 async def test_both_clients_call_its_methods() -> None:
     async with RaftMachine.open(Counter, MemoryDisk()) as counter:
         assert counter.address is not None

@@ -67,6 +67,7 @@ def packed(name: str, *arguments: object) -> bytes:
     return encode(Call(name, METHODS[name].pack(METHODS[name].in_order(arguments, {}))))
 
 
+@pytest.mark.long
 @given(st.lists(calls, max_size=20), st.lists(st.integers(1, 4) | st.none(), max_size=10))
 def test_it_is_as_with_dicts(asked: list[tuple[str, ...]], moves: list[int | None]) -> None:
     log = [Entry(1, at, packed(*one) + TIME.pack(0)) for at, one in enumerate(asked, start=1)]

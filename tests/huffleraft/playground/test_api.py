@@ -94,6 +94,7 @@ def test_every_golden_script_runs_without_lighting_a_lamp():
         assert all(lamp["holds"] for lamp in frame["invariants"]), path.name
 
 
+@pytest.mark.long
 def test_the_commands_of_the_frames_reproduce_the_frames():
     frames = frames_of([*walk(1, length=30), "stabilize"])
     replayed = frames_of([frame["command"] for frame in frames])
@@ -138,6 +139,7 @@ def test_one_more_command_costs_one_step_and_going_back_costs_few(monkeypatch):
     assert executed == ["crash n1"]
 
 
+@pytest.mark.long
 def test_an_export_passes_as_a_golden_script():
     script = lines(f"{LEADER}; # A write.; propose n1; stabilize")
     exported = call("export", script)["text"]

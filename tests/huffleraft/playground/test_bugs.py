@@ -27,6 +27,7 @@ def without_function_bodies(source):
     return ast.dump(tree)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("bug", BUGS)
 def test_a_bug_changes_only_the_bodies_of_functions(bug):
     ((module, file),) = patched_files(bug).items()

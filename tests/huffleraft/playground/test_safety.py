@@ -63,6 +63,7 @@ def test_every_lamp_has_a_test():
     assert {lamp.id for lamp in LAMPS} == {*STORY_FOR, *others}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lamp", STORY_FOR)
 def test_a_lamp_lights_and_stays_lit(lamp):
     assert lit(end_of(STORY_FOR[lamp]))[lamp].endswith(".")
@@ -105,6 +106,7 @@ def test_the_lamps_notice_whatever_the_cores_own_checks_notice():
     assert len(noticed) >= 5
 
 
+@pytest.mark.long
 def test_figure_8_warns_before_it_loses_the_entry():
     frames = call("run", list(stories.load()["figure-8"].script), bug="C01")["frames"]
     warning = next(frame for frame in frames if lit(frame))

@@ -64,6 +64,7 @@ def test_every_bug_story_has_its_damage_checked():
     assert names == set(DAMAGE)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", DAMAGE)
 def test_a_story_ends_in_damage_with_its_bug(name):
     assert DAMAGE[name] in " ".join(last_frame(name, STORIES[name].bug)["damage"])

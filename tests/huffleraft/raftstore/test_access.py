@@ -86,6 +86,7 @@ async def test_a_session_answers_nobody_but_its_owner(tmp_path: Path) -> None:
         assert b64decode(again.json()["current"]) == b"secret"
 
 
+@pytest.mark.long
 async def test_nodes_and_clients_are_let_in_by_certificates(tmp_path: Path) -> None:
     callers = Callers(tmp_path)
     with anyio.fail_after(PATIENCE):

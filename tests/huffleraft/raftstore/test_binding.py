@@ -26,6 +26,7 @@ for other, itself in zip(sys.argv[1::2], sys.argv[2::2]):
 """
 
 
+@pytest.mark.long
 def test_loopback_can_be_listened_on_beside_other_addresses_of_one_kind() -> None:
     """In a network of its own, whose loopback has one address that others could reach."""
     others = {"fe80::1/64": "[fe80::1%lo]:7201", "192.0.2.5/24": "192.0.2.5:7201"}

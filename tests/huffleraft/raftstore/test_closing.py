@@ -126,6 +126,7 @@ async def test_a_lock_is_lost_at_the_end_of_its_ttl_after_its_node_has_closed():
                 await anyio.sleep_forever()
 
 
+@pytest.mark.long
 def test_a_forked_child_cannot_use_the_node_and_leaves_the_lock_alone():
     with ExitStack() as blocks:
         store = blocks.enter_context(RaftStore.open(MemoryDisk()))

@@ -9,6 +9,8 @@ from huffleraft import MemoryDisk, MemoryHub, NodeSettings, RaftStore
 from huffleraft.errors import HuffleraftError
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
+pytestmark = pytest.mark.long
+
 MEMBERS = {node: f"{node}.invalid:1" for node in ("n1", "n2")}
 
 

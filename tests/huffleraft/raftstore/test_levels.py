@@ -45,6 +45,7 @@ def user_version(directory: Path) -> int:
     return int(version)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", range(1, NEWEST + 1))
 async def test_a_directory_of_any_level_opens_whole_and_stays_as_it_is(
     tmp_path: Path, level: int

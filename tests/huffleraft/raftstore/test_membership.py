@@ -58,6 +58,7 @@ async def test_a_member_names_a_newcomer_and_returns_when_it_votes() -> None:
         assert found.value == b"before it existed"
 
 
+@pytest.mark.long
 async def test_a_newcomer_joins_by_itself_through_a_node_that_does_not_lead() -> None:
     async with growing_cluster(size=2) as cluster:
         seed = await cluster.follower()
@@ -96,6 +97,7 @@ async def test_a_learner_gets_the_log_and_never_votes() -> None:
         await one.set("k", b"nobody waits for it")
 
 
+@pytest.mark.long
 async def test_a_learner_that_joins_again_or_moves_remains_a_learner_until_promoted() -> None:
     async with growing_cluster() as cluster:
         one = cluster.running["n1"]
@@ -183,6 +185,7 @@ async def test_a_newcomer_that_was_stopped_half_way_goes_on_when_it_is_started_a
         assert two.server.configuration.voters == ("n1", "n2")
 
 
+@pytest.mark.long
 async def test_a_removed_follower_is_told_ends_and_does_not_start_again() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
@@ -197,6 +200,7 @@ async def test_a_removed_follower_is_told_ends_and_does_not_start_again() -> Non
         assert node_id not in leader.server.configuration.members
 
 
+@pytest.mark.long
 async def test_a_leader_that_is_removed_answers_first_and_another_follows_it() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, other = await cluster.leader(), await cluster.follower()
@@ -208,6 +212,7 @@ async def test_a_leader_that_is_removed_answers_first_and_another_follows_it() -
         assert len(other.server.configuration.voters) == 2
 
 
+@pytest.mark.long
 async def test_whoever_was_removed_while_it_was_down_hears_it_when_it_comes_back() -> None:
     async with growing_cluster(size=3) as cluster:
         leader, follower = await cluster.leader(), await cluster.follower()
@@ -246,6 +251,7 @@ async def test_a_voter_that_lost_its_disk_is_refused_by_name() -> None:
             await cluster.open(node_id, join=cluster.addresses[leader.node_id])
 
 
+@pytest.mark.long
 async def test_a_member_that_moved_tells_its_new_address() -> None:
     async with growing_cluster(size=3) as cluster:
         follower = await cluster.follower()

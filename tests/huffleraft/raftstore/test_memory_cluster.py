@@ -46,6 +46,7 @@ def opening(node: str, hub: MemoryHub, disk: MemoryDisk | None = None) -> Any:
     )
 
 
+@pytest.mark.long
 def test_a_crash_flushes_nothing_and_loses_no_acknowledged_write() -> None:
     with MemoryCluster.of_stores(settings=replace(QUICK, flush_interval=3600)) as cluster:
         cluster.leader().set("a", b"1")
@@ -64,6 +65,7 @@ def test_a_crash_flushes_nothing_and_loses_no_acknowledged_write() -> None:
         assert "a" in cluster.disks[leader.node_id].rows
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_an_isolated_leader_is_replaced_and_stays_cut_off_across_restarts() -> None:
     async with MemoryCluster.of_machines(Counter) as cluster:
@@ -130,6 +132,7 @@ def test_a_cluster_may_be_entered_in_one_task_and_left_in_another() -> None:
         assert not asyncio.all_tasks(runner.get_loop())
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("order", list(permutations(MEMBERS)), ids="-".join)
 async def test_nodes_of_one_task_close_in_any_order(order: tuple[str, ...]) -> None:

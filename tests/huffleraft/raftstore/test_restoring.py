@@ -118,6 +118,7 @@ async def test_a_restored_node_goes_on_above_all_old_indexes(tmp_path: Path) -> 
         assert not store.local_api._node.has_left("n1")
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_two_clusters_of_one_backup_give_no_session_the_same_id(tmp_path: Path) -> None:
     """A client of the first, which was given up, may still be there when the second serves."""
@@ -138,6 +139,7 @@ def refused(file: Path, data_dir: Path) -> str:
     return refusal.value.why
 
 
+@pytest.mark.long
 def test_every_damage_is_refused_before_anything_is_written(tmp_path: Path) -> None:
     whole, file = GOLDEN.read_bytes(), tmp_path / "file"
     damaged = [whole[:size] for size in range(len(whole))]
@@ -252,6 +254,7 @@ def test_a_survivor_is_not_copied_into_itself(tmp_path: Path) -> None:
     assert inspect(tmp_path / "old") == before
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 async def test_a_survivor_that_was_stopped_within_an_install_has_what_was_sent(
     tmp_path: Path,

@@ -45,6 +45,7 @@ async def test_a_node_that_was_down_catches_up_by_one_install(root: Path | None)
         assert status["first_index"] > base
 
 
+@pytest.mark.long
 async def test_the_log_is_bounded_by_snapshots_and_survives_a_restart(root: Path | None) -> None:
     async with stores(root, count=1, settings=SMALL) as cluster:
         store = await cluster.leader()

@@ -126,6 +126,7 @@ async def test_a_directory_that_is_somebody_elses_is_refused_by_name(
         assert store.node_id == "n1"
 
 
+@pytest.mark.long
 async def test_what_is_said_of_a_beginning_may_be_said_for_ever_and_may_change(
     disk: Path | MemoryDisk,
 ) -> None:
@@ -214,6 +215,7 @@ async def test_a_failed_disk_ends_the_block_with_the_failure() -> None:
             assert found.value == b"v"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("asked", ["key", "hash"])
 async def test_a_disk_that_fails_a_read_ends_the_node_without_a_write(disk, asked) -> None:
     async def read_and_wait() -> None:
@@ -388,6 +390,7 @@ async def test_closing_on_a_full_disk_loses_nothing_and_is_no_failure(
             assert isinstance(await store.get("k"), Found)
 
 
+@pytest.mark.long
 async def test_whoever_is_cancelled_while_it_opens_leaves_the_directory_free(
     disk: Path | MemoryDisk,
 ) -> None:

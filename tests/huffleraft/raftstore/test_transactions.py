@@ -53,6 +53,7 @@ async def test_a_sequence_number_of_another_kind_of_request_is_refused(store):
         await store.delete("a", session=second)
 
 
+@pytest.mark.long
 async def test_a_revoke_is_answered_when_all_keys_are_gone(store):
     await store.transact(Grant(600, 7))
     for start in range(0, 2 * LEASE_KEYS_AT_ONCE + 1, 100):
@@ -95,6 +96,7 @@ async def test_a_handover_wakes_the_first_waiter_and_no_other(store):
         await store.transact(End(3))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "new",
     [

@@ -23,7 +23,7 @@ from tests.huffleraft.runtime.parts import (
 )
 from tests.huffleraft.runtime.peers import HASTY, Peer, a_message, deliver, living
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.long, pytest.mark.anyio]
 
 
 def batches(steps: Steps) -> list[int]:

@@ -42,6 +42,7 @@ async def test_followers_hand_operations_to_the_leader() -> None:
         assert refusal.value.address == f"{leader.server.id}.invalid:1"
 
 
+@pytest.mark.long
 async def test_the_rest_go_on_when_the_leader_is_killed_and_it_comes_back() -> None:
     async with cluster("n1", "n2", "n3") as nodes:
         first = await nodes.leader()

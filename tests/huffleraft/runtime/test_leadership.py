@@ -263,6 +263,7 @@ async def test_a_stop_leaves_no_write_in_doubt_however_late_its_disk_is() -> Non
         assert not isinstance(former.server.role, Leader)
 
 
+@pytest.mark.long
 async def test_whole_clusters_stop_at_once_without_waiting_for_each_other(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

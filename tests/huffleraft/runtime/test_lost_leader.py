@@ -54,6 +54,7 @@ def loyal_and_silent(name: str, wire: Wire, lost: str, heard_at: int = 0) -> tup
     return round(loyal, -1), round(now, -1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name,turn", [("n2", 30), ("n3", 130)])
 @pytest.mark.parametrize("network,loyal", [(Wire, 600), (WithLeases, 600), (WithoutLeases, 200)])
 async def test_the_voters_stand_in_turn_when_loyalty_ends(name, turn, network, loyal) -> None:

@@ -157,6 +157,7 @@ async def test_a_link_comes_back_when_the_peer_does_and_both_losses_are_told() -
             await again.inbox.change()
 
 
+@pytest.mark.long
 async def test_a_quiet_link_says_again_and_again_that_it_stands() -> None:
     a = Peer("n1")
     async with living(a), await a_listener() as listener:
@@ -204,6 +205,7 @@ async def test_a_caller_that_nobody_knows_is_answered_where_it_says_that_it_is()
     assert not newcomer.network.reaches("n5")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nowhere", ["nowhere", "n1:http", "127.0.0.1:70000", "é..n1:1"])
 async def test_a_caller_that_names_no_address_as_its_own_harms_nobody(
     nowhere: str, log: Log

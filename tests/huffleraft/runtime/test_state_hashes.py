@@ -87,6 +87,7 @@ def damaged_copies(disk: MemoryDisk, rng: Random) -> Iterator[MemoryDisk]:
     yield MemoryDisk(rows=disk.rows, sessions=disk.sessions | {99: SessionRow(0, 99, b"")})
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(6))
 async def test_hashes_differ_exactly_when_states_do(seed: int) -> None:

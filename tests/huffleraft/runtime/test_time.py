@@ -69,6 +69,7 @@ def test_what_has_finished_does_not_expire() -> None:
     assert list(deadlines.take_due(2.0)) == [waiting]
 
 
+@pytest.mark.long
 def test_what_has_finished_is_not_kept_until_a_far_deadline() -> None:
     deadlines: Deadlines[Wait] = Deadlines()
     waiting = [Wait() for _ in range(10)]

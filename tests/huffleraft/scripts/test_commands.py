@@ -103,6 +103,7 @@ def test_cluster_options_are_written_as_they_are_parsed():
     assert str(ClusterOptions.parse(line.split()[1:])) == line
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("line", ["elect n2", "elect n3 n2", "stabilize", "stabilize n1 n2"])
 def test_the_expansion_of_a_command_leads_to_the_same_state(line):
     start = f"{LED}; slow n2; propose n1 2; cut n1 -> n3"

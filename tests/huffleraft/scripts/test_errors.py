@@ -14,6 +14,7 @@ from tests.huffleraft.scripts.helpers import after, state_of
 BUSY = "cluster n1 n2 n3 spare n4 lease; elect n1; crash n3; propose n1"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "line,message",
     [

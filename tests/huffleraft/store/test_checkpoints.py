@@ -55,6 +55,7 @@ async def test_a_batch_larger_than_a_row_may_be_is_written_in_parts(tmp_path: Pa
     assert recovered.entries[1:] == entries[:6]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["in several parts", "with a vote", "after a truncation"])
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
 async def test_the_pages_of_every_kind_of_append_count_towards_a_checkpoint(
@@ -138,6 +139,7 @@ async def test_a_checkpoint_without_room_for_its_spare_file_is_not_retried_at_on
     assert caplog.text.count("checkpoint postponed") == 1
 
 
+@pytest.mark.long
 async def test_an_opening_whose_boot_does_not_reach_the_file_is_refused(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     for index in range(2, 12):

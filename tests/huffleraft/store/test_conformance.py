@@ -190,6 +190,7 @@ async def test_rows_and_sessions_are_flushed_together_with_last_applied(open_sto
     await store.close()
 
 
+@pytest.mark.long
 async def test_as_many_keys_as_are_asked_for_are_fetched(open_store: Open) -> None:
     store, _ = await open_store(FOUNDING)
     rows = {f"key {i}": Row(b"%d" % i, 1, 1) for i in range(1201)}

@@ -108,6 +108,7 @@ def test_a_node_killed_at_any_call_of_its_life_starts_with_all_that_it_acknowled
         require_kept(shutil.copytree(image, folder / image.name), promised)
 
 
+@pytest.mark.long
 def test_a_start_killed_at_any_call_after_a_kill_within_a_long_write_changes_nothing(
     left: dict[Path, int], folder: Path
 ) -> None:
@@ -120,6 +121,7 @@ def test_a_start_killed_at_any_call_after_a_kill_within_a_long_write_changes_not
         require_kept(image, 4)
 
 
+@pytest.mark.long
 def test_whoever_looks_into_the_file_of_a_killed_node_loses_nothing(
     left: dict[Path, int], folder: Path
 ) -> None:

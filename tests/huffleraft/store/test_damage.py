@@ -52,6 +52,7 @@ def closed_image(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path / "image"
 
 
+@pytest.mark.long
 def test_sound_images_are_opened_again_and_again(
     crash_image: Path, restart_image: Path, closed_image: Path, tmp_path: Path
 ) -> None:

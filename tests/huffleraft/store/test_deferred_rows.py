@@ -234,6 +234,7 @@ async def write_three_batches(path, level):
     await store.close()
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize("level, batches", [(1, 0), (5, 0), (6, 3)])
 async def test_no_rows_are_deferred_while_an_older_release_may_open_the_directory(
@@ -243,6 +244,7 @@ async def test_no_rows_are_deferred_while_an_older_release_may_open_the_director
     assert batches_in(tmp_path) == batches
 
 
+@pytest.mark.long
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     "damage, where",

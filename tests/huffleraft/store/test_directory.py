@@ -26,6 +26,7 @@ from huffleraft.store.identity import Identity, read_identity, write_identity
 NOBODY = 65534
 
 
+@pytest.mark.long
 def test_a_directory_in_use_by_another_process_is_refused_by_its_number(tmp_path: Path) -> None:
     hold = (
         "import sys; from pathlib import Path; "

@@ -98,6 +98,7 @@ def replace(path: Path) -> None:
     (shutil.copytree if Path(f"{path}.moved").is_dir() else shutil.copy2)(f"{path}.moved", path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", [delete, replace])
 @pytest.mark.parametrize("name", [f"node/{DATABASE}", f"node/{WAL}", "node", ""])
 async def test_the_first_write_after_a_file_has_lost_its_name_fails(
@@ -242,6 +243,7 @@ async def test_a_commit_to_an_unchanged_directory_costs_one_stat(
     assert asked == [str(node)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "change", [delete, rename, lambda wal: (wal.parents[1] / "old" / WAL).replace(wal)]
 )
@@ -273,6 +275,7 @@ async def test_a_directory_that_took_the_name_is_left_alone(node: Path) -> None:
     assert files_in(node) == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "change",
     [
@@ -358,6 +361,7 @@ async def test_an_idle_store_reports_that_its_files_are_gone(
     assert "was deleted or moved" in str(errors[0])
 
 
+@pytest.mark.long
 async def test_harmless_changes_and_failed_writes_do_not_stop_a_store(
     node: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

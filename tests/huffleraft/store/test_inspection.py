@@ -45,6 +45,7 @@ def _digest(file: Path) -> str:
     return hashlib.sha256(file.read_bytes()).hexdigest()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["crashed", "closed"])
 def test_it_holds_what_a_start_would_find_and_is_left_as_it_was(
     kind: str, request: pytest.FixtureRequest, tmp_path: Path

@@ -55,6 +55,7 @@ def idle_after_a_write(folder: Path, commit_frame: int) -> list[Path]:
 
 
 # The headers of frames 42 and 63 span two sectors.
+@pytest.mark.long
 @pytest.mark.parametrize(
     "frame", [41, *(pytest.param(n, marks=pytest.mark.long) for n in (5, 39, 40, 42, 62, 63))]
 )
@@ -87,6 +88,7 @@ def test_a_torn_last_write_or_no_op_is_dropped(folder: Path) -> None:
         assert len(contents(torn)[0].entries) == entries
 
 
+@pytest.mark.long
 def test_a_power_loss_during_the_start_after_a_failed_sync_leaves_a_directory_that_opens(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

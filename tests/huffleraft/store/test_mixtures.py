@@ -179,6 +179,7 @@ def test_the_log_of_a_node_with_the_same_ids_and_history_is_refused(life, node):
             assert served(life.steps[step] | {WAL: files[WAL]}, node) is None
 
 
+@pytest.mark.long
 def test_a_journal_from_the_creation_does_not_empty_the_database(life, node):
     name, journals = f"{DATABASE}-journal", set()
     with hooked(lambda *_: journals.add(read_files(node).get(name, b""))):
@@ -190,6 +191,7 @@ def test_a_journal_from_the_creation_does_not_empty_the_database(life, node):
     assert all(state in (None, expected) for state in states)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "later",
     [
@@ -228,6 +230,7 @@ def test_a_crash_during_the_checkpoint_of_another_tool_is_not_refused(life, node
         assert served(files | {DATABASE: database}, node) == expected
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("successes", [0, 1])
 def test_a_disk_that_is_too_full_for_a_stamp_causes_no_refusal(node, monkeypatch, successes):
     calls, images = [checkpoint.overwrite_file_stamp] * successes, []

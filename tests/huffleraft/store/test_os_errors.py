@@ -42,6 +42,7 @@ def limited(what: int, to: int) -> Iterator[None]:
         resource.setrlimit(what, (before, hard))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EDQUOT])
 async def test_a_write_without_room_is_late_and_can_be_made_again(
     error: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -32,6 +32,8 @@ from tests.huffleraft.store.strategies import (
 )
 from tests.huffleraft.store.transfers import receive
 
+pytestmark = pytest.mark.long
+
 
 @given(st.data(), st.integers(1, 6))
 def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, count: int) -> None:
@@ -55,7 +57,6 @@ def test_a_group_commit_does_what_its_writes_do_one_by_one(data: st.DataObject, 
     assert held_by(merged_disk) == held_by(disk)
 
 
-@pytest.mark.long
 @settings(max_examples=settings().max_examples * 2 // 5)
 @given(st.data(), st.sampled_from(["asyncio", "trio"]))
 def test_what_is_reopened_is_exactly_what_was_written(data: st.DataObject, backend: str) -> None:

@@ -286,6 +286,7 @@ async def test_what_was_replaced_and_not_removed_is_removed_at_the_next_opening(
         await again.close()
 
 
+@pytest.mark.long
 async def test_a_write_waits_for_a_page_and_not_for_the_whole(tmp_path: Path) -> None:
     theirs, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
@@ -316,6 +317,7 @@ async def test_a_write_waits_for_a_page_and_not_for_the_whole(tmp_path: Path) ->
 # Space.
 
 
+@pytest.mark.long
 async def test_side_files_count_towards_the_quota(tmp_path: Path) -> None:
     _, announced, data = await sender()
     store, _ = await open_sqlite(tmp_path, found=FOUNDING, page_limit=60)
@@ -390,6 +392,7 @@ async def test_disk_use_is_that_of_the_files(tmp_path: Path) -> None:
     await store.close()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("beyond", [0, 1, 2**53 - 1, 2**64])
 async def test_behind_the_end_of_a_copy_there_is_nothing(tmp_path: Path, beyond: int) -> None:
     """A file system refuses to look so far, which is no fault of the disk."""
@@ -401,6 +404,7 @@ async def test_behind_the_end_of_a_copy_there_is_nothing(tmp_path: Path, beyond:
     await store.close()
 
 
+@pytest.mark.long
 async def test_the_room_of_dropped_entries_and_replaced_rows_is_used_again(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     uses = []

@@ -117,6 +117,7 @@ async def test_an_empty_state_has_a_copy_too(open_store: Open) -> None:
 # On its way in.
 
 
+@pytest.mark.long
 async def test_a_restored_store_is_its_sender_to_the_last_bit(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
@@ -139,6 +140,7 @@ async def test_a_restored_store_is_its_sender_to_the_last_bit(open_store: Open) 
     await store.close()
 
 
+@pytest.mark.long
 async def test_is_3_a_snapshot_chunk_at_an_unexpected_offset_is_ignored(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
@@ -152,6 +154,7 @@ async def test_is_3_a_snapshot_chunk_at_an_unexpected_offset_is_ignored(open_sto
     await store.close()
 
 
+@pytest.mark.long
 async def test_a_transfer_goes_on_where_it_stopped_after_a_restart(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
@@ -165,6 +168,7 @@ async def test_a_transfer_goes_on_where_it_stopped_after_a_restart(open_store: O
     await store.close()
 
 
+@pytest.mark.long
 async def test_another_copy_takes_the_place_of_one_that_is_not_whole(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store, _ = await open_store()
@@ -192,6 +196,7 @@ async def test_a_snapshot_is_staged_with_its_own_copy_only(open_store: Open) -> 
     await store.close()
 
 
+@pytest.mark.long
 async def test_what_waits_for_its_restore_is_not_replaced(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
@@ -219,6 +224,7 @@ async def test_what_the_log_goes_on_from_is_not_discarded(open_store: Open) -> N
     await store.close()
 
 
+@pytest.mark.long
 async def test_a_copy_is_discarded_where_the_node_has_taken_the_same_snapshot(
     open_store: Open,
 ) -> None:
@@ -236,6 +242,7 @@ async def test_a_copy_is_discarded_where_the_node_has_taken_the_same_snapshot(
 # Crashes.
 
 
+@pytest.mark.long
 async def test_a_copy_that_was_finished_and_not_installed_is_but_a_part(open_store: Open) -> None:
     theirs, copy, data = await sender()
     store = await with_conflicting_log(open_store)
@@ -281,6 +288,7 @@ async def test_an_install_that_was_not_restored_is_restored_after_the_restart(
     await store.close()
 
 
+@pytest.mark.long
 async def test_a_transfer_that_lost_its_use_is_gone_after_the_restart(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
@@ -296,6 +304,7 @@ async def test_a_transfer_that_lost_its_use_is_gone_after_the_restart(open_store
 # What is wrong is never installed.
 
 
+@pytest.mark.long
 async def test_a_copy_that_is_not_what_was_announced_is_refused_and_gone(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()
@@ -332,6 +341,7 @@ async def test_an_install_whose_copy_is_gone_is_refused_at_the_opening(open_stor
         await open_store()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "write, sentence",
     [
@@ -365,6 +375,7 @@ async def test_a_record_and_a_log_that_disagree_are_refused(
         await open_store()
 
 
+@pytest.mark.long
 async def test_installing_a_snapshot_discards_a_conflicting_log(open_store: Open) -> None:
     """The old entries have a higher term than those that follow the snapshot."""
     _, copy, data = await sender()
@@ -380,6 +391,7 @@ async def test_installing_a_snapshot_discards_a_conflicting_log(open_store: Open
     assert recovered.entries == commands(41, 2, term=3)
 
 
+@pytest.mark.long
 async def test_a_group_that_appends_and_then_installs_is_one_write(open_store: Open) -> None:
     _, copy, data = await sender()
     store, _ = await open_store()

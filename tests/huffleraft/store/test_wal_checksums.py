@@ -10,6 +10,7 @@ WORDS = st.integers(0, WORD)
 CHECKSUMS = st.tuples(WORDS, WORDS)
 
 
+@pytest.mark.long
 @given(st.sampled_from("<>"), st.sampled_from([16, 512, 4096]), st.binary(max_size=4096), CHECKSUMS)
 def test_a_page_is_summed_as_by_the_loop(
     words: str, size: int, content: bytes, seed: Checksum

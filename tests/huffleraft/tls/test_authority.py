@@ -66,6 +66,7 @@ def shake_hands(
     return seen, shown
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_node_and_a_client_know_each_other(
     version: ssl.TLSVersion, tmp_path: Path, capsys: pytest.CaptureFixture[str]

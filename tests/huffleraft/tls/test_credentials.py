@@ -37,6 +37,7 @@ def put(files: Files, folder: Path) -> TlsFiles:
     return TlsFiles(folder / "authority", folder / "certificate", folder / "key")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "made, why",
     [
@@ -56,6 +57,7 @@ def test_a_node_does_not_begin_with_a_certificate_that_others_refuse(
         Credentials(put(made(), tmp_path))
 
 
+@pytest.mark.long
 def test_a_new_certificate_is_taken_and_a_bad_one_is_not(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -45,6 +45,7 @@ def connect(node: TlsFiles, client: TlsFiles, host: str = "localhost") -> None:
     assert all(end.getpeercert() for end in ends)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_sent", [True, False])
 @pytest.mark.parametrize("days", list(permutations((2, 100, 200))))
 def test_the_first_expiry_in_the_chain_is_reported(days, is_sent, caplog):

@@ -50,6 +50,7 @@ async def both_ends(
                 yield accepting[0], calling
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 async def test_either_end_sends_its_last_and_goes_on_to_receive(version: ssl.TLSVersion) -> None:
     async with both_ends(version) as (accepting, calling):
@@ -61,6 +62,7 @@ async def test_either_end_sends_its_last_and_goes_on_to_receive(version: ssl.TLS
                 await other.receive()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 async def test_what_came_before_the_last_was_sent_is_received_after_it(
     version: ssl.TLSVersion,

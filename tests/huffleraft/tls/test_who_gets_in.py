@@ -70,6 +70,7 @@ async def answer_to_peer(store: RaftStore, files: Files | None) -> str:
     return said.why if isinstance(said, Refusal) else "welcome"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "made, told",
     [
@@ -99,6 +100,7 @@ async def test_a_peer_is_the_node_that_its_certificate_names(
     assert told in await answer_to_peer(store, made())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "made, code",
     [
@@ -175,6 +177,7 @@ async def test_a_node_that_is_not_the_host_it_should_be_is_sent_nothing(tmp_path
     assert (failed.value.code, failed.value.definite) == ("unreachable", True)
 
 
+@pytest.mark.long
 async def test_failed_handshakes_are_counted_and_each_reason_is_logged_once(
     store: RaftStore, caplog: pytest.LogCaptureFixture
 ) -> None:

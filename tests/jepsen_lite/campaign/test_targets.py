@@ -92,6 +92,7 @@ def run(folder, result, monkeypatch):
     return lambda *kinds, jobs=1, make_plan=plan: asyncio.run(campaign(kinds, jobs, make_plan))
 
 
+@pytest.mark.long
 def test_hundreds_of_runs_are_counted_by_kind_and_keep_one_folder_for_each(run, folder):
     choices = ["pass", "lost", "lost+stale", "lost+lost", "unknown", "error"]
     kinds = ["pass", *Random(1).choices(choices, k=199)]

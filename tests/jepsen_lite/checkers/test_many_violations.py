@@ -3,9 +3,13 @@
 import cProfile
 import pstats
 
+import pytest
+
 from jepsen_lite.checkers import check_linearizable
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.outcome.verdict import Verdict
+
+pytestmark = pytest.mark.long
 
 
 def function_calls(keys):

@@ -144,6 +144,7 @@ def test_a_verdict_on_operations_that_saw_nothing_says_so(check: Check) -> None:
     assert " operations. In all," in seeing.out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "text",
     [
@@ -218,6 +219,7 @@ def test_mutants_say_what_a_true_verdict_is_worth(check: Check) -> None:
     assert "caught 20 of 20 stale reads injected as a test (100%). " in told.out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments,said",
     [
@@ -326,6 +328,7 @@ def test_the_number_of_completed_operations_is_reported(check: Check) -> None:
     assert as_json["operations"] == {"total": 4, "ok": 2, "fail": 1, "unknown": 1}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "options,said",
     [

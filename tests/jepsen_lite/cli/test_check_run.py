@@ -99,6 +99,7 @@ def test_of_a_run_that_was_cut_short_the_history_can_be_judged_as_the_sentence_s
     assert "is truncated and was skipped" in err
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "file,text,said",
     [
@@ -122,6 +123,7 @@ def test_a_damaged_run_is_told_in_one_sentence(
     assert err.count("\n") == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "options", [("--model", "kv"), ("--budget", "9"), ("--mutants", "9"), ("--seed", "9")]
 )

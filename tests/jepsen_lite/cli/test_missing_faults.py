@@ -87,6 +87,7 @@ def test_the_error_for_an_unavailable_fault_suggests_the_available_ones(
         run_target(target, runs=tmp_path, **arguments)
 
 
+@pytest.mark.long
 def test_the_tracer_serves_only_power_losses_that_were_named(no_disks, monkeypatch, tmp_path):
     monkeypatch.setattr(machine, "why_untraceable", lambda: None)
 

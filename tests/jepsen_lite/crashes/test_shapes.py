@@ -77,6 +77,7 @@ def test_no_shape_is_repeated_before_each_is_finished():
     assert len(points) == sum(exploration.sizes.values())
 
 
+@pytest.mark.long
 def test_huge_shapes_do_not_starve_the_others():
     program = Program(CrashModel.EXT4)
     for number in range(100):

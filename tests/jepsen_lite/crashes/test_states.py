@@ -50,6 +50,7 @@ def orders():
             yield from permutations(("rename", "print", *syncs))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 def test_only_one_order_of_the_steps_of_a_save_is_safe(model):
     safe = []

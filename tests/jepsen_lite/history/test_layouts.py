@@ -111,6 +111,7 @@ def test_a_history_of_any_length_may_be_one_list(indent: int | None) -> None:
     assert all(one.completion is not None for one in history.operations)
 
 
+@pytest.mark.long
 def test_wherever_a_kill_tears_the_last_line_it_is_left_out_and_the_verdict_says_so() -> None:
     """So that a read of 3, which nobody wrote, is either judged or told not to be."""
     whole = text_of((*SOUND, invoke(1, "read")))

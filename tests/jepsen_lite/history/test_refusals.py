@@ -287,6 +287,7 @@ def test_a_line_that_does_not_follow_from_those_before_it_is_named(case: str) ->
     assert refusal(model, *lines).startswith(reason)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", TEXTS)
 def test_a_line_that_is_not_one_plain_json_object_is_named(case: str) -> None:
     text, reason = TEXTS[case]

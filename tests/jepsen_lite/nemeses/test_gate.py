@@ -82,6 +82,7 @@ def test_overloaded_workers_narrow_the_pass(run):
     assert {code for code, _ in result.gaps} == {GapCode.PARTLY_CHECKED}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("has_jobs", [True, False])
 def test_each_crash_waits_for_slow_workers(run, has_jobs):
     faults = run(["crash"], start=5, has_jobs=has_jobs).faults

@@ -34,6 +34,7 @@ def test_a_gap_says_how_many_writes_the_follower_missed(tmp_path):
     assert not list(longer_absences(elections))
 
 
+@pytest.mark.long
 def test_a_lagging_node_is_made_the_leader_or_else_there_is_a_gap(tmp_path):
     """The model elects the first node that has a quorum, so n3 never leads."""
     outcomes = {}

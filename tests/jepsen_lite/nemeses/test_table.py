@@ -82,6 +82,7 @@ def test_a_kind_without_a_row_is_never_dropped_silently():
     assert code_of(replace(kind, obstacle=lambda _: "it has no switch"), 3) == "out-of-reach"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("hooks", [{}, {"leader": None}])
 def test_no_built_in_name_displaces_or_blocks_a_fault_of_the_target(hooks):
     usual = fault_names(target_with(**hooks))
@@ -130,6 +131,7 @@ def test_the_largest_complete_group_stands_for_its_kinds():
     assert BUILT_IN.shortened(partitions[:3]) == ("isolate", "halves")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [3, 5])
 @pytest.mark.parametrize("simulated", [False, True])
 @pytest.mark.parametrize("faults", ["all", "everything", "kill-all-together"])

@@ -31,6 +31,7 @@ def test_the_default_round_starts_with_short_faults_and_hits_each_node(
         assert targets(result, kind) == EACH
 
 
+@pytest.mark.long
 def test_kill_all_causes_elections_only_in_a_system_that_may_have_them(tmp_path):
     def kills(behavior, **options):
         return len(targets(run_model(tmp_path, "kill-all", behavior, **options), "kill-one"))

@@ -69,6 +69,7 @@ def many_terms(folder):
     return folder
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(8))
 def test_the_labels_of_a_crowded_run_do_not_overlap(tmp_path, seed):
     charts = list(parse(write_report(crowded(tmp_path, seed))).iter("svg"))

@@ -107,6 +107,7 @@ def test_a_node_that_does_not_rejoin_is_quoted_since_its_last_start(run, finding
     assert [row for row in rows if "|" in row] == ["30.000 s n2 | waiting for a donor"]
 
 
+@pytest.mark.long
 def test_logs_stay_text_and_their_size_is_bounded(run):
     run.excerpts(*[LOST] * 3)
     page = run.path / "report.html"

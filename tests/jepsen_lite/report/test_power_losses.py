@@ -223,6 +223,7 @@ def test_a_run_that_passed_says_how_much_was_taken_and_links_to_no_image(tmp_pat
     assert "images" not in (tmp_path / "report.html").read_text()
 
 
+@pytest.mark.long
 def test_odd_file_names_stay_text_and_hundreds_of_losses_stay_short(tmp_path):
     odd = "<script>\x1b[2J\n\u202e" + "x" * 4000
     files = tuple(FileLoss(f"{odd}{number}", 1, ((0, 1),)) for number in range(40))

@@ -296,6 +296,7 @@ def test_each_part_ends_with_how_much_is_left(thorough):
     assert lines[9].endswith("(5 of 6 parts done, about 1 min left)")
 
 
+@pytest.mark.long
 def test_jobs_do_not_change_the_result(thorough):
     alone, forked = (thorough(["true sampled:x"] * 6, ["set"], jobs=jobs) for jobs in (1, 4))
     assert (names(forked), forked.gaps, forked.verdict) == (names(alone), alone.gaps, alone.verdict)
@@ -307,6 +308,7 @@ def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {"1", "latest"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "ending, error, message",
     [

@@ -158,6 +158,7 @@ def test_once_compares_what_was_told_with_what_is_there(
     assert verdicts(judged(tmp_path / "run", once(told, found)))["once"] is valid
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "status",
     [
@@ -183,6 +184,7 @@ def test_leaders_accuses_nobody_of_a_term_that_was_only_heard_of(tmp_path: Path)
     assert verdicts(lost)["leaders"] is Verdict.TRUE
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("led", ["n1 leads in term {};", "n1 t{} LEADER "])
 def test_leaders_reads_in_logs_who_led(tmp_path: Path, led: str) -> None:
     for run, term in (("two of one term", 3), ("falls", 1)):
@@ -232,6 +234,7 @@ def slower(folder: Path, took: float) -> Results:
 BEGUN = msgspec.structs.replace(ENDING, faults_begin_ns=SECOND, settled_ns=None)
 
 
+@pytest.mark.long
 def test_progress_accuses_nobody_of_a_machine_that_became_slower(tmp_path: Path) -> None:
     for took in (0, 1.2 * QUICK_SECONDS):  # what a little slower explains is a little
         quick = slower(tmp_path / f"{took}", took).check("progress")

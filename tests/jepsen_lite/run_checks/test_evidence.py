@@ -87,6 +87,7 @@ LATER_READ = (ok, "read", {"time": 2})
 LATER_REFUSAL = (fail, "add", {"time": 2, "code": "refused", "error": "read-only"})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("writers, minimum", [(0, 240), (1, 80), (2, 160), (3, 240)])
 def test_requests_to_standbys_do_not_count_against_the_system(tmp_path, writers, minimum):
     results = check(tmp_path, errors=[DENIED] * 2340, nodes=("n1", "n2", "n3"), writers=writers)

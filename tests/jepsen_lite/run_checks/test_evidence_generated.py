@@ -101,6 +101,7 @@ def has_enough_load(batches, faults, ending):
     return True
 
 
+@pytest.mark.long
 @given(
     st.lists(BATCHES, max_size=7),
     st.lists(fault_records(), max_size=3),
@@ -196,6 +197,7 @@ def recover(folder, before, after):
 PAIRS = st.sets(st.tuples(st.sampled_from(NODES), st.sampled_from(["read", "write", "cas"])))
 
 
+@pytest.mark.long
 @given(before=PAIRS, after=PAIRS)
 def test_recovery_needs_as_many_writers_and_every_kind_of_operation(
     tmp_path_factory, before, after

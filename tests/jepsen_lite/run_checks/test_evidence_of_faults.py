@@ -39,6 +39,7 @@ def run(tmp_path):
     return run
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("failover", [1, 10, 25])
 @pytest.mark.parametrize("kind", ["kill-leader", "pause-leader", "isolate-leader"])
 def test_a_fault_on_the_leader_lasts_until_its_successor_has_accepted_writes(run, kind, failover):
@@ -50,6 +51,7 @@ def test_a_fault_on_the_leader_lasts_until_its_successor_has_accepted_writes(run
     assert sum(fault.begin_ns + SECOND < time < fault.end_ns for time in result.acknowledged) >= 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["kill-one", "isolate-one"])
 @pytest.mark.parametrize("failover, verdict", [(10, Verdict.TRUE), (inf, Verdict.UNKNOWN)])
 def test_without_a_leader_hook_the_writes_show_the_failover(run, kind, failover, verdict):
@@ -60,6 +62,7 @@ def test_without_a_leader_hook_the_writes_show_the_failover(run, kind, failover,
     assert (f"during {kind} of n1, within" in result.check.message) == (failover == inf)
 
 
+@pytest.mark.long
 def test_a_node_that_blocks_others_only_while_isolated_is_not_taken_to_be_essential(run):
     result = run("kill-one,isolate-one", names_leader=False, notices_isolation=False)
 
@@ -126,6 +129,7 @@ def test_writes_show_a_failover_that_the_leader_hook_misses(run):
     assert result.seconds < 10
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size", [1, 3])
 @pytest.mark.parametrize("kind", ["kill-leader", "pause-leader"])
 def test_a_fault_during_which_the_node_kept_answering_had_no_effect(run, kind, size):
@@ -146,6 +150,7 @@ def test_a_correct_system_passes_every_fault_within_two_minutes(run, names_leade
     assert result.seconds < 120
 
 
+@pytest.mark.long
 def test_an_outage_with_a_connected_majority_is_reported(run):
     quick, slow = (run("pause-one,halves,kill-majority", failover=s) for s in (0.5, 20))
     stuck = run("isolate-leader", notices_isolation=False)
@@ -155,6 +160,7 @@ def test_an_outage_with_a_connected_majority_is_reported(run):
     assert stuck.recovery.message.endswith("but stopped all writes: 1 isolate-leader")
 
 
+@pytest.mark.long
 def test_the_next_fault_waits_until_restarted_nodes_accept_writes(run):
     faults = run("kill-all", start=8).faults
     late = next(fault for fault in faults if fault.kind == "late-return")
@@ -171,6 +177,7 @@ def test_a_system_that_stops_accepting_writes_ends_the_faults(run):
     assert "no write succeeded in the 30 s after the fault kill-" in result.stuck
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("starts", [1, 2])
 def test_a_system_that_stops_accepting_writes_over_slow_links_ends_the_faults(run, starts):
     result = run("churn", read_only_after=starts)
@@ -179,6 +186,7 @@ def test_a_system_that_stops_accepting_writes_over_slow_links_ends_the_faults(ru
     assert result.seconds < 120
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("names_leader", [True, False])
 @pytest.mark.parametrize("kind", ["freeze", "churn"])
 def test_a_timed_series_needs_a_failover_too(run, kind, names_leader):

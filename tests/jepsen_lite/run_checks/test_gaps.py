@@ -16,6 +16,7 @@ NO_DISKS = Gap(GapCode.MACHINE_CANNOT, "power-loss")
 PLANT = Gap(GapCode.PLANT_MISSED, "lost-write")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_strict", [False, True])
 def test_a_gap_can_only_turn_a_pass_into_an_unknown_result(is_strict):
     harmless = {"informs"} if is_strict else {"informs", "narrows"}

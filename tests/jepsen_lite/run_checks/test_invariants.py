@@ -44,6 +44,7 @@ async def never_awaited(history):
     return False
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "invariant, verdict, words",
     [

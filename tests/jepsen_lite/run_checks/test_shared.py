@@ -18,6 +18,7 @@ from tests.jepsen_lite.targets.huffleraft.shared_keys.test_shared_keys import GO
 NAMES = ("transactions", "watches", "leases")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "demands,last,expected",
     [

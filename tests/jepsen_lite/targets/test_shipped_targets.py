@@ -18,6 +18,7 @@ from tests.end_to_end.targets import install
 from tests.end_to_end.targets.cases import CASES, QUICK, Case, Release
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name, package", [("etcd", "etcd-server"), ("redis", "redis-server")])
 def test_a_missing_server_is_reported_with_its_package(name, package, monkeypatch, tmp_path):
     target = load_target(name, {})[1]

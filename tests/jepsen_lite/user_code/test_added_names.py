@@ -82,6 +82,7 @@ def test_the_source_reads_added_names_only_through_the_view():
     assert direct == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ADDED_TO_TARGET)
 def test_a_target_keeps_its_own_member_and_gets_a_warning(name):
     targets = [type("Mine", (Plain,), {name: member})() for member in OWN_MEMBERS]

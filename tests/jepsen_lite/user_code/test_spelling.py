@@ -20,6 +20,7 @@ def method(*_):
     return None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name, value, meant",
     [

@@ -1,6 +1,10 @@
 """A healed quorum of cores makes progress. `make progress` tries many more seeds."""
 
+import pytest
+
 from tests.verification.core_simulator.progress import SITUATIONS, run_progress
+
+pytestmark = pytest.mark.long
 
 SEEDS = (1, 2, 6, 12, 20, 24)
 

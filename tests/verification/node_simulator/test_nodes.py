@@ -52,6 +52,7 @@ def test_a_simulation_fails_if_a_configured_limit_is_never_reached() -> None:
     assert "nodes: never reached: " in told.stdout
 
 
+@pytest.mark.long
 def test_a_healed_quorum_makes_progress() -> None:
     ran = search("--simulator=nodes", "--seed=7", "--count=1", "--verbose", program="progress")
 

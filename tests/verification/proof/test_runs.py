@@ -31,6 +31,7 @@ def test_every_public_function_of_the_protocol_is_an_action():
     assert functions == set(protocol.ACTIONS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rule", COUNTEREXAMPLES)
 def test_a_theorem_is_violated_without_the_rule(rule):
     example = COUNTEREXAMPLES[rule]
@@ -124,6 +125,7 @@ def test_branches_share_only_their_prefix():
         shared.at(3)
 
 
+@pytest.mark.long
 def test_without_the_solver_the_command_names_the_extra():
     # -S hides all installed packages.
     command = [sys.executable, "-S", "-m", "spec.proof"]

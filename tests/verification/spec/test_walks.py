@@ -10,7 +10,7 @@ from huffleraft.spec import choosable
 from tests.verification.spec.count_states import SPECIFICATION
 from tests.verification.spec.test_commands import COUNTERS, change, told
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
 MODULE = """---- MODULE SimDice ----
 EXTENDS Counters, TLC

@@ -9,6 +9,8 @@ from benchmarks.detection.ordinary.host import Bug
 from benchmarks.detection.ordinary.storage import SNAPSHOT_UPDATES
 from tests.bugs.detection.ordinary.world import drain, play
 
+pytestmark = pytest.mark.long
+
 SCENES = {}
 
 

@@ -50,6 +50,7 @@ async def until_waiting(node, count):
         await anyio.lowlevel.checkpoint()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("call", [STREAM, POLL, ETCD_STREAM], ids=["stream", "poll", "etcd"])
 @pytest.mark.parametrize(
     "text, status",
@@ -88,6 +89,7 @@ async def test_a_watch_that_is_still_allowed_goes_on(file, call):
         assert NEW in await watch.read(until=NEW)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("call", [STREAM, POLL, ETCD_STREAM], ids=["stream", "poll", "etcd"])
 async def test_a_caller_with_a_certificate_gets_nothing_after_it_is_removed(file, call):
     file.write_text(rules('certificate = "alice"'))

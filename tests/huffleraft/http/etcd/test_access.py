@@ -62,6 +62,7 @@ def refused(answer: Document) -> int:
     return code
 
 
+@pytest.mark.long
 async def test_who_has_not_said_who_it_is_gets_a_token_and_nothing_else(
     http: httpx2.AsyncClient, callers: Callers
 ) -> None:

@@ -193,6 +193,7 @@ async def test_an_old_revision_is_read_as_long_as_nothing_has_changed_since() ->
         assert (await ask("kv/range", **ALL, revision=first))["code"] == 11
 
 
+@pytest.mark.long
 async def test_what_cannot_be_done_is_said_in_etcds_form() -> None:
     async with alone() as (_, ask):
         for path, status, code, asked in (

@@ -45,6 +45,7 @@ def kinds(result):
     return [finding.kind for finding in result.findings]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind, text, forbids, allows", PLANTED)
 def test_a_planted_anomaly_violates_only_the_levels_that_forbid_it(kind, text, forbids, allows):
     history = history_of(*text.split(","))

@@ -41,6 +41,7 @@ def jumps_while_isolated(result):
         yield cut, dict(jump.fault.seconds)
 
 
+@pytest.mark.long
 def test_an_isolated_leader_falls_behind_the_other_clocks_until_it_is_replaced(run):
     result = run(Behavior(failover=8))
 
@@ -87,6 +88,7 @@ def test_the_isolations_are_no_evidence_for_the_jumps(run):
     assert len(of_type(result, Cut)) == 5  # The later attempts only look for a reading.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("start, restarts", [(0.3, 1), (8, 2)])
 def test_restarted_nodes_serve_at_a_time_at_which_they_served_before(run, start, restarts):
     result = run(Behavior(start=start), fault="restart-in-the-past")

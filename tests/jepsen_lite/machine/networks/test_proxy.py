@@ -46,6 +46,7 @@ def has_ipv6():
     return True
 
 
+@pytest.mark.long
 @linux
 async def test_a_node_that_dials_itself_is_not_refused_while_it_restarts(toys):
     await toys.call("n1", "dial", *toys.public("n1"))

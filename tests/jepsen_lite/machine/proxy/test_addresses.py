@@ -25,12 +25,14 @@ async def net() -> AsyncIterator[Network]:
         yield net
 
 
+@pytest.mark.long
 async def test_addresses_stand_below_the_ports_that_kernels_hand_out(net: Network) -> None:
     ports = [int(address.split(":")[1]) for address in net.proxy.addresses.values()]
     assert len(set(ports)) == 3
     assert all(port < first_ephemeral_port() for port in ports)
 
 
+@pytest.mark.long
 async def test_a_node_that_is_down_is_refused_as_by_a_kernel(net: Network) -> None:
     with pytest.raises(ConnectionRefusedError):
         await net.dial("n1")
@@ -39,6 +41,7 @@ async def test_a_node_that_is_down_is_refused_as_by_a_kernel(net: Network) -> No
         await net.dial("n2")
 
 
+@pytest.mark.long
 async def test_a_node_that_comes_back_elsewhere_keeps_its_address(net: Network) -> None:
     await net.proxy.withdraw("n2")
     await net.proxy.point("n2", await net.n3.listen())
@@ -48,6 +51,7 @@ async def test_a_node_that_comes_back_elsewhere_keeps_its_address(net: Network) 
     assert await met.receive(len(hello("n1"))) == hello("n1", boot=2)
 
 
+@pytest.mark.long
 async def test_the_report_names_each_peer_connection_by_the_port_the_node_sees(
     net: Network,
 ) -> None:
@@ -59,6 +63,7 @@ async def test_the_report_names_each_peer_connection_by_the_port_the_node_sees(
     assert report.of(Link("n3", "n2")).connections == 1
 
 
+@pytest.mark.long
 async def test_a_caller_that_claims_an_unknown_node_is_reset_and_counted(net: Network) -> None:
     line = await net.dial("n2")
     await line.send(hello("n9"))
@@ -67,6 +72,7 @@ async def test_a_caller_that_claims_an_unknown_node_is_reset_and_counted(net: Ne
     assert (await net.proxy.report()).strangers == 1
 
 
+@pytest.mark.long
 async def test_a_command_that_makes_no_sense_is_refused_in_a_sentence(net: Network) -> None:
     with pytest.raises(ProxyFailed, match="unknown node 'n9'; the nodes are n1, n2, n3"):
         await net.proxy.point("n9", 80)
@@ -78,6 +84,7 @@ async def test_a_command_that_makes_no_sense_is_refused_in_a_sentence(net: Netwo
         await net.proxy.point("n1", 0)
 
 
+@pytest.mark.long
 async def test_a_node_that_is_made_later_has_an_address_and_every_link(net: Network) -> None:
     address = await net.proxy.add("n4")
     assert net.proxy.addresses["n4"] == address
@@ -98,6 +105,7 @@ async def test_a_node_that_is_made_later_has_an_address_and_every_link(net: Netw
     assert await met.receive(4) == b"held"
 
 
+@pytest.mark.long
 async def test_an_id_is_given_once_and_no_node_is_called_clients(net: Network) -> None:
     for node in ("n1", CLIENTS):
         with pytest.raises(ProxyFailed, match="already exists; a new node needs a new id"):
@@ -111,6 +119,7 @@ async def test_the_proxy_ends_when_its_harness_lets_go() -> None:
     assert process.returncode == 0
 
 
+@pytest.mark.long
 async def test_a_proxy_that_died_says_so() -> None:
     async with Proxy.start(("n1",)) as proxy:
         proxy._process.kill()

@@ -9,7 +9,7 @@ import pytest
 from jepsen_lite.machine.proxy import CLIENTS, Fate, Link
 from tests.jepsen_lite.machine.proxy.network import Line, Network, hello, network
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.long, pytest.mark.anyio]
 
 THERE = Link("n1", "n2")
 BACK = Link("n2", "n1")
@@ -175,7 +175,6 @@ async def test_the_end_of_a_delay_lets_go_what_waited_for_it(net: Network) -> No
     assert await n2.receive(8) == b"patience"
 
 
-@pytest.mark.long
 async def test_a_cut_link_holds_a_bounded_number_of_bytes_and_then_feels_full(net: Network) -> None:
     n1, n2 = await peers(net)
     await net.proxy.cut([THERE])

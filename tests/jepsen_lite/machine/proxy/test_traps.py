@@ -8,7 +8,7 @@ from jepsen_lite.machine.proxy import CLIENTS, Link, ProxyFailed
 from jepsen_lite.machine.proxy.messages.keys import MessageKey, Party, Release
 from tests.jepsen_lite.machine.proxy.network import PATIENCE, Line, Network, hello, network
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.long, pytest.mark.anyio]
 
 LINK = Link(CLIENTS, "n2")
 SECOND_PUT = MessageKey(LINK, "PUT", 2)
@@ -44,7 +44,6 @@ async def test_a_trap_holds_one_connection_from_its_message_on_until_it_is_deliv
         assert await node.rest() == b"PUT b\nGET c\n"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("how", [Release.RESET, Release.DROP])
 async def test_a_lost_message_never_arrives_and_its_connection_is_reset(how: Release) -> None:
     async with network() as net:
@@ -60,7 +59,6 @@ async def test_a_lost_message_never_arrives_and_its_connection_is_reset(how: Rel
         assert (await net.proxy.report()).of(LINK).bytes_passed == 6
 
 
-@pytest.mark.long
 async def test_a_node_that_is_about_to_be_killed_reaches_no_peer_after_the_message() -> None:
     async with network() as net:
         client, node = await spring(net, Party.RECEIVER)
@@ -73,7 +71,6 @@ async def test_a_node_that_is_about_to_be_killed_reaches_no_peer_after_the_messa
         assert await peer.receive(len(hello("n2"))) == hello("n2")
 
 
-@pytest.mark.long
 async def test_a_trap_on_an_unknown_link_is_refused_and_nothing_is_traced() -> None:
     async with network() as net:
         with pytest.raises(ProxyFailed, match="unknown link clients>n9"):

@@ -9,6 +9,8 @@ from jepsen_lite.machine.tracing import ptrace, self_test
 from jepsen_lite.machine.tracing.numbers import NATIVE
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(autouse=True)
 def _working_tracer():

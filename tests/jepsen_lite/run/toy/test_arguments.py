@@ -33,6 +33,7 @@ def command(tmp_path, monkeypatch, capsys):
     return run
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments, message",
     [
@@ -60,6 +61,7 @@ def test_a_wrong_argument_is_a_usage_error(command, arguments, message):
     assert message in errors
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "source, message",
     [

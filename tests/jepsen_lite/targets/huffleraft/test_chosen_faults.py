@@ -40,6 +40,7 @@ def kinds_of(faults, **more):
     return Plan(seed=1, faults=faults.split(","), **more).fault_choice().kinds
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("base", ["", "all,", "kill,"])
 def test_every_fault_that_mixed_accepts_keeps_its_checks_without_naming_it(base, monkeypatch):
     monkeypatch.setattr(f"{choose_faults.__module__}.beyond_the_machine", lambda *_: {})
@@ -129,6 +130,7 @@ def test_the_faults_survive_json_and_are_in_the_repeat_command():
     assert command(plan).endswith("--workload mixed --faults bridge,kill")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments, message",
     [

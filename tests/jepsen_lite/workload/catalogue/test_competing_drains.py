@@ -13,6 +13,8 @@ from jepsen_lite.workload.recorder import Recorder
 from tests.jepsen_lite.workload.catalogue.virtual_runs import MEMBERS
 from tests.support.virtual_time import InstantLoop
 
+pytestmark = pytest.mark.long
+
 
 class Unfair(Target):
     """n2 raises *error* until n1 has taken every value, or forever if it *is_broken*."""

@@ -16,6 +16,8 @@ from tests.jepsen_lite.workload.catalogue.histories import (
     random_outcome,
 )
 
+pytestmark = pytest.mark.long
+
 
 def having(operations, f):
     return [op for op in operations if op.f == f]

@@ -134,6 +134,7 @@ def damage(rolls, ops):
         pairs.insert(rolls.randint(0, len(pairs)), [rolls.randrange(8), rolls.randrange(8)])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("histories", [400, pytest.param(2500, marks=pytest.mark.deep)])
 def test_the_checker_agrees_with_the_definition(histories):
     seen = Counter()
@@ -281,6 +282,7 @@ def test_a_value_of_the_wrong_shape_is_rejected(op, message):
         judge("kafka", in_sequence(*sent(), op))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_broken", [False, True])
 def test_the_work_grows_linearly_on_one_key(is_broken):
     def steps(size):

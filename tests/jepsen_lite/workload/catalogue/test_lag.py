@@ -78,6 +78,7 @@ def run(coroutine):
         return runner.run(coroutine)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("replica", REPLICAS)
 @pytest.mark.parametrize(
     "name",

@@ -72,6 +72,7 @@ def history_of(target, kind=Register, seed=1, *, wants_writes=True):
         return runner.run(main())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize(
     "times, verdict",

@@ -29,6 +29,7 @@ GROWING = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 @pytest.mark.parametrize("name", ENDLESS)
 def test_an_endless_loop_does_not_grow_the_memory(model, name, monkeypatch):

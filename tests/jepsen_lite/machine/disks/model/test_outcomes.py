@@ -76,6 +76,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 def test_each_kind_of_mistake_is_exposed_whatever_the_seed(model):
     for name, (program, exposes) in MISTAKES.items():

@@ -92,6 +92,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_safe_program_always_keeps_its_data_and_an_unsafe_one_usually_loses_it(model, name):

@@ -57,12 +57,14 @@ def check_lost_names(before, after, losses):
         assert {name.decode() for name, _ in changed} <= named or losses.omitted
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 @given(program=programs)
 def test_a_power_loss_leaves_an_allowed_state_and_reports_the_difference(model, program):
     Run(model, check_crash).play(program)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", CrashModel)
 @pytest.mark.parametrize(
     "seeds", [range(10), pytest.param(range(10, 600), marks=pytest.mark.long)], ids=["few", "many"]
@@ -101,6 +103,7 @@ def test_the_same_seed_gives_the_same_losses(model):
     assert [losses(seed) for seed in range(5)] == [losses(seed) for seed in range(5)]
 
 
+@pytest.mark.long
 @given(st.lists(st.tuples(st.booleans(), st.integers(0, 12), st.integers(0, 12)), min_size=8))
 def test_extents_behave_like_a_set(steps):
     extents, pages = Extents(), set()

@@ -46,6 +46,7 @@ def names_of(plan):
     return {kind.name for kind in plan.fault_choice().kinds}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", sorted(CATALOGUE.keys() - {"loss", "every-message"}))
 def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machine, tmp_path, name):
     plan = Plan(seed=1, faults=[name])
