@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from importlib import import_module
 from multiprocessing.connection import Connection
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.bugs.known_bugs.layers.budget import Budget
 
@@ -38,7 +38,7 @@ def try_out(
     most = int(min(seconds * 2 + 30, MOST_SECONDS))
     resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
     resource.setrlimit(resource.RLIMIT_CPU, (most, most))
-    install(row, BUGS[row].patches)
+    patch_imports(BUGS[row].patches)
     for layer in layers:
         # Import before the fork, so that shared modules are imported only once.
         look = import_module(f"tests.bugs.known_bugs.layers.{layer}").look

@@ -16,7 +16,7 @@ from functools import cache
 from multiprocessing import get_context
 from pathlib import Path
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from huffleraft.playground.patching import Patch, PatchRefused
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import RuleTest, Script
@@ -77,7 +77,7 @@ def _outcome(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
 def _try(test_file: str, tests: str, patches: tuple[Patch, ...]) -> int:
     """Apply *patches* and run the tests. Return REFUSED if the patched code cannot run."""
     try:
-        install("break", patches)
+        patch_imports(patches)
         if test_file == SCRIPTS:
             return _run_script(tests)
         found = vars(importlib.import_module(f"tests.huffleraft.core.test_{test_file}"))

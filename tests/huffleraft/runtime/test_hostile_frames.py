@@ -185,7 +185,7 @@ PLANTED_BUGS = {
 def test_an_attack_on_a_node_that_is_wrong_fails(plant: Patch, tmp_path: Path) -> None:
     options = ("--id", "n1", "--bootstrap", "n1=127.0.0.1:7900", "--listen", "127.0.0.1:0", *FAST)
     program = (
-        "from huffleraft.playground.import_hook import Patch, install\n"
+        "from jepsen_lite.targets.huffleraft.planted_bugs.patching import Patch, install\n"
         f"install('hostile', [{plant!r}])\n"
         "from huffleraft.cli import main\n"
         "main()\n"

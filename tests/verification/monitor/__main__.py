@@ -9,7 +9,7 @@ import sys
 import time
 from pathlib import Path
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS, select
 from tests.bugs.known_bugs.checks import World
 
@@ -29,7 +29,7 @@ def main() -> int:
     if not (arguments.scripts or arguments.world):
         parser.error("give a script or --world")
     if arguments.bug is not None:
-        install(arguments.bug, BUGS[arguments.bug].patches)
+        patch_imports(BUGS[arguments.bug].patches)
     # The core must be imported after the bug is planted.
     from huffleraft.scripts.scenario import ScriptError
     from tests.verification.monitor.scripts import follow_script

@@ -15,7 +15,7 @@ from pkgutil import resolve_name
 from hypothesis import HealthCheck, Phase, seed, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
 
 MACHINES = {
@@ -49,7 +49,7 @@ def main() -> int:
     parser.add_argument("--retell", action="store_true", help="replay the counterexample too")
     arguments = parser.parse_args()
     if arguments.bug != "none":
-        install(arguments.bug, BUGS[arguments.bug].patches)
+        patch_imports(BUGS[arguments.bug].patches)
     began = time.process_time()
     caught = _run(arguments)
     spent = time.process_time() - began

@@ -18,7 +18,7 @@ from dataclasses import replace
 from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
 from tests.verification.search.result import Prepared, Result
 from tests.verification.search.table import Search
@@ -68,7 +68,7 @@ def _serve(runner: Connection) -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # a simulation would survive KeyboardInterrupt
     search, options = runner.recv()
     if not search.has_own_bugs and (bug := options.pop("bug", None)):
-        install(bug, BUGS[bug].patches)
+        patch_imports(BUGS[bug].patches)
     prepared = search.prepare(**options)
     with suppress(EOFError, ConnectionError):
         while True:

@@ -16,7 +16,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS, select
 from tests.bugs.known_bugs.checks import Spec
 from tests.bugs.known_bugs.digests import commit
@@ -56,7 +56,7 @@ LOOKS: Mapping[str, Callable[[], str | None]] = {"vectors": by_vectors, "counts"
 
 def look(row: str, how: str) -> str | None:
     """What the comparison *how* says of the code with the change *row*, in this very process."""
-    install(row, BUGS[row].patches, out=sys.stderr)
+    patch_imports(BUGS[row].patches, out=sys.stderr)
     try:
         return LOOKS[how]()
     except Exception as error:  # noqa: BLE001 - a changed core may fail in any way, and that is seen

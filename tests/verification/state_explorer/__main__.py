@@ -8,7 +8,7 @@ holds, 1 if it does not, and 2 if the exploration stopped early.
 import argparse
 import sys
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS, FORMER_NAMES, select
 from tests.bugs.known_bugs.checks import World
 
@@ -49,7 +49,7 @@ def _planted(arguments: argparse.Namespace, parser: argparse.ArgumentParser) -> 
     bug = BUGS.get(FORMER_NAMES.get(name, name))
     if bug is None:
         parser.error(f"there is no bug {name!r} in tests/bugs/known_bugs/catalogue")
-    install(name, bug.patches)
+    patch_imports(bug.patches)
     # The core must be imported after the bug is planted.
     from tests.verification.state_explorer.progress import QUORUM_COMMITS
     from tests.verification.state_explorer.running import run_planted

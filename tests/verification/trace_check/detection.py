@@ -8,7 +8,7 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from huffleraft.playground.import_hook import install
+from huffleraft.playground.import_hook import patch_imports
 from tests.bugs.known_bugs.catalogue import BUGS
 
 TRACES = 80
@@ -29,7 +29,7 @@ def notices(row: str, seconds: float = SECONDS) -> str | None:
 
 def look(row: str) -> str | None:
     """Like `notices`, but run in this process, which must not have imported the core yet."""
-    install(row, BUGS[row].patches)
+    patch_imports(BUGS[row].patches)
     from huffleraft.spec import Checker, find_specification  # noqa: PLC0415
     from huffleraft.spec.traces import explain, follow  # noqa: PLC0415
     from tests.verification.trace_check.recording import rewritten  # noqa: PLC0415

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from typing import NoReturn
 
-from huffleraft.playground.import_hook import install
 from huffleraft.playground.patching import PatchRefused
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import install
 
 USAGE = 254
 

@@ -38,8 +38,8 @@ def main() -> None:
 
     sys.stderr = StandardError()
     if plan["plant"] is not None:
-        from huffleraft.playground.import_hook import install  # noqa: PLC0415
         from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS  # noqa: PLC0415
+        from jepsen_lite.targets.huffleraft.planted_bugs.patching import install  # noqa: PLC0415
 
         install(plan["plant"], PLANTED_BUGS[plan["plant"]].patches)
     from jepsen_lite.targets.huffleraft.plan import Plan  # noqa: PLC0415

@@ -18,7 +18,7 @@ def test_a_planted_bug_fits_the_source_and_the_product_still_starts(bug: Planted
     modules = ", ".join(sorted({patch.module for patch in bug.patches} | {"huffleraft"}))
     program = (
         "from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS\n"
-        "from huffleraft.playground.import_hook import install\n"
+        "from jepsen_lite.targets.huffleraft.planted_bugs.patching import install\n"
         f"install({bug.name!r}, PLANTED_BUGS[{bug.name!r}].patches)\n"
         f"import {modules}\n"
     )

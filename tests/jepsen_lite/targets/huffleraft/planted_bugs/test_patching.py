@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from huffleraft.playground.import_hook import Counter, install
 from huffleraft.playground.patching import Patch, PatchRefused
+from jepsen_lite.targets.huffleraft.planted_bugs.patching import Counter, install
 
 
 def test_a_patch_refuses_a_text_that_is_not_there_exactly_once() -> None:
@@ -25,7 +25,7 @@ def test_a_patch_refuses_a_text_that_is_not_there_exactly_once() -> None:
 
 def test_a_module_that_is_imported_already_cannot_be_planted() -> None:
     with pytest.raises(PatchRefused, match="imported already"):
-        install("late", [Patch("huffleraft.playground.import_hook", "a", "b")])
+        install("late", [Patch("jepsen_lite.targets.huffleraft.planted_bugs.patching", "a", "b")])
 
 
 def test_the_counter_speaks_when_the_count_doubles() -> None:
@@ -39,7 +39,7 @@ def test_the_counter_speaks_when_the_count_doubles() -> None:
 def test_a_planted_module_runs_with_the_new_text_and_tells_that_it_acted(tmp_path: Path) -> None:
     (tmp_path / "pond.py").write_text("def depth():\n    return 1\n")
     program = (
-        "from huffleraft.playground.import_hook import Patch, install\n"
+        "from jepsen_lite.targets.huffleraft.planted_bugs.patching import Patch, install\n"
         "install('deep', [Patch('pond', 'return 1', 'return planted() and 7')])\n"
         f"import sys; sys.path.insert(0, {str(tmp_path)!r})\n"
         "import pond; print(pond.depth())\n"
