@@ -88,8 +88,12 @@ quick: with-test ## run only the everyday tests of the core, the driver, the sta
 	$(EVERYDAY_TESTS) -q -n $(CORES) tests/huffleraft/{codec,core,driver,kv} tests/jepsen_lite/{checkers,history} $(ARGS)
 
 test: with-test ## check the formatting, lint and import rules, and run the everyday tests of every part
-	@$(MAKE) --no-print-directory -j 2 lint contracts
+	@$(MAKE) --no-print-directory -j 2 .hypothesis/unicode_data lint contracts
 	$(EVERYDAY_TESTS) -n $(JOBS) $(ARGS)
+
+# Hypothesis takes seconds to build these tables, and each worker would otherwise do so.
+.hypothesis/unicode_data: | with-test
+	@HYPOTHESIS_NO_PLUGINS=1 $(BIN)/python -c 'from hypothesis.strategies import text; text().validate()'
 
 long: with-test ## run the tests that `make test` leaves out only to save time
 	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)

@@ -32,6 +32,7 @@ def patched_sources(name):
 
 
 @pytest.mark.parametrize("name", BUGS)
+@pytest.mark.long  # The next test applies each patch too.
 def test_a_patch_applies_once_and_the_result_compiles(name):
     for file, source in patched_sources(name):
         compile(source, file, "exec")

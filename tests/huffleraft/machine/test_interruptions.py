@@ -94,7 +94,9 @@ def exit_at_line(number, places):
 @pytest.mark.anyio
 @pytest.mark.parametrize("applies_more", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("operation", ["apply", "flush", "freeze", "restore"])
-@pytest.mark.parametrize("kind", [Bank, pytest.param(TableBank, marks=pytest.mark.long), None])
+@pytest.mark.parametrize(
+    "kind", [Bank, *(pytest.param(kind, marks=pytest.mark.long) for kind in (TableBank, None))]
+)
 async def test_an_exit_at_any_line_leaves_the_state_of_the_log(kind, operation, applies_more):
     log, expected, copied, places = build_log(kind), MemoryRows(), MemoryRows(), []
     await start(kind, expected, log)

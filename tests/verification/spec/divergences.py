@@ -56,7 +56,7 @@ LOOKS: Mapping[str, Callable[[], str | None]] = {"vectors": by_vectors, "counts"
 
 def look(row: str, how: str) -> str | None:
     """What the comparison *how* says of the code with the change *row*, in this very process."""
-    patch_imports(BUGS[row].patches, out=sys.stderr)
+    patch_imports(BUGS[row].patches)
     try:
         return LOOKS[how]()
     except Exception as error:  # noqa: BLE001 - a changed core may fail in any way, and that is seen
