@@ -12,6 +12,7 @@ ARGS ?=
 CYCLES ?= 100
 IMAGES ?= 20000
 FOR ?= 10m
+TEST_JOBS := $(or $(JOBS),3)
 JOBS ?= 4
 CORES ?= 2
 PROFILE ?= fresh
@@ -89,7 +90,7 @@ quick: with-test ## run only the everyday tests of the core, the driver, the sta
 
 test: with-test ## check the formatting, lint and import rules, and run the everyday tests of every part
 	@$(MAKE) --no-print-directory -j 2 .hypothesis/unicode_data lint contracts
-	$(EVERYDAY_TESTS) -n $(JOBS) $(ARGS)
+	$(EVERYDAY_TESTS) -n $(TEST_JOBS) $(ARGS)
 
 # Hypothesis takes seconds to build these tables, and each worker would otherwise do so.
 .hypothesis/unicode_data: | with-test
