@@ -27,7 +27,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="huffleraft-newest-") as folder:
         copy = Path(folder) / "huffleraft"
         run_or_exit(f"clone {ROOT}", "git", "clone", "--quiet", ROOT, copy)
-        pytest = ("pytest", f"PYTHON={python}", f"ARGS=-q {shlex.join(sys.argv[1:])}")
+        options = shlex.join(["-q", "--stage=test,long", *sys.argv[1:]])
+        pytest = ("pytest", f"PYTHON={python}", f"ARGS={options}")
         run_or_exit("pass the tests", "make", "--no-print-directory", "-C", copy, *pytest)
 
 

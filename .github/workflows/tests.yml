@@ -30,15 +30,14 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: make test PYTHON=python ARGS=--junitxml=build/ci/test.xml
+      - if: failure() || cancelled() # The upload would refuse sockets and some file names.
+        run: tar --ignore-failed-read -czf reports.tar.gz build/ci runs
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v4
         with:
           name: reports-${{ matrix.python }}
-          if-no-files-found: ignore
           retention-days: 14
-          path: |
-            build/ci
-            runs
+          path: reports.tar.gz
 
   # .ci/run installs Debian packages and creates network namespaces, so it runs as root in a
   # privileged container.
@@ -58,12 +57,11 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
       - run: .ci/run ${{ matrix.group }}
+      - if: failure() || cancelled() # The upload would refuse sockets and some file names.
+        run: tar --ignore-failed-read -czf reports.tar.gz build/ci runs
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v4
         with:
           name: reports-${{ matrix.group }}
-          if-no-files-found: ignore
           retention-days: 14
-          path: |
-            build/ci
-            runs
+          path: reports.tar.gz

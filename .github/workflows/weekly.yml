@@ -33,12 +33,11 @@ jobs:
       - run: git config --global --add safe.directory '*' && mkdir -p build/ci
       - run: ${{ matrix.command }}
         shell: bash # sets pipefail
+      - if: failure() || cancelled() # The upload would refuse sockets and some file names.
+        run: tar --ignore-failed-read -czf reports.tar.gz build/ci runs
       - if: failure() || cancelled()
         uses: actions/upload-artifact@v4
         with:
           name: reports-${{ matrix.name }}
-          if-no-files-found: ignore
           retention-days: 14
-          path: |
-            build/ci
-            runs
+          path: reports.tar.gz

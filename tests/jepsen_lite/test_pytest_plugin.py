@@ -149,6 +149,7 @@ def test_a_failure_ends_with_the_command_that_repeats_it(pytester, calls, monkey
         import pytest
 
         class TestIt:
+            @pytest.mark.slow
             @pytest.mark.parametrize("verdict", [pytest.param("false", id="it's a/b"), "true"])
             def test(self, jepsen, verdict):
                 jepsen.assert_passes("true")

@@ -17,23 +17,26 @@ _PYTESTMARK = re.compile(r"^pytestmark = (\[\n(?: .*\n)+|.*)", re.MULTILINE)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--stage", metavar="NAME", help=f"run only the tests of this stage of {TABLE}")
+    parser.addoption("--stage", metavar="NAME,...", help=f"run only these stages of {TABLE}")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if name := config.getoption("--stage"):
-        config.pluginmanager.register(Selection(config.rootpath, name))
+    if names := config.getoption("--stage"):
+        config.pluginmanager.register(Selection(config.rootpath, names.split(",")))
 
 
 class Selection:
-    """Keeps the tests of the stage *name*, and of the stages that are called *name*-SOMETHING."""
+    """Keeps the tests of the *wanted* stages. NAME also selects each stage NAME-SOMETHING."""
 
-    def __init__(self, root: Path, name: str) -> None:
+    def __init__(self, root: Path, wanted: Iterable[str]) -> None:
         stages = load_stages(root)
         names = [stage.name for stage in stages if stage.tier]
-        chosen = {known for known in names if name in {known, known.partition("-")[0]}}
-        if not chosen:
-            raise pytest.UsageError(f"no stage {name!r} has tests; choose from: {' '.join(names)}")
+        chosen = set()
+        for name in wanted:
+            matches = {known for known in names if name in {known, known.partition("-")[0]}}
+            if not matches:
+                raise pytest.UsageError(f"unknown stage {name!r}; choose from: {' '.join(names)}")
+            chosen |= matches
 
         @cache
         def is_chosen(file: Path, tier: str) -> bool:

@@ -48,7 +48,7 @@ class Share:
 
 
 class Total:
-    """Counts the tests of all workers, for the progress and the exit code. xdist counts one's."""
+    """Bases the progress and the exit code on all workers. xdist assumes that they are alike."""
 
     def pytest_sessionstart(self, session: pytest.Session) -> None:
         self._session, self._total = session, 0
@@ -58,3 +58,8 @@ class Total:
 
     def pytest_runtest_logstart(self) -> None:
         self._session.testscollected = self._total
+
+    def pytest_testnodedown(self, error: object) -> None:
+        # If a worker dies while it collects, xdist runs no test, and can still exit with 0.
+        if error:
+            self._session.testsfailed += 1

@@ -59,6 +59,8 @@ def test_each_test_runs_in_exactly_the_stage_of_its_path_and_its_last_marker():
             stage = "own" if (folder, tier) == ("own", "deep") else tier
             expected[stage].append(f"{file}::test_{of_test}")
 
+    expected["everyday,long"] = expected["everyday"] + expected["long"]
+
     for stage, names in expected.items():
         assert passed(run(f"--stage={stage}")) == sorted(names)
 
@@ -67,7 +69,7 @@ def test_a_stage_imports_no_file_of_a_later_tier_and_fails_without_tests():
     write("tests/test_it.py", "pytestmark = pytest.mark.deep\nraise ImportError")
 
     assert run("--stage=long", *SPLIT).returncode == pytest.ExitCode.NO_TESTS_COLLECTED
-    assert run("--stage=lon").returncode == pytest.ExitCode.USAGE_ERROR
+    assert run("--stage=long,dep").returncode == pytest.ExitCode.USAGE_ERROR
 
 
 def test_split_files_are_imported_and_run_once():
@@ -95,6 +97,16 @@ def test_one_worker_that_fails_dies_or_skips_fails_the_run(place, line):
     write("tests/test_broken.py", f"import os\n{place}{line}")
 
     assert run(*SPLIT, in_ci="1").returncode != 0
+
+
+def test_a_worker_that_dies_after_the_other_has_collected_fails_the_run():
+    for number in range(8):
+        write(f"tests/test_{number}.py", "def test_it(): pass")
+    os.mkfifo("collected")
+    write("conftest.py", "def pytest_xdist_node_collection_finished(): open('collected', 'w')")
+    write("tests/test_broken.py", "import os\nopen('collected')\nos._exit(0)")
+
+    assert run(*SPLIT).returncode == pytest.ExitCode.TESTS_FAILED
 
 
 @pytest.mark.parametrize(
