@@ -78,8 +78,8 @@ _TRIO = pytest.param("trio", marks=pytest.mark.release)
 def anyio_backend(request: pytest.FixtureRequest) -> object:
     """Run each asynchronous test on asyncio and on trio.
 
-    The trio run is left to the release check. A folder can override this fixture to
-    include trio in `make test`.
+    The trio run is left to the release check. A folder can override this fixture to include trio
+    in `make test`.
     """
     return request.param
 

@@ -26,14 +26,14 @@ def test_the_solution_passes_without_advice_or_gaps(stage):
     assert check_stage(module.Server, stage, advise=pytest.fail, fail_on_gaps=True) is None
 
 
-@pytest.mark.parametrize("name", CLIENT_VARIANTS)
+@pytest.mark.parametrize("name", first_in_ci(CLIENT_VARIANTS))
 def test_another_correct_way_to_serve_clients_passes(name, tmp_path):
     server = server_from(edited(CLIENT_VARIANTS[name], with_clients()), tmp_path)
     explanation = check_stage(server, Stage.CLIENTS, range(40) if IN_CI else None)
     assert explanation is None, explanation
 
 
-@pytest.mark.parametrize("name", VARIANTS)
+@pytest.mark.parametrize("name", first_in_ci(VARIANTS))
 def test_another_correct_raft_passes(name, tmp_path):
     server = server_from(edited(VARIANTS[name]), tmp_path)
     for stage in [Stage.SNAPSHOTS] if IN_CI else range(1, 6):

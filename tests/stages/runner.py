@@ -56,7 +56,7 @@ class Runner:
         # With a pipe, a process that the stage leaves behind could keep us waiting.
         with log.open("wb") as output, log.open("rb") as written:
             process = subprocess.Popen(
-                ["bash", "-c", f"TIMEFORMAT='%0R s, and %0U + %0S s of CPU'; time {stage.command}"],
+                ["bash", "-c", f"TIMEFORMAT='CPU: %0U s user, %0S s system'; time {stage.command}"],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,

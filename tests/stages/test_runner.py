@@ -70,7 +70,7 @@ def targets(stages):
 
 
 def test_every_stage_runs_once_and_the_phases_do_not_overlap():
-    phases = {stage.name: stage.phase for stage in CI}
+    phases = {stage.command.split()[1]: stage.phase for stage in CI}
 
     done = run()
 
@@ -188,6 +188,7 @@ def test_an_interrupted_release_check_stops_its_stage_and_resumes_there(number):
         output, _ = process.communicate()
 
     assert process.returncode == 130
+    assert f"not finished    {RELEASE[2].command}\n".encode() in output
     assert output.endswith(b"2 passed, 0 failed, %d not finished\n" % len(RELEASE[2:]))
     assert run("release").returncode == 0
     assert started() == targets(RELEASE[2:])

@@ -1,6 +1,6 @@
 """The Raft core passes all checks in the event sequences that Hypothesis generates.
 
-The profiles `quick` and `ci` generate the same schedules on every machine. `make schedules` uses a
+The profiles `quick` and `ci` generate their schedules from a fixed seed. `make schedules` uses a
 new seed, which it prints, and runs many more with PROFILE=long. The tests marked `deep` run only in
 `make schedules` and `make properties`.
 """
