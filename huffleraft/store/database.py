@@ -60,6 +60,9 @@ The cache can be small, because the state machine caches the rows that it uses a
 system caches the file.
 """
 
+_CHECK_CACHE_KIB = 32 << 10
+"""The size of that cache during the integrity check, which looks up each row in the index."""
+
 _PAGES_MAX = (1 << 30) - 1
 """The highest page limit that all versions of SQLite accept. It allows a database of 4 TiB."""
 
@@ -424,7 +427,7 @@ class ReadOnlyDatabase(Database):
         self.pragma("query_only=ON")
         self.pragma("cell_size_check=ON")
         self.pragma("temp_store=MEMORY")
-        self.pragma(f"cache_size=-{_CACHE_KIB}")
+        self.pragma(f"cache_size=-{_CHECK_CACHE_KIB}")
 
 
 def _code(error: DBAPIError) -> int:

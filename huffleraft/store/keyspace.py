@@ -175,7 +175,8 @@ def sessions(connection: Connection) -> Mapping[LogIndex, SessionRow]:
 
 def verify(connection: Connection) -> None:
     """Read every row and session, and raise StorageCorrupt for the first one that is damaged."""
-    for _ in rows_between(connection):
+    # The order of the file is much faster to read than the order of the keys.
+    for _ in _checked(connection, compiled(select(schema.rows))):
         pass
     for _ in sessions_after(connection):
         pass

@@ -57,7 +57,7 @@ def _is_unfinished(found: FoundStamp) -> bool:
 def _require_stamp_in_log(found: FoundStamp | None, log: Path, scan: wal.Scan) -> None:
     logged = _log_stamps(log, scan)
     if not logged:
-        if found and found.complete is not None:
+        if found and found.complete is not None and not _is_of_another_tool(found, log, scan):
             raise _mismatch(log, "older than")
         return
     stamps = [written.stamp for written in logged]
@@ -68,6 +68,15 @@ def _require_stamp_in_log(found: FoundStamp | None, log: Path, scan: wal.Scan) -
     if stored.token in tokens or (found is None and _is_rebuild(log, scan)):
         return
     raise _mismatch(log, "older than" if stamps[-1].number < stored.number else "newer than")
+
+
+def _is_of_another_tool(found: FoundStamp, log: Path, scan: wal.Scan) -> bool:
+    """Return whether *log*, which has no stamp, may hold a tool's writes to a stopped node's file.
+
+    A node of any release writes the `boot` row to each of its logs.
+    """
+    pages = {frame.page for frame in wal.committed_frames(log, scan)}
+    return bool(found.complete) and pages.isdisjoint(BOOT_PAGES)
 
 
 def _is_rebuild(log: Path, scan: wal.Scan) -> bool:
