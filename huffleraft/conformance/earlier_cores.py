@@ -19,7 +19,10 @@ _QUORUM_CHECK = core.TimerExpired(core.Timer.CHECK_QUORUM)
 
 
 def step_as_in_format(format_: int, server: Server, event: Event) -> Transition:
-    """Step like the release that wrote the recordings of format 2, 3 or 4."""
+    """Step like the release that wrote the recordings of a format from 2 to 5."""
+    if format_ == 5:
+        is_compaction = isinstance(event, core.SnapshotTaken)
+        return core.step(_for_peers(server, _without_signs) if is_compaction else server, event)
     if format_ <= 3:  # appends did not adapt to the link
         server = _for_peers(server, lambda _, known: replace(known, pace=core.Pace(sys.maxsize)))
     noted, decisions = _decide_as_in_format_4(server, event)
@@ -57,6 +60,12 @@ def _decide_as_in_format_4(server: Server, event: Event) -> tuple[Server, Decisi
     elif isinstance(event, core.SnapshotTaken):
         _, decisions = decide(_for_peers(server, _active_if_probed), event)
     return noted, decisions
+
+
+def _without_signs(_peer: NodeId, progress: Progress) -> Progress:
+    """Forget the peer's signs of life, for which release 0.6.0 kept no entries."""
+    kept = progress.retention
+    return replace(progress, retention=kept and replace(kept, alive_checks=0))
 
 
 def _active_if_probed(_peer: NodeId, progress: Progress) -> Progress:

@@ -29,10 +29,10 @@ from huffleraft.driver.frames import HEADER_SIZE, frame, frame_size, unframe
 from huffleraft.driver.legacy_messages import from_version_1, to_version_1
 from huffleraft.driver.values import decode, encode
 
-FORMAT: Final = 5
+FORMAT: Final = 6
 RELEASES: Final = {2: "0.3.0", 3: "0.4.0"}
 """The release that wrote each format whose core can be replayed only approximately."""
-_VALUE_VERSIONS: Final = {2: 1, 3: 1, 4: 2, 5: 3}
+_VALUE_VERSIONS: Final = {2: 1, 3: 1, 4: 2, 5: 3, 6: 3}
 """The version of `huffleraft.driver.values` in each format."""
 _SIGNATURE: Final = b"huffleraft conformance recording, format %d\n"
 _FORMATS: Final = {_SIGNATURE % number: number for number in _VALUE_VERSIONS}

@@ -23,7 +23,8 @@ class TimerExpired:
     """A timer expired.  This must be delivered before any event that happened later (O4).
 
     At a quorum check, the embedder may list in ``advancing`` the peers that have taken more of a
-    snapshot since the last check. Only the policies read that field.
+    snapshot since the last check, or have shown that they are still storing it. Only the policies
+    read that field.
     """
 
     timer: Timer

@@ -21,7 +21,7 @@ from huffleraft.core import (
     recover,
 )
 from huffleraft.driver.errors import DecodeError
-from huffleraft.driver.loss import Loss
+from huffleraft.driver.loss import Dispute, Loss
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +76,8 @@ class DiskImage:
     """The SHA-256 of the state with which the cluster started, or ``b""``."""
     mark: Loss | None = field(default=None, repr=False, metadata={"since": 3})
     """The evidence of a loss that halted a `Replica`, and that halts it again at every start."""
+    dispute: Dispute | None = field(default=None, repr=False, metadata={"since": 4})
+    """The entries that a `Replica` protects, because a peer has contradicted them."""
 
     @classmethod
     def new(

@@ -103,6 +103,7 @@ class Driver:
         self._stepping = Lock()
         self._timers = Timers()
         self._readiness = Readiness(self.timing.election_min, self.timing.election_max)
+        self._spoiled_term: core.Term | None = None
         self._advancing: set[NodeId] = set()
         self._unwritten: list[core.Persist] = []
         self._in_flight: Batch | None = None
@@ -217,12 +218,17 @@ class Driver:
             self._readiness.unready_peers.add(peer)
 
     def snapshot_advanced(self, peer: NodeId) -> None:
-        """Report that *peer* has taken more of the snapshot that it is being sent.
+        """Report that *peer* has taken more of its snapshot, or has shown that it still stores it.
 
         This is optional, and runs no step. Without it, a leader that needs *peer* can mistake a
-        long stream that broke for one that stalled, and give way.
+        long stream that broke for one that stalled, and give way. It can also mistake a peer with
+        a slow disk for a dead one, and drop the entries that the peer needs next.
         """
         self._advancing.add(peer)
+
+    def leave_term(self) -> None:
+        """Make a leader hand over before its next step, because another has used the same term."""
+        self._spoiled_term = self.server.current_term
 
     def leader_disconnected(self, now: float, *, may_hold_lease: bool = True) -> None:
         """Report that the leader's connection closed, so that an election can start sooner.
@@ -347,6 +353,10 @@ class Driver:
             elif self._durable > self._reported:
                 self._reported = self._durable
                 self._step(core.Persisted(self._durable))
+            elif self._spoiled_term == self.server.vote.current_term and (
+                handover := self._readiness.next_handover(self.server, self._now)
+            ):
+                self._step(handover)
             else:
                 return
 

@@ -3,24 +3,31 @@
 The log says which storage each member has (`identity`). A copy of that storage passes this check,
 so the gate also remembers a committed entry that each peer has stored, and reminds the peer of it.
 A healthy process still has that entry, however late the reminder arrives. If older copies have
-already formed a majority, their committed entries conflict with ours, which is a *split*.
+already formed a quorum, their committed entries conflict with ours (see `witness`).
 
 The gate does no IO. Its transport carries the passports, and finds out which processes still run.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, NamedTuple, TypeVar
-from zlib import crc32
 
-from huffleraft.core import ORIGIN, EntryId, Leader, NodeId, Server, Term
+from huffleraft.core import (
+    ORIGIN,
+    AppendEntriesRequest,
+    EntryId,
+    InstallSnapshotRequest,
+    Leader,
+    NodeId,
+    Server,
+)
 from huffleraft.driver.driver import Driver
 from huffleraft.driver.identity import NO_PASSPORT, Mismatch, Passport, check_passport
-from huffleraft.driver.loss import Loss, conflict, entry_at, lacks, nearest_committed
+from huffleraft.driver.loss import Dispute, Loss, check_leader, entry_at, lacks
 from huffleraft.driver.promises import promise_of
+from huffleraft.driver.witness import Witness, checksum_of, is_overtaken, is_superseded
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -29,8 +36,6 @@ KNOWN_MAX: Final = 4_096
 """How many node ids the gate remembers. A caller can claim any id, so there must be a limit."""
 
 _NONCES_KEPT: Final = 16
-_TERMS_KEPT: Final = 128
-_CHECKED_BYTES: Final = 1 << 16
 
 
 class Refused(NamedTuple):
@@ -60,7 +65,7 @@ class Gate:
     """Presents the server of *driver* to its peers, and checks their passports.
 
     A refusal is reported for *report_seconds*, on the clock *now*. A split from a member is
-    reported until that member is admitted again or removed, because it halts and stops calling.
+    reported until that member is admitted again or removed, because it may halt and stop calling.
     """
 
     def __init__(
@@ -77,7 +82,11 @@ class Gate:
         self._peers: dict[NodeId, _Peer] = {}
         self._reports: dict[NodeId, _Report] = {}
         self._splits: dict[NodeId, Refused] = {}
-        self._terms: dict[Term, tuple[EntryId, EntryId]] = {}  # the first and last committed entry
+        # The nonces of processes that stay refused, although their passports may show no reason.
+        self._opponents: dict[NodeId, int] = {}
+        self._distrusted: dict[NodeId, int] = {}
+        self._witness = Witness()
+        self._store: Callable[[Dispute | None], None] = lambda _: None
         self.attach(driver, lambda: None)
         self.on_review: Callable[[], None] = lambda: None
         """Called when our passport may have changed, or a peer may have been expelled."""
@@ -91,6 +100,12 @@ class Gate:
     def attach(self, driver: Driver, on_news: Callable[[], None]) -> None:
         """Act for the server of *driver*. Call *on_news* when `storages` or `loss` changes."""
         self._driver, self._observed, self._on_news = driver, driver.server, on_news
+
+    def protect(self, stored: Dispute | None, store: Callable[[Dispute | None], None]) -> None:
+        """Resume the *stored* dispute, and call *store* whenever the dispute may have changed."""
+        self._witness.resume(self.server, stored)
+        self._store = store
+        store(self._witness.dispute)
 
     # Queries.
 
@@ -123,10 +138,10 @@ class Gate:
         """Return what this member currently presents to *peer*, in response to *theirs* if any."""
         server, report = self.server, self._reports.get(peer)
         identities, known = server.configuration.identities, self._recall(peer, server)
-        applied = entry_at(server.log, server.last_applied)
+        applied = entry_at(server.log, self._witness.informed(server).last_applied)
         if theirs is None and report and self._now() < report.until:
             theirs = report.passport
-        if theirs and (disputed := self._disputed(theirs)):
+        if theirs and (disputed := self._witness.disputed(self.server, theirs)):
             # A later entry might not show the split to the peer.
             applied = min(applied, disputed, key=lambda entry: entry.index)
         return Passport(
@@ -138,7 +153,7 @@ class Gate:
             boot=server.boot,
             last=server.log.last_id,
             applied=applied,
-            checksum=self._checksum(applied),
+            checksum=checksum_of(server.log, applied),
             reminder=known.stored,
             reminded_storage=known.latest.storage,
         )
@@ -156,7 +171,12 @@ class Gate:
             for peer in old.peers:
                 self._recall(peer, old)
         if old.log.base is not new.log.base:
-            self._keep_terms(old)
+            self._witness.keep_terms(old)
+        if (dispute := self._witness.dispute) is not None:
+            self._witness.settle(new)
+            if self._witness.dispute is not dispute:
+                self._distrusted.clear()
+                self._store(self._witness.dispute)
 
     def _recall(self, peer: NodeId, server: Server) -> _Peer:
         """Return what is known of *peer*, including what it has acknowledged to *server*."""
@@ -166,18 +186,6 @@ class Gate:
             if index > known.stored.index:
                 known.stored = entry_at(server.log, index)
         return known
-
-    def _keep_terms(self, server: Server) -> None:
-        log, indexes = server.log, range(server.log.base.index, server.commit_index + 1)
-        while indexes:
-            entry = entry_at(log, indexes[0])
-            count = bisect_right(indexes, entry.term, key=lambda index: log.term_at(index) or 0)
-            first, last = (
-                self._terms.get(entry.term, (entry,))[0],
-                entry_at(log, indexes[count - 1]),
-            )
-            _remember(self._terms, entry.term, (first, last), _TERMS_KEPT)
-            indexes = indexes[count:]
 
     # Checking a peer.
 
@@ -202,13 +210,17 @@ class Gate:
             self.lose(Loss(why, storage=self._storage))
         if mismatch is not None:
             return self.explain(mismatch, peer)
-        if self._disputed(theirs):
+        if self._opponents.get(peer) == theirs.nonce or self._witness.disputed(self.server, theirs):
             return self.explain(Mismatch.SPLIT, peer)
+        if self._distrusted.get(peer) == theirs.nonce:
+            return self.explain(Mismatch.UNVERIFIED, peer)
         last = self.server.log.last_id
         # A reminder for another storage may come from a second cluster.
         is_for_us = theirs.reminded_storage == self._storage or last.term <= 1
         if is_for_us and lacks(last, theirs.reminder):
             self.lose(Loss.of_entry(theirs.reminder, peer))
+        elif lacks(last, theirs.applied):
+            self._check_membership(peer, theirs)
         if self.loss is None:
             return None
         cause = Mismatch.OUTDATED if self.loss.held is None else Mismatch.SPLIT
@@ -218,44 +230,54 @@ class Gate:
         """Return the refusal of *peer* for this *cause*."""
         return Refused(cause, cause.explain(self._id, peer, detail))
 
-    def _disputed(self, theirs: Passport) -> EntryId | None:
-        """Return the entry at which our log rules out the committed one in *theirs*, if it does."""
-        differs = theirs.checksum and self._checksum(theirs.applied) not in (0, theirs.checksum)
-        if differs or self._is_overtaken(theirs):
-            return theirs.applied
-        ours = [entry for bounds in self._terms.values() for entry in bounds]
-        ours.append(nearest_committed(self.server, theirs.applied))
-        return next((entry for entry in ours if conflict(entry, theirs.applied)), None)
+    def accepts(self, request: AppendEntriesRequest | InstallSnapshotRequest) -> bool:
+        """Return whether to deliver *request*. If not, expel its sender or set `loss`."""
+        server, peer = self._driver.server, request.source
+        evidence = check_leader(self._witness.informed(server), request)
+        if evidence is None:
+            return isinstance(request, AppendEntriesRequest) or self._accepts_snapshot(request)
+        other = server.leader if request.term == server.current_term else None
+        if other and (other in self._opponents or server.vote.voted_for == peer):
+            peer = other  # of two leaders in one term, ours is the one for which we voted
+        if peer in self._opponents and peer not in self._peers:
+            return False
+        theirs = self._peers[peer].latest if peer in self._peers else NO_PASSPORT
+        if self.shares_identity(theirs):
+            self.refuse(peer, theirs, self.explain(Mismatch.SPLIT, peer))
+        else:
+            self.lose(evidence)
+        return False
 
-    def _checksum(self, entry: EntryId) -> int:
-        """Return the checksum of *entry*, or 0 if our log does not have it."""
-        log = self.server.log
-        if entry.index < log.first_index or not log.agrees_with(entry):
-            return 0
-        payload = log[entry.index].payload
-        return 1 + crc32(payload[:_CHECKED_BYTES] if isinstance(payload, bytes) else b"")
-
-    def _is_overtaken(self, theirs: Passport) -> bool:
-        """Return whether we lead, and *theirs* has an entry of our term that we never created."""
-        server, entry = self.server, theirs.applied
-        is_our_term = isinstance(server.role, Leader) and entry.term == server.current_term
-        return is_our_term and entry.index > server.log.last_index
+    def _accepts_snapshot(self, request: InstallSnapshotRequest) -> bool:
+        server, peer = self.server, request.source
+        if request.term < server.current_term or not self._witness.distrusts(
+            server, request.snapshot
+        ):
+            return True
+        if peer in self._peers:
+            theirs = self._peers[peer].latest
+            _remember(self._distrusted, peer, theirs.nonce, KNOWN_MAX)
+            self.refuse(peer, theirs, self.explain(Mismatch.UNVERIFIED, peer))
+            self._expel(peer)
+        return False
 
     def _is_witness(self, peer: NodeId, theirs: Passport, address: str) -> bool:
         """Return whether a split from the process at *address* endangers our own entries.
 
-        It does not if that process is a clone elsewhere, or if our side has a leader of its own.
-        A leader that is overtaken halts anyway, because its next entries would erase the evidence.
+        It does not if that process is a clone elsewhere.
         """
-        server = self.server
-        if not self._shares_identity(theirs):
-            return False
-        leader = None if self._is_overtaken(theirs) else server.leader
-        if theirs.nonce == self.admitted(peer):
-            return leader in (None, peer)
-        return leader is None and address == server.configuration.address_of(peer)
+        is_known = theirs.nonce in (self.admitted(peer), self._opponents.get(peer))
+        is_in_place = address == self.server.configuration.address_of(peer)
+        return self.shares_identity(theirs) and (is_known or is_in_place)
 
-    def _shares_identity(self, theirs: Passport) -> bool:
+    def _check_membership(self, peer: NodeId, theirs: Passport) -> None:
+        """Stop an only voter that is older than *peer*, whose committed entries we lack."""
+        if self.shares_identity(theirs) and is_superseded(self.server, peer, theirs):
+            why = f"{self._id} runs as the only voter, but {peer} shows that it is an older copy"
+            self.lose(Loss.witnessed(self.server, why))
+
+    def shares_identity(self, theirs: Passport) -> bool:
+        """Return whether *theirs* has the identity of our cluster."""
         known = self.server.configuration.identities
         return bool(known and theirs.cluster and known.cluster.number == theirs.cluster.number)
 
@@ -274,6 +296,7 @@ class Gate:
         _remember(self._peers, peer, known, KNOWN_MAX)
         if is_new or theirs is not known.latest:  # `review` only repeats an earlier passport
             self._splits.pop(peer, None)
+            self._opponents.pop(peer, None)
         known.latest, known.boot = theirs, max(known.boot, theirs.boot)
         if theirs.applied.index > known.stored.index:
             known.stored = theirs.applied
@@ -287,18 +310,42 @@ class Gate:
             self.on_review()
 
     def refuse(self, peer: NodeId, theirs: Passport, refused: Refused, address: str = "") -> None:
-        """Report the process at *address* in `refusals`. Set `loss` if it makes us a witness."""
+        """Report the process at *address* in `refusals`. A split may also set `loss`."""
         report = _Report(refused, theirs, self._now() + self._report_seconds)
         _remember(self._reports, peer, report, KNOWN_MAX)
-        if refused.cause is Mismatch.SPLIT and self._is_member(peer, theirs, address):
+        if refused.cause is not Mismatch.SPLIT:
+            return
+        if self._is_member(peer, theirs, address):
             self._splits[peer] = refused
-        if refused.cause is Mismatch.SPLIT and self._is_witness(peer, theirs, address):
+        self._check_membership(peer, theirs)
+        if self.loss is None and self._is_witness(peer, theirs, address):
+            self._oppose(peer, theirs)
+
+    def _oppose(self, peer: NodeId, theirs: Passport) -> None:
+        """Protect our entries from *peer*, or set `loss` if our side cannot have a quorum."""
+        server, is_new = self.server, self._opponents.get(peer) != theirs.nonce
+        _remember(self._opponents, peer, theirs.nonce, KNOWN_MAX)
+        leader = server.leader
+        if is_overtaken(server, theirs):
+            leader = None
+            self._driver.leave_term()  # its next entries would erase the evidence
+        is_leaderless = leader is None or leader in self._opponents
+        our_side = set(server.configuration.electors) - self._opponents.keys()
+        if is_leaderless and not server.configuration.is_quorum(our_side):
             why = f"{peer} has entries that conflict with committed ones"
-            self.lose(Loss.witnessed(self.server, why))
+            self.lose(Loss.witnessed(self._witness.informed(server), why))
+            return
+        if is_new:
+            self._witness.protect(server, theirs)
+        if is_leaderless and theirs.receiver_storage:  # a side that does not know us sends nothing
+            self._witness.add_rival(server, peer, theirs)
+        self._store(self._witness.dispute)
+        if theirs.nonce == self.admitted(peer):
+            self._expel(peer)
 
     def check_removal(self, peer: NodeId, theirs: Passport) -> None:
         """Set `loss` if *peer*, which reports that this member was removed, also shows a split."""
-        if self._shares_identity(theirs) and self._disputed(theirs):
+        if self.shares_identity(theirs) and self._witness.disputed(self.server, theirs):
             why = f"{self._id} was removed, but has committed entries that {peer} contradicts"
             self.lose(Loss.witnessed(self.server, why))
 
@@ -325,7 +372,10 @@ class Gate:
             return
         if theirs.nonce:  # otherwise the peer may have been upgraded since we last heard from it
             self.refuse(peer, theirs, refused)
-        del self._peers[peer]  # what a stranger has shown must not count against the member
+        self._expel(peer)
+
+    def _expel(self, peer: NodeId) -> None:
+        self._peers.pop(peer, None)  # what a stranger has shown must not count against the member
         self.storages.pop(peer, None)
         self.expelled.add(peer)
         self.on_review()

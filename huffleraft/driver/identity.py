@@ -71,9 +71,14 @@ class Mismatch(Enum):
         "a restore, with different initial members, or when those start again with empty storage"
     ) + _KEEP_BOTH
     SPLIT = (
-        "{peer} and {me} have committed different entries, as happens when a majority starts on "
-        "older copies of its storage"
+        "{peer} and {me} have committed different entries, as happens when members start on "
+        "older copies of their storage and elect a leader"
     ) + _KEEP_BOTH
+    UNVERIFIED = (
+        "{me} refuses the snapshot of {peer}, because another member has committed different "
+        "entries, and the snapshot may be from its side; {me} may have the only copy of some "
+        "writes, so save its data, and then replace it"
+    )
     PEER_REPLACED = "{peer}" + _REPLACED
     SELF_REPLACED = "{me}" + _REPLACED
     OUTDATED = (

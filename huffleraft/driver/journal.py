@@ -11,6 +11,7 @@ The version of the first frame is the journal's format. An earlier release refus
 | 2 | The same, followed by the `SnapshotFile` that it names. |
 | 3 | The image, in version 2 of `values`, which adds identities, hashes and the promise. |
 | 4 | The image, in version 3 of `values`, which adds the mark. Only a marked image uses it. |
+| 5 | The image, in version 4 of `values`, which adds the dispute. Only an image with one uses it. |
 
 In formats 1 and 2, the second record may be an empty write whose number is the origin.
 """
@@ -41,13 +42,15 @@ _encode_writes: Final = encoder(_Writes)
 _ImageAndFile = tuple[DiskImage, SnapshotFile]
 _NAMES_FILE: Final = 2
 _HAS_IDENTITIES: Final = 3
-_NEWEST: Final = 4
+_HAS_MARK: Final = 4
+_NEWEST: Final = 5
 
 
 def encode_image(image: DiskImage) -> bytes:
     """Return a new journal that holds *image*. Replace the old journal with it atomically."""
-    if image.mark:
-        return b"".join(frame_parts(encode_parts(DiskImage, image, 3), _NEWEST))
+    if image.mark or image.dispute:
+        format_ = _NEWEST if image.dispute else _HAS_MARK
+        return b"".join(frame_parts(encode_parts(DiskImage, image, format_ - 1), format_))
     if image.snapshot_file or image.promise or image.storage or image.origin or image.imported:
         return b"".join(frame_parts(encode_parts(DiskImage, image, 2), _HAS_IDENTITIES))
     return b"".join(frame_parts(encode_parts(DiskImage, image)))

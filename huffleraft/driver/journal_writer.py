@@ -10,7 +10,7 @@ from huffleraft.driver.disk import DiskImage
 from huffleraft.driver.driver import Batch, Driver
 from huffleraft.driver.errors import ObligationError
 from huffleraft.driver.journal import encode_image, encode_writes
-from huffleraft.driver.loss import Loss
+from huffleraft.driver.loss import Dispute, Loss
 from huffleraft.driver.promises import promise_of
 
 
@@ -33,6 +33,7 @@ class JournalWriter:
         self._in_flight: tuple[Write, Batch | None] | None = None
         self._promise = promise_of(driver.timing, driver.server.limits)
         self._earlier_promise, self._is_outdated = promise, True
+        self._dispute: Dispute | None = None
         self.is_boot_durable = False
         """Whether the first write of this start has finished."""
         self.pending_mark: Loss | None = None
@@ -41,6 +42,11 @@ class JournalWriter:
     def store_mark(self, mark: Loss) -> None:
         """Replace the journal once more, although the server has halted."""
         self.pending_mark, self._is_outdated = mark, True
+
+    def store_dispute(self, dispute: Dispute | None) -> None:
+        """Keep *dispute* in the journal, from the next write on."""
+        if dispute != self._dispute and self._driver.halted is None:
+            self._dispute, self._is_outdated = dispute, True
 
     def tick(self, now: float) -> None:
         """Drop a longer promise of an earlier start once it has been kept."""
@@ -72,7 +78,8 @@ class JournalWriter:
     def _replacement(self, image: DiskImage, number: WriteNumber) -> Write:
         self._is_outdated = False
         promise = max(self._promise, self._earlier_promise)
-        contents = replace(image, promise=promise, mark=self.pending_mark)
+        dispute = None if self.pending_mark else self._dispute  # a mark protects the whole log
+        contents = replace(image, promise=promise, mark=self.pending_mark, dispute=dispute)
         return Write(encode_image(contents), replaces=True, number=number)
 
     def check(self, write: Write) -> None:

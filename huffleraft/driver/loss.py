@@ -5,7 +5,8 @@ restarts it, and by that time the peers may have forgotten what they knew. So th
 evidence, and does not run again while it applies.
 
 There are two sides to a loss. One member lacks entries, and must not vote. Another, the *witness*,
-has committed entries that its cluster contradicts, and must not let a leader overwrite them.
+has committed entries that its cluster contradicts, and must not let a leader overwrite them. A
+witness halts only if its side cannot have a quorum (see `witness`).
 """
 
 from __future__ import annotations
@@ -57,8 +58,8 @@ class Loss:
     def applies_to(self, storage: int, log: Log) -> bool:
         """Return whether the evidence holds for the *storage* that has this *log*."""
         if self.held is not None:
-            return _may_have(log, self.held)
-        return 0 != storage == self.storage or not _may_have(log, self.entry)
+            return may_have(log, self.held)
+        return 0 != storage == self.storage or not may_have(log, self.entry)
 
     def explain(self, node: NodeId) -> str:
         """Return the cause and the remedy, for the operator of *node*."""
@@ -71,6 +72,16 @@ class Loss:
             f"the storage of {node} was emptied or replaced by an older copy ({self.why}); start "
             "it on the right storage, or remove it and add a member with a new id"
         )
+
+
+@dataclass(frozen=True, slots=True)
+class Dispute:
+    """What a witness stores while it keeps running."""
+
+    held: EntryId
+    """The last entry that no leader may replace."""
+    rivals: tuple[tuple[NodeId, EntryId], ...] = ()
+    """The peers that contradicted it while it had no leader, each with a committed entry."""
 
 
 def mark_for(cause: HaltCause | None, reason: str, server: Server, message: object) -> Loss | None:
@@ -88,6 +99,11 @@ def check_leader(
     The core assumes that this cannot happen. It skips the entries that its snapshot covers, and
     installs any later snapshot, so call this before you deliver *request*.
     """
+    if request.term < server.current_term:
+        return None
+    if request.term == server.current_term and server.leader not in (None, request.source):
+        why = f"{request.source} and {server.leader} both lead in term {request.term}"
+        return Loss.witnessed(server, why)
     log, is_rewritten = server.log, False
     if isinstance(request, InstallSnapshotRequest):
         shown = [request.snapshot.id]
@@ -99,11 +115,6 @@ def check_leader(
         # Without identities, this may only mean that the members were bootstrapped differently.
         if server.configuration.identities and prev.index:
             is_rewritten = not log.can_match(prev, request.entries)
-    if request.term < server.current_term:
-        return None
-    if request.term == server.current_term and server.leader not in (None, request.source):
-        why = f"{request.source} and {server.leader} both lead in term {request.term}"
-        return Loss.witnessed(server, why)
     if is_rewritten or any(conflict(entry, nearest_committed(server, entry)) for entry in shown):
         why = f"{request.source} sent entries that conflict with committed ones"
         return Loss.witnessed(server, why)
@@ -131,6 +142,7 @@ def lacks(last: EntryId, entry: EntryId) -> bool:
     return last.index < entry.index or last.term < entry.term
 
 
-def _may_have(log: Log, entry: EntryId) -> bool:
+def may_have(log: Log, entry: EntryId) -> bool:
+    """Return whether *log* has *entry*, or may have compacted it."""
     nearest = entry_at(log, max(entry.index, log.base.index))
     return not (lacks(log.last_id, entry) or conflict(entry, nearest))

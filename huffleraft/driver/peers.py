@@ -128,7 +128,7 @@ class Peers:
         if node == self._id:
             return False
         peer = self._peers.get(node) or self._add(node)
-        if not (peer.is_checked and packet.sender is peer.sender):
+        if not (peer.is_checked and packet.sender is peer.sender) or node in self.gate.expelled:
             before = peer.format.version
             peer.format.learn(packet)
             if peer.format.version != before:
@@ -149,6 +149,7 @@ class Peers:
     def _check(self, node: NodeId, peer: _Peer, packet: Packet) -> bool:
         server, body = self._driver.server, packet.body
         leads = isinstance(body, core.AppendEntriesRequest | SnapshotChunk)
+        leads &= not self.gate.shares_identity(packet.passport)  # the gate judges an older copy
         is_complete = peer.format.is_settled and packet.format == peer.format.version
         if packet.sender is None and not is_complete:
             self._ask_for_identity(node, peer, packet)

@@ -19,7 +19,7 @@ from huffleraft.driver.identity import NewIdentity, random_identity
 from huffleraft.driver.journal import decode_journal
 from huffleraft.driver.journal_writer import JournalWriter, Write
 from huffleraft.driver.leftovers import ADVICE
-from huffleraft.driver.loss import check_leader, mark_for
+from huffleraft.driver.loss import mark_for
 from huffleraft.driver.packets import (
     SNAPSHOT_BYTES_MAX,
     Body,
@@ -115,6 +115,7 @@ class Replica:
         self._requests = Requests(driver, self._gate.storages, new_identity)
         self._results = Results(driver, last_applied, leader_changes=leader_changes)
         self._journal = JournalWriter(driver, disk.promise)
+        self._gate.protect(disk.dispute, self._journal.store_dispute)
         self._signs_of_life = SignsOfLife(driver.timing)
         self._store = FileStore(self.server.boot, self._results.append) if snapshot_files else None
         self._snapshots = Snapshots(driver, disk, self._store, peers.send, is_new=not journal)
@@ -231,15 +232,17 @@ class Replica:
         if isinstance(body, Greeting):
             return
         driver, message = self._driver, body.request if type(body) is SnapshotChunk else body
-        if isinstance(message, _FROM_LEADER) and (loss := check_leader(driver.server, message)):
-            self._gate.lose(loss)
-        elif isinstance(body, SnapshotChunk):
+        if isinstance(message, _FROM_LEADER) and not self._gate.accepts(message):
+            return
+        if isinstance(body, SnapshotChunk):
             self._snapshots.receive_chunk(body, now)
         elif isinstance(body, ChunkReceived):
             self._snapshots.receive_ack(body, now)
         else:
             if self._signs_of_life.is_busy and (repeated := self._signs_of_life.answer(body, now)):
                 self._peers.send(body.source, repeated)
+            if (sign := self._snapshots.sign_of_life()) and body.source == driver.server.leader:
+                self._peers.send(body.source, sign)
             self._driver.handle(core.Received(body), now)
         if driver.halted and (
             mark := mark_for(driver.halt_cause, driver.halted, self.server, body)

@@ -64,10 +64,13 @@ class Snapshots:
         self._reported: dict[_Obstacle, str | None] = {}  # the last file that had each obstacle
         self._intact_at = -NEVER  # when a file last passed a check, or a transfer succeeded
         self._download: Download | None = None
+        self._installed: ChunkReceived | None = None
         self._saves = Saves(store, self._saved, self._found_intact) if store else None
         self._memory: MemoryReader | None = None  # shared, so that the data is hashed only once
         # For each peer: the latest snapshot that it was offered, and the hashes of its files.
         self._offered: dict[NodeId, tuple[tuple[Term, LogIndex], set[bytes]]] = {}
+        # For each peer: the term, index and size of the last snapshot that it has received.
+        self._completed: dict[NodeId, tuple[Term, LogIndex, int]] = {}
 
     @property
     def saving(self) -> LogIndex | None:
@@ -248,14 +251,26 @@ class Snapshots:
             self._report(download.request, f"{reason}, so it is requested again")
             return
         self._deliver(core.Received(download.request), data, now)
-        self._acknowledge(download, download.size, offset)
+        self._installed = self._acknowledge(download, download.size, offset)
         if self._saves and self.data is data:  # it is newer than anything that the host has applied
             self._saves.abandon()
 
-    def _acknowledge(self, of: SnapshotChunk | Download, received: int, offset: int) -> None:
+    def _acknowledge(
+        self, of: SnapshotChunk | Download, received: int, offset: int
+    ) -> ChunkReceived:
         term, index = _identify(of.request)
         ack = ChunkReceived(self._driver.server.id, term, index, received, offset, of.digest)
         self._send(of.request.source, ack)
+        return ack
+
+    def sign_of_life(self) -> ChunkReceived | None:
+        """Return the acknowledgement of the last chunk, while its snapshot is not durable.
+
+        Repeating it shows the leader that this member is alive. Earlier releases ignore it.
+        """
+        if self._installed and self._installed.index <= self._driver.server.disk.snapshot_index:
+            self._installed = None
+        return self._installed
 
     def _report(self, request: InstallSnapshotRequest, reason: str) -> None:
         if self._store:  # other hosts do not expect this result
@@ -287,6 +302,8 @@ class Snapshots:
     def receive_ack(self, ack: ChunkReceived, now: float) -> None:
         """Take note of *ack*. The next `tick` sends the chunks that it makes room for."""
         if ack.source not in self._uploads:
+            if self._is_storing(ack):
+                self._driver.snapshot_advanced(ack.source)
             return
         upload, reader = self._uploads[ack.source]
         if (ack.term, ack.index) != _identify(upload.request):
@@ -303,7 +320,12 @@ class Snapshots:
                 self._driver.snapshot_advanced(ack.source)
             if upload.is_complete:
                 self._found_intact(now)
+                self._completed[ack.source] = ack.term, ack.index, ack.received
                 self._end_upload(ack.source, now, ok=True)
+
+    def _is_storing(self, ack: ChunkReceived) -> bool:
+        """Return whether *ack* is a `sign_of_life`, and not from a transfer that failed."""
+        return self._completed.get(ack.source) == (ack.term, ack.index, ack.received)
 
     def _continue_upload(self, peer: NodeId, now: float) -> None:
         (upload, reader), server = self._uploads[peer], self._driver.server

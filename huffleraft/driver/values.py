@@ -14,7 +14,7 @@
 Each value has exactly one encoding, and decoding creates only the annotated types. Journals are
 stored in this format, so fields and the members of unions must keep their order.
 
-The format has three versions. A field that is marked with ``"since"`` is absent from earlier ones.
+The format has four versions. A field that is marked with ``"since"`` is absent from earlier ones.
 Version 1 also lacks the core's ``identities``. Those of a configuration must survive in the log of
 an earlier release, so they follow the name of the state machine, which it keeps without reading it.
 Version 3 keeps packets small: an int is 1 byte for its length, then the fewest bytes that hold it.

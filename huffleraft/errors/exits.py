@@ -21,10 +21,11 @@ class Restart(Enum):
 
 
 class MarkFile(Enum):
-    """A file in the data directory that keeps the evidence for an exit across restarts."""
+    """A file in the data directory that keeps evidence across restarts."""
 
     ENTRIES = "entries-lost.txt"
     OTHER_CLUSTER = "other-cluster.txt"
+    DISPUTE = "disputed.json"
 
 
 _REPLACE: Final = (

@@ -259,7 +259,10 @@ class MainLoop:
         driver = self._driver
         message = event.message if type(event) is Received else None
         if self.loss is None and isinstance(message, _FROM_A_LEADER):
-            self.loss = check_leader(driver.server, message)
+            if self._gate is None:
+                self.loss = check_leader(driver.server, message)
+            elif not self._gate.accepts(message):
+                return self._context.clock.now()
         if self.loss is not None:
             return self._context.clock.now()
         now = self.host.handle(event)

@@ -17,9 +17,14 @@ from huffleraft.core.policies.giving_way import (
 )
 from huffleraft.core.policies.notes import with_notes
 from huffleraft.core.policies.pace import delivered, pace_at_check, pace_at_heartbeat
-from huffleraft.core.policies.retention import retain_entries, review_retention, start_retention
+from huffleraft.core.policies.retention import (
+    note_received,
+    retain_entries,
+    review_retention,
+    start_retention,
+)
 from huffleraft.core.policies.stalled_disk import has_disk_stalled, watch_disk
-from huffleraft.core.state import Follower, Leader, Progress, Server
+from huffleraft.core.state import Follower, Installing, Leader, Progress, Server
 from huffleraft.core.types import Timer, replace
 
 _CARRY_ON = Decisions(budget=budget)
@@ -44,6 +49,8 @@ def decide(server: Server, event: Event) -> tuple[Server, Decisions]:
     elif isinstance(event, SnapshotSent) and isinstance(role, Leader):
         progress = dict(role.progress).get(event.to)
         if progress and server.streams.count(event.to) == 1:
+            if event.ok and isinstance(progress.mode, Installing):
+                progress = note_received(progress, progress.mode.last_included_index)
             server = with_notes(server, role, {event.to: note_end_of_stream(progress, ok=event.ok)})
     return server, _CARRY_ON
 
@@ -56,7 +63,9 @@ def note_outcome(server: Server, decisions: Decisions, effects: tuple[Effect, ..
     if not (server.streams and isinstance(role, Leader)):
         return server
     peers = [effect.to for effect in effects if isinstance(effect, SendSnapshot)]
-    started = {peer: start_retention(progress) for peer, progress in role.progress if peer in peers}
+    started = {
+        peer: start_retention(server, known) for peer, known in role.progress if peer in peers
+    }
     return with_notes(server, role, started) if started else server
 
 
@@ -78,7 +87,7 @@ def _at_timer(server: Server, event: TimerExpired) -> tuple[Server, Decisions]:
             return (with_notes(server, role, table) if table else server), _CARRY_ON
         case Timer.CHECK_QUORUM, Leader() as role:
             table = {
-                peer: _note_check(server, advanced(known) if peer in event.advancing else known)
+                peer: _note_check(server, known, is_advancing=peer in event.advancing)
                 for peer, known in role.progress
             }
             server = with_notes(server, watch_disk(server.disk, role), table)
@@ -89,9 +98,11 @@ def _at_timer(server: Server, event: TimerExpired) -> tuple[Server, Decisions]:
             return server, _CARRY_ON
 
 
-def _note_check(server: Server, progress: Progress) -> Progress:
+def _note_check(server: Server, progress: Progress, *, is_advancing: bool) -> Progress:
+    if is_advancing:
+        progress = advanced(progress)
     progress = replace(count_stall(progress, server.log), pace=pace_at_check(server, progress))
-    return review_retention(server, progress)
+    return review_retention(server, progress, is_alive=is_advancing)
 
 
 def _note_response(
@@ -106,5 +117,7 @@ def _note_response(
     for peer, progress in role.progress:
         if peer == response.source and match > progress.match_index:
             noted = advanced(delivered(progress, match))
+            if isinstance(response, InstallSnapshotResponse):
+                noted = note_received(noted, match)
             return server if noted is progress else with_notes(server, role, {peer: noted})
     return server

@@ -56,7 +56,7 @@ class Readiness:
         return TransferRequested(request.ref, request.to, unready)
 
     def next_handover(self, server: Server, now: float) -> TransferRequested | None:
-        """Return the transfer that *server*, which is not ready, should start now, if any.
+        """Return the transfer that *server*, which should not lead, can start now, if any.
 
         The peers take turns, because one of them may be unable to win. The pause between attempts
         lets membership changes through.

@@ -59,14 +59,14 @@ class Mark:
             except (FileNotFoundError, NotADirectoryError):
                 return "" if os.path.lexists(self._disk / self._name) else None
 
-    def write(self, text: str, *, or_empty: bool = True) -> None:
-        """Store *text* durably, or log the failure.
+    def write(self, text: str, *, or_empty: bool = True) -> bool:
+        """Store *text* durably and return True, or log the failure.
 
         A full disk usually has room for an empty file, which is left instead if *or_empty*.
         """
         if isinstance(self._disk, MemoryDisk):
             self._disk.marks[self._name] = text
-            return
+            return True
         path, draft = self._disk / self._name, self._disk / f"{self._name}.draft"
         try:
             draft.write_text(text, "utf-8", errors="replace")
@@ -74,12 +74,16 @@ class Mark:
             draft.replace(path)
             sync(self._disk)
         except OSError as failure:
-            _log.error("could not write %s, so a restart may forget this exit: %s", path, failure)
+            _log.error(
+                "could not write %s, so a restart may forget its evidence: %s", path, failure
+            )
             with suppress(OSError):
                 draft.unlink(missing_ok=True)
                 if or_empty:
                     path.touch()
                     sync(self._disk)
+            return False
+        return True
 
     def remove(self) -> None:
         """Remove the mark, which no longer applies."""
@@ -100,7 +104,9 @@ def leave_mark(opened: OpenedNode) -> None:
         return
     mark = Mark(opened.disk, error.exits_as.mark)
     if loss is not None:
-        mark.write(_text(str(error), loss))
+        dispute = Mark(opened.disk, MarkFile.DISPUTE)
+        if mark.write(_text(str(error), loss)) and dispute.read() is not None:
+            dispute.remove()  # the mark protects the whole log
     elif _is_own_directory(opened):
         # The files may have been replaced with older ones, which only this process can know.
         stored = entry_at(server.log, min(server.commit_index, server.disk.last_index))

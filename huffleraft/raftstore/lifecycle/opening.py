@@ -39,6 +39,7 @@ from huffleraft.raftstore.lifecycle.bootstrap import (
     check_machine_name,
     choose_node_id,
 )
+from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
 from huffleraft.raftstore.lifecycle.diverged_file import DivergedFile
 from huffleraft.raftstore.lifecycle.joining import find_cluster
 from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, record_start
@@ -317,6 +318,9 @@ async def _assemble_node(
         )
     except ValueError as error:
         raise ConfigurationInvalid(f"the data directory is inconsistent: {error}") from error
+    if isinstance(network, PeerNetwork):
+        dispute = DisputeFile(disk)
+        network.gate.protect(dispute.saved, dispute.save)
     # Stop the node as soon as the storage fails, rather than at its next write.
     store.on_failure = node.end_because
     return OpenedNode(

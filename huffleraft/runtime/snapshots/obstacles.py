@@ -6,7 +6,7 @@ import logging
 from typing import Final
 
 from huffleraft.codec.peer_messages import Standing
-from huffleraft.core.policies.retention import explain_outrun, outrun_peers
+from huffleraft.core.policies.retention import explain_outrun, outrun_peers, repeats_snapshots
 from huffleraft.core.state import Leader, Progress, Replicate, Server
 from huffleraft.core.types import LogIndex, NodeId
 from huffleraft.runtime.context import Context
@@ -34,9 +34,12 @@ class Obstacles:
         """Return a sentence with the reason and the remedy for each such follower."""
         server = self._context.server
         found = {peer: why for peer, why in self._failed.items() if _is_behind(server, peer)}
-        for peer in sorted(self._outrun.intersection(outrun_peers(server))):
-            option = "the option of `huffleraft serve` is --retained-mib"
-            found.setdefault(peer, f"{explain_outrun(server, peer)} ({option})")
+        for peer in outrun_peers(server):
+            if repeats_snapshots(server, peer):
+                found.setdefault(peer, explain_outrun(server, peer))
+            elif peer in self._outrun:
+                option = "the option of `huffleraft serve` is --retained-mib"
+                found.setdefault(peer, f"{explain_outrun(server, peer)} ({option})")
         return found
 
     def withheld(self, peer: NodeId) -> None:
@@ -50,6 +53,7 @@ class Obstacles:
     def transfer_began(self, peer: NodeId, index: LogIndex) -> None:
         """Record that *peer* is being offered the snapshot up to *index*."""
         self._offered[peer] = index
+        self._log_new()
 
     def transfer_ended(self, peer: NodeId, result: Standing | None) -> None:
         """Record the *result* that *peer* has reported for a snapshot."""

@@ -318,6 +318,10 @@ class SnapshotSender:
                     if not is_repeating:
                         timeout = max(self._pause, 3 * took)
                     is_repeating = False
+                elif wanted == offer.size and not _is_heard(self._context.server, stream.peer):
+                    # The peer is alive, and its core cannot respond until the snapshot is stored.
+                    stream.advanced_at, timeout = now, self._pause
+                    self._advanced(stream.peer)
             if now - heard >= silence or self._has_stalled(stream, begun, offer.size - wanted):
                 return None
             if now - moved >= min(timeout, silence / 2):
@@ -347,6 +351,11 @@ class SnapshotSender:
         """Return whether the send window has room for a chunk. An empty window always has room."""
         share = min(stream.window, BUDGET_BYTES // max(1, len(self._streams)))
         return stream.in_flight == 0 or stream.in_flight + CHUNK_BYTES <= share
+
+
+def _is_heard(server: Server, peer: NodeId) -> bool:
+    table = server.role.progress if isinstance(server.role, Leader) else ()
+    return any(node == peer and progress.is_heard for node, progress in table)
 
 
 def _should_continue(stream: OutgoingSnapshot, server: Server) -> bool:

@@ -38,6 +38,8 @@ Timeouts and failures at the sender:
   tolerates the loss of any frame. It waits longer for a chunk if the link has proved to be slow.
 - The sender gives up (`ok` is false) after `link_dead` seconds without a response, or once the peer
   has responded but taken no data for `STREAM_CHECKS` election timeouts.
+- A peer that is storing a complete copy still responds to the repeated ``Offer``. The sender
+  reports that as a sign of life, and waits for as long as the core keeps the entries after it.
 - If the connection is lost, a transfer that was advancing continues in a new stream, provided that
   the peer is soon reached again. Any other transfer fails.
 - The sender gives up immediately if it is no longer the leader in the request's term, or if the

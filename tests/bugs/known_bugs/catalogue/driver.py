@@ -97,7 +97,7 @@ BUGS = (
         Progress("core", "did not catch up"), RuleTest("§5.1", "retention", "5_1_a_peer_that"),
         core("policies.retention", "outrun=True", "outrun=False")),
     bug("a-peer-that-has-caught-up-is-still-reported", Progress("hosts", "member stayed", 3),
-        core("policies.retention", "retention.outrun and is_behind", "retention.outrun")),
+        core("policies.retention", "        kept = Retention()", "        pass")),
     bug("a-peer-that-died-with-a-snapshot-stops-compaction",
         Progress("core", "SilentPeerHoldsNothing", 8, "overlap"),
         Progress("hosts", "SilentPeerHoldsNothing", 6, "overlap"),

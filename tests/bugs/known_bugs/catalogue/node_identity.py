@@ -43,7 +43,7 @@ BUGS = [
     bug("node-witness-is-called-outdated", Crossing("AdviceFits", 404),
         patch("runtime.halts", "Contradicted(reason)", "EntriesLost(node_id, reason)")),
     bug("node-forgets-compacted-terms", Crossing("LastCopyIsKept", 1172),
-        patch("driver.gate", "self._keep_terms(old)", "pass")),
+        patch("driver.gate", "self._witness.keep_terms(old)", "pass")),
     bug("node-ignores-its-bootstrap-list", Crossing("SplitIsReported", 447),
         patch("raftstore.lifecycle.listed_peers", "and is_in_place", "and False")),
 ]
