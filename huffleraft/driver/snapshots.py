@@ -69,8 +69,8 @@ class Snapshots:
         self._memory: MemoryReader | None = None  # shared, so that the data is hashed only once
         # For each peer: the latest snapshot that it was offered, and the hashes of its files.
         self._offered: dict[NodeId, tuple[tuple[Term, LogIndex], set[bytes]]] = {}
-        # For each peer: the term, index and size of the last snapshot that it has received.
-        self._completed: dict[NodeId, tuple[Term, LogIndex, int]] = {}
+        # For each peer: the term and index of the last snapshot that it has received.
+        self._completed: dict[NodeId, tuple[Term, LogIndex]] = {}
 
     @property
     def saving(self) -> LogIndex | None:
@@ -320,12 +320,13 @@ class Snapshots:
                 self._driver.snapshot_advanced(ack.source)
             if upload.is_complete:
                 self._found_intact(now)
-                self._completed[ack.source] = ack.term, ack.index, ack.received
+                self._completed[ack.source] = ack.term, ack.index
                 self._end_upload(ack.source, now, ok=True)
 
     def _is_storing(self, ack: ChunkReceived) -> bool:
         """Return whether *ack* is a `sign_of_life`, and not from a transfer that failed."""
-        return self._completed.get(ack.source) == (ack.term, ack.index, ack.received)
+        term, index = self._completed.get(ack.source, (0, 0))
+        return ack.term == term and ack.index <= index
 
     def _continue_upload(self, peer: NodeId, now: float) -> None:
         (upload, reader), server = self._uploads[peer], self._driver.server

@@ -52,9 +52,12 @@ def test_format_4_keeps_identities_and_causes(tmp_path):
     assert replayed_to_its_end(tmp_path).covered == ("halt",)  # and no membership change
 
 
-def test_format_5_keeps_the_peers_whose_snapshots_advance(tmp_path):
+@pytest.mark.parametrize("format_", [5, 6])
+def test_later_formats_keep_the_peers_whose_snapshots_advance(tmp_path, format_):
     """A lone voter elects itself, and checks its quorum."""
-    assert stored(tmp_path, 5)[-1].event == core.TimerExpired(core.Timer.CHECK_QUORUM, ("n2",))
+    assert stored(tmp_path, format_)[-1].event == core.TimerExpired(
+        core.Timer.CHECK_QUORUM, ("n2",)
+    )
     replayed_to_its_end(tmp_path)
 
 
@@ -84,6 +87,6 @@ def test_a_mistake_under_any_core_is_reported_in_an_earlier_format(tmp_path):
 
 
 def test_a_later_format_is_refused(tmp_path):
-    (tmp_path / FILE).write_bytes(records.SIGNATURE.replace(b"5", b"6"))
+    (tmp_path / FILE).write_bytes(records.SIGNATURE.replace(b"6", b"7"))
     with pytest.raises(RecordingError, match="not written by this release"):
         check(tmp_path)

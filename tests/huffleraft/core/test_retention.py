@@ -16,7 +16,7 @@ from huffleraft.core import (
     explain_outrun,
     outrun_peers,
 )
-from huffleraft.core.policies.retention import ENTRY_OVERHEAD, SILENT_CHECKS
+from huffleraft.core.policies.retention import ENTRY_OVERHEAD, HUNG_CHECKS, SILENT_CHECKS
 from tests.huffleraft.core.building import appended, durable, follower, receive, refused, take
 from tests.huffleraft.core.test_figure_5_3 import appends, compacted, streams
 
@@ -38,11 +38,11 @@ def written(server: Server, count: int) -> Server:
     return durable(take(server, SnapshotTaken(last))[0])
 
 
-def checked(server: Server, times: int) -> Server:
+def checked(server: Server, times: int, advancing: tuple[str, ...] = ()) -> Server:
     """Pass *times* quorum checks, with responses from n3 only."""
     for _ in range(times):
         server, _ = receive(server, appended("5:2", 5, term=2, source="n3"))
-        server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM))
+        server, _ = take(server, TimerExpired(Timer.CHECK_QUORUM, advancing))
     return server
 
 
@@ -78,6 +78,28 @@ def test_5_1_the_wait_for_a_peer_that_stores_a_snapshot_is_longer_but_ends() -> 
 
     assert written(server, 10).log.base.index == 3
     assert written(checked(server, 1), 10).log.base.index == 14
+
+
+def test_5_1_signs_of_life_extend_that_wait_until_they_stop_or_the_disk_seems_to_hang() -> None:
+    server = checked(take(sending(), SnapshotSent("n2", ok=True))[0], 60, advancing=("n2",))
+
+    for times, advancing in (SILENT_CHECKS - 1, ()), (HUNG_CHECKS - 60, ("n2",)):
+        last = checked(server, times, advancing)
+        assert written(last, 10).log.base.index == 3
+        assert written(checked(last, 1, advancing), 10).log.base.index == 14
+
+
+def test_5_1_a_second_snapshot_in_a_row_is_reported_unless_the_peer_had_continued() -> None:
+    installed, _ = receive(written(sending(), 10), InstallSnapshotResponse("n2", 2, match=4))
+    continued, _ = receive(installed, appended("4:1", 9, term=2))
+
+    for before, last, reported in (installed, "4:1", ("n2",)), (continued, "9:2", ()):
+        server = written(checked(before, 20), 10)
+        server, _ = receive(server, refused("25:2", last, term=2))
+        assert outrun_peers(server) == reported
+        assert ("one snapshot after another" in explain_outrun(server, "n2")) == bool(reported)
+        server, _ = receive(server, InstallSnapshotResponse("n2", 2, match=25))
+        assert outrun_peers(checked(server, 1)) == ()
 
 
 def test_5_1_further_streams_to_a_silent_peer_do_not_restart_the_wait() -> None:

@@ -22,6 +22,7 @@ from huffleraft.codec.peer_messages import (
     Standing,
 )
 from huffleraft.core import Effect, Leader, Restore
+from huffleraft.core.policies import retention
 from huffleraft.errors import StorageFull
 from huffleraft.ports import SnapshotCopy
 from huffleraft.runtime.peers.message_frames import CHUNK_BYTES, snapshot_chunk
@@ -236,6 +237,31 @@ async def test_the_leader_reports_a_peer_that_the_writes_outrun_until_it_has_cau
         await lagging.caught_up()
         await lagging.orders.until(lambda: not leader.local_api.facts().cannot_catch_up)
         assert await _problem(leader, slow) == ""
+
+
+@pytest.mark.deep
+async def test_one_snapshot_is_enough_for_a_peer_that_is_slow_to_store_it(monkeypatch) -> None:
+    monkeypatch.setattr(retention, "SILENT_CHECKS", 3)
+    async with lagging_cluster(settings=LATE) as lagging:
+        leader, (slow,) = lagging.cluster.running[lagging.leader], lagging.down
+        may_finish, write = anyio.Event(), MemoryStore.write
+
+        async def write_slowly(store, writes):
+            if store._disk is lagging.disk(slow) and any(one.snapshot for one in writes):
+                await may_finish.wait()
+            await write(store, writes)
+
+        def is_long_silent():
+            kept = dict(leader.server.role.progress)[slow].retention
+            return kept and 5 < kept.silent_checks < retention.STORING_CHECKS
+
+        monkeypatch.setattr(MemoryStore, "write", write_slowly)
+        await lagging.cluster.open(slow)
+        await lagging.orders.until(is_long_silent)
+        await write_keys(leader, FOUR_TIMES, size=VALUE_BYTES)
+        may_finish.set()
+        await lagging.caught_up()
+        assert (lagging.ends, lagging.installs(slow)) == ([True], 1)
 
 
 @pytest.mark.long

@@ -231,6 +231,22 @@ def test_a_crash_during_the_checkpoint_of_another_tool_is_not_refused(life, node
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    "script",
+    ["PRAGMA auto_vacuum = INCREMENTAL; VACUUM", "ANALYZE", "REINDEX", "CREATE TABLE notes (text)"],
+)
+def test_an_interrupted_write_of_another_tool_is_not_refused(life, node, script):
+    stopped, moments = life.steps["stopped"], []
+    expected = served(stopped, node)
+    write_files(stopped, node)
+    with hooked(lambda *_: moments.append(read_files(node))):
+        run_other_tool(node, script)
+    assert any(len(files.get(WAL, b"")) > wal.HEADER_BYTES for files in moments)
+    for files in {(files[DATABASE], files.get(WAL)): files for files in moments}.values():
+        assert served(files, node) == expected
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("successes", [0, 1])
 def test_a_disk_that_is_too_full_for_a_stamp_causes_no_refusal(node, monkeypatch, successes):
     calls, images = [checkpoint.overwrite_file_stamp] * successes, []
