@@ -7,6 +7,7 @@ See docs/verification/proof.md. Read the modules in this order:
 - `theorems`: what is proved.
 - `counterexamples`: for each rule, a run that violates a theorem without it. It builds on `runs`.
 - `axioms`, `majorities`, `invariants`, `read_invariants` and `lemmas`: the proof.
+- `lease_invariants` and `clocks`: its extension to leases.
 - `outline`: hints for the solver, which a reader can skip.
 
 `concrete` evaluates the protocol on Python values, and needs nothing installed. `symbolic`

@@ -150,6 +150,8 @@ class Concrete:
     def every_write(self, first: int, last: int, holds: Callable[[int], bool]) -> bool:
         return all(map(holds, range(first, last + 1)))
 
+    every_term = every_write
+
 
 def initial_state(voters: Iterable[str], without: str | None = None) -> State:
     """Return the state of a new cluster with the given *voters*, and any number of other servers.

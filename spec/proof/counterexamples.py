@@ -14,6 +14,7 @@ from spec.proof.theorems import (
     commits_never_conflict,
     election_safety,
     leader_completeness,
+    leases_are_exclusive,
     log_matching,
     reads_are_fresh,
     state_machine_safety,
@@ -400,3 +401,105 @@ def _a_lagging_follower_serves_at_once(run: Run) -> None:
     run.do(protocol.begin_read)
     run.confirm("a", entry, "ab")
     run.serve("c")
+
+
+# Leases.
+
+
+def _lease(run: Run) -> None:
+    """Let a lead term 2, with a lease that relies on b's promise."""
+    run.elect("a", 2, "b")
+    run.commit("a", "abc")
+    run.promise("b")
+
+
+def _read_after_election(run: Run, winner: str, voters: str) -> None:
+    """Let the *winner* commit in term 3, and then let a serve a lease read."""
+    run.elect(winner, 3, voters)
+    run.commit(winner, winner + voters)
+    run.read_by_lease("a", "ab")
+
+
+def _leave_b_alone(run: Run) -> Entry:
+    """Let a make b the only voter, during a lease. Return that uncommitted configuration."""
+    _lease(run)
+    run.commit("a", "ab", run.append("a", "b", old_voters="abc"))
+    alone = run.append("a", "b")
+    run.replicate("a", alone, "ab")
+    return alone
+
+
+@_without("campaign only after a promise ends", leases_are_exclusive)
+def _a_follower_campaigns_during_a_lease(run: Run) -> None:
+    _lease(run)
+    _read_after_election(run, "b", "c")
+
+
+@_without("vote only after a promise ends", reads_are_fresh)
+def _a_restarted_follower_forgets_its_promise(run: Run) -> None:
+    _lease(run)
+    run.do(protocol.restart, "b", run.root)
+    _read_after_election(run, "c", "b")
+
+
+@_without("a later term without a leader ends no promise", reads_are_fresh)
+def _a_candidates_term_ends_stickiness(run: Run) -> None:
+    _lease(run)
+    run.enter("b", 3)
+    run.do(protocol.learn_of_leader, "b", 3)
+    _read_after_election(run, "c", "b")
+
+
+@_without("use no lease after TimeoutNow", reads_are_fresh)
+def _a_lease_outlives_a_transfer(run: Run) -> None:
+    _lease(run)
+    run.do(protocol.hand_over, "a")
+    _read_after_election(run, "c", "b")
+
+
+@_without("lease with a quorum", reads_are_fresh)
+def _a_lease_outlives_its_configuration(run: Run) -> None:
+    _lease(run)
+    run.commit("a", "acd", run.append("a", "acd", old_voters="abc"))
+    run.commit("a", "acd", run.append("a", "acd"))
+    _read_after_election(run, "c", "d")
+
+
+@_without("count only promises that are running", reads_are_fresh)
+def _a_leaders_clock_is_too_slow(run: Run) -> None:
+    _lease(run)
+    run.do(protocol.wait)
+    _read_after_election(run, "c", "b")
+
+
+@_without("rely on no only voter", reads_are_fresh)
+def _an_only_voter_campaigns_at_once(run: Run) -> None:
+    _leave_b_alone(run)
+    _read_after_election(run, "b", "")
+
+
+@_without("rely on no server that is the only voter at the read index", reads_are_fresh)
+def _a_removed_leader_adds_itself_again(run: Run) -> None:
+    run.commit("a", "b", _leave_b_alone(run))
+    run.append("a", "ab", old_voters="b")
+    _read_after_election(run, "b", "")
+
+
+@_without("skip heartbeats only under a lease", reads_are_fresh)
+def _a_deposed_leader_reads_without_a_lease(run: Run) -> None:
+    run.do(protocol.start_round, "a", _depose(run))
+    run.do(protocol.confirm_by_lease, run.s.rounds)
+    run.serve("a")
+
+
+@_without("commit the read index in the lease's term", leases_are_exclusive, voters="b")
+def _a_crash_makes_a_server_the_only_voter_again(run: Run) -> None:
+    run.elect("b", 2, "")
+    run.accept("a", "b", run.append("b", "ab", old_voters="b"))
+    run.do(protocol.restart, "b", run.root)
+    run.elect("a", 3, "b")
+    run.promise("b")
+    run.elect("b", 4, "")
+    run.do(protocol.begin_read)
+    run.do(protocol.use_lease, "a", run.append("a"), "ab")
+    run.do(protocol.confirm_by_lease, run.s.rounds)

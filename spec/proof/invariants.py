@@ -1,6 +1,7 @@
 """The inductive invariant: statements that hold at the start, and that every action preserves.
 
-`read_invariants` has more parts, and three of the theorems are parts too. `outline` lists them all.
+`read_invariants` and `lease_invariants` have more parts, and four of the theorems are parts too.
+`outline` lists them all.
 """
 
 from __future__ import annotations

@@ -26,6 +26,7 @@ Write: TypeAlias = Annotated[Any, "Write"]
 Commit: TypeAlias = Annotated[Any, "Commit"]
 Read: TypeAlias = Annotated[Any, "Read"]
 Round: TypeAlias = Annotated[Any, "Round"]
+Time: TypeAlias = Annotated[Any, "Time"]
 
 Statement: TypeAlias = Callable[..., Bool]
 """A claim about a state. It is meant for all values of its other parameters."""
@@ -128,6 +129,9 @@ class Logic(Protocol):
 
     def every_write(self, first: Write, last: Write, holds: Callable[[Write], Bool]) -> Bool:
         """Whether the condition holds for each write from *first* to *last*, inclusive."""
+
+    def every_term(self, first: Term, last: Term, holds: Callable[[Term], Bool]) -> Bool:
+        """Whether the condition holds for each term from *first* to *last*, inclusive."""
 
 
 def parameters(function: Callable[..., Any]) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from typing import Any, TypeAlias
 
 from spec.proof import axioms, lemmas, protocol, theorems
 from spec.proof import invariants as inv
+from spec.proof import lease_invariants as leases
 from spec.proof import read_invariants as reads
 from spec.proof.logic import Commit, Entry, Server, Servers, Statement, Term
 from spec.proof.state import State
@@ -189,6 +190,57 @@ LEMMAS: dict[Statement, Lemma] = {
         ],
         by_induction=True,
     ),
+    leases.read_indexes_have_commits: Lemma(
+        (lemmas.leaders_have_commits, lemmas.prefixes_were_appended),
+        lambda s, commit, server, _read_index: [
+            *_leader(s, server),
+            (inv.leaders_commit_their_own_entries, commit),
+        ],
+    ),
+    leases.one_change_follows_a_read_index: Lemma(
+        instances=lambda s, server, read_index, entry: [
+            *_leader(s, server),
+            *_configuration_of(s.log(server)),
+            (inv.previous_configurations_are_committed, s.log(server)),
+            (leases.read_indexes_have_commits, ..., server, read_index),
+            (axioms.configuration_is_last, read_index, ...),
+            (axioms.configuration_is_last, entry, ...),
+        ],
+    ),
+    leases.next_leaders_lack_leased_indexes: Lemma(
+        (lemmas.voters_stay_in_the_term, lemmas.leaders_have_commits),
+        lambda s, term, server, read_index, quorum: [
+            *_leader(s, server),
+            *_elected(s, s.leader[term], term, s.electors[term]),
+            (inv.leaders_were_elected, term),
+            (inv.leaders_only_append, term, read_index),
+            (
+                lemmas.prefixes_were_appended,
+                log := s.campaign_log[s.leader[term], term],
+                read_index,
+            ),
+            (inv.leaders_only_append, log.term, log),
+            (inv.previous_configurations_are_committed, s.log(server)),
+            (lemmas.quorums_overlap, s.log(server), quorum, log, s.electors[term]),
+            (leases.electors_keep_promises, term, ..., s.term(server)),
+            (leases.one_change_follows_a_read_index, server, read_index, log),
+        ],
+    ),
+    leases.later_leaders_overrule_leases: Lemma(
+        instances=lambda s, term, server, read_index, quorum: [
+            *_leader(s, server),
+            (leases.next_leaders_lack_leased_indexes, term, server, read_index, quorum),
+        ],
+        by_induction=True,
+    ),
+    leases.committed_leases_were_current: Lemma(
+        (lemmas.leaders_have_commits,),
+        lambda s, round_, term: [
+            (leases.leased_rounds_have_started, round_),
+            (leases.stale_leases_are_overruled, round_, term),
+            (inv.leaders_send_committed_entries, s.round_term[round_]),
+        ],
+    ),
     theorems.log_matching: Lemma((inv.writes_hold_appended_entries, lemmas.prefixes_were_appended)),
     theorems.commits_never_conflict: Lemma(
         (inv.leaders_only_append, lemmas.leaders_have_commits),
@@ -276,6 +328,26 @@ INVARIANTS: dict[Statement, tuple[Statement, ...]] = {
         lemmas.prefixes_were_appended,
     ),
     reads.confirmed_rounds_are_current: (reads.reads_follow_commits, reads.rounds_follow_reads),
+    leases.known_leaders_exist: (),
+    leases.votes_keep_promises: (inv.writes_keep_term_and_vote, leases.known_leaders_exist),
+    leases.electors_keep_promises: (
+        inv.leaders_were_elected,
+        inv.sent_votes_are_durable,
+        lemmas.voters_stay_in_the_term,
+        leases.votes_keep_promises,
+    ),
+    leases.wins_follow_reads: (),
+    leases.wins_precede_commits: (
+        reads.reads_follow_commits,
+        inv.leaders_commit_their_own_entries,
+        leases.wins_follow_reads,
+    ),
+    leases.leased_rounds_have_started: (inv.leaders_were_elected,),
+    leases.stale_leases_are_overruled: (
+        reads.rounds_follow_reads,
+        leases.leased_rounds_have_started,
+    ),
+    theorems.leases_are_exclusive: (reads.rounds_follow_reads, leases.leased_rounds_have_started),
     theorems.election_safety: (inv.winners_are_recorded,),
     theorems.leader_completeness: (inv.leaders_were_elected,),
     theorems.reads_are_fresh: (
@@ -327,6 +399,16 @@ ACTION_FACTS: dict[Callable[..., None], Callable[..., list[Instance]]] = {
     ],
     protocol.serve_read: lambda _s, server, _read, _round: [
         (inv.commit_indexes_are_committed, server)
+    ],
+    protocol.use_lease: lambda s, server, read_index, quorum: [
+        *_leader(s, server),
+        (leases.later_leaders_overrule_leases, ..., server, read_index, quorum),
+    ],
+    protocol.confirm_by_lease: lambda _s, round_: [
+        (inv.leaders_commit_their_own_entries, ...),
+        (leases.wins_precede_commits, ..., ...),
+        (leases.leased_rounds_have_started, round_),
+        (leases.committed_leases_were_current, round_, ...),
     ],
 }
 """More facts for all steps about an action. Each function takes the action's arguments."""

@@ -1,18 +1,18 @@
-"""The abstract protocol: Raft with crashes, asynchronous writes, joint consensus and ReadIndex.
+"""The abstract protocol: Raft with crashes, asynchronous writes, joint consensus, reads and leases.
 
 Each function in `ACTIONS` is one atomic step of one server. It states its conditions first, and
 then changes the state *s*. A run is any sequence of actions whose conditions hold.
 
-The protocol leaves out whatever only restricts when an action happens: timers, PreVote,
-CheckQuorum, leadership transfer and flow control. A learner is a server that is in no set of
-voters. Compaction changes nothing here, because a snapshot represents the log that it replaces.
+The protocol leaves out whatever only restricts when an action happens: election timeouts, PreVote,
+CheckQuorum and flow control. A learner is a server that is in no set of voters. Compaction
+changes nothing here, because a snapshot represents the log that it replaces.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from spec.proof.logic import Entry, Read, Round, Server, Servers, Term, Write
+from spec.proof.logic import Bool, Entry, Read, Round, Server, Servers, Term, Time, Write
 from spec.proof.state import CANDIDATE, FOLLOWER, LEADER, State
 
 # Writes and crashes.  §3.8, §10.2.1
@@ -46,6 +46,7 @@ def restart(s: State, server: Server, applied: Entry) -> None:
     s.issued[server] = s.durable[server]
     s.role[server] = FOLLOWER
     s.committed[server] = s.applied[server] = applied
+    s.known_leader_term[server] = 1
     s.was_applied[applied] = True
 
 
@@ -64,9 +65,19 @@ def update_term(s: State, server: Server, term: Term) -> None:
     s.role[server] = FOLLOWER
 
 
+def _is_free(s: State, server: Server, term: Term) -> Bool:
+    """Whether no promise keeps the server from voting in *term*. See `promise`."""
+    first = s.known_leader_term[server]
+    return s.logic.every_term(first, term - 1, lambda one: s.logic.negate(s.is_bound(server, one)))
+
+
 def campaign(s: State, server: Server) -> None:
-    """Start the next term as a candidate that votes for itself."""
+    """Start the next term as a candidate that votes for itself. An only voter need not wait."""
     term, log = s.term(server) + 1, s.log(server)
+    s.logic.rule(
+        "campaign only after a promise ends",
+        _is_free(s, server, term) | s.is_only_voter(server, log),
+    )
     _enter_term(s, server, term, server)
     s.role[server] = CANDIDATE
     s.campaign_log[server, term] = log
@@ -82,6 +93,7 @@ def grant_vote(s: State, server: Server, candidate: Server) -> None:
         "vote only for an up-to-date log",
         (theirs.term > ours.term) | ((theirs.term == ours.term) & (theirs.index >= ours.index)),
     )
+    s.logic.rule("vote only after a promise ends", _is_free(s, server, term))
     _write(s, server, term, candidate, ours)
 
 
@@ -108,6 +120,7 @@ def become_leader(s: State, server: Server, quorum: Servers) -> None:
     s.won[server, term] = True
     s.leader[term] = server
     s.electors[term] = quorum
+    s.reads_before_win[term] = s.reads
 
 
 # Replication and membership changes.  §3.5, §4.1, §4.3, §5.1
@@ -279,6 +292,71 @@ def serve_read(s: State, server: Server, read: Read, round_: Round) -> None:
     s.served[read, applied] = True
 
 
+# Leases.  §3.10, §4.2.3, §6.4.1
+
+
+def wait(s: State) -> None:
+    """Let one unit of time pass. The unit may be as small as you like."""
+    s.now = s.now + 1
+
+
+def promise(s: State, server: Server, until: Time) -> None:
+    """Promise the current term's leader not to vote in a later term before the time *until*.
+
+    This is leader stickiness. Each promise may have another length, but shortens no earlier one.
+    """
+    before = s.promised[server, s.term(server)]
+    s.promised[server, s.term(server)] = s.logic.choose(until > before, until, before)
+
+
+def hand_over(s: State, server: Server) -> None:
+    """Send TimeoutNow, which waives all promises to this leader."""
+    _require_leader(s, server)
+    s.handed_over[s.term(server)] = True
+
+
+def learn_of_leader(s: State, server: Server, term: Term) -> None:
+    """Learn that *term* has had a leader, which frees the server from promises to earlier ones."""
+    s.logic.given("the server has reached the term", term <= s.term(server))
+    s.logic.rule("a later term without a leader ends no promise", s.has_leader(term))
+    s.known_leader_term[server] = term
+
+
+def use_lease(s: State, server: Server, read_index: Entry, quorum: Servers) -> None:
+    """Start a round that needs no heartbeats, because a quorum has promised not to vote."""
+    term, log = s.term(server), s.log(server)
+
+    def every_peer(holds: Callable[[Server], Bool]) -> Bool:
+        return s.logic.every_server(quorum, lambda voter: (voter == server) | holds(voter))
+
+    s.logic.rule("use no lease after TimeoutNow", s.logic.negate(s.handed_over[term]))
+    s.logic.rule("lease with a quorum", s.is_quorum(quorum, log))
+    s.logic.rule(
+        "count only promises that are running",
+        every_peer(lambda peer: s.promised[peer, term] > s.now),
+    )
+    s.logic.rule(
+        "rely on no only voter",
+        every_peer(lambda peer: s.logic.negate(s.is_only_voter(peer, log))),
+    )
+    s.logic.rule(
+        "rely on no server that is the only voter at the read index",
+        every_peer(lambda peer: s.logic.negate(s.is_only_voter(peer, read_index))),
+    )
+    start_round(s, server, read_index)
+    s.leased[s.rounds] = True
+
+
+def confirm_by_lease(s: State, round_: Round) -> None:
+    """End a round that started under a lease. The lease may have expired since then."""
+    s.logic.rule("skip heartbeats only under a lease", s.leased[round_])
+    s.logic.rule(
+        "commit the read index in the lease's term",
+        s.leader_commit[s.round_term[round_]].contains(s.read_index[round_]),
+    )
+    s.confirmed[round_] = s.confirmed_by_lease[round_] = True
+
+
 ACTIONS: tuple[Callable[..., None], ...] = (
     persist,
     restart,
@@ -298,4 +376,10 @@ ACTIONS: tuple[Callable[..., None], ...] = (
     respond,
     confirm_round,
     serve_read,
+    wait,
+    promise,
+    hand_over,
+    learn_of_leader,
+    use_lease,
+    confirm_by_lease,
 )

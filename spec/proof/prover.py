@@ -16,8 +16,18 @@ from dataclasses import dataclass
 
 import z3
 
-from spec.proof import axioms, invariants, lemmas, protocol, read_invariants, state, theorems
+from spec.proof import (
+    axioms,
+    invariants,
+    lease_invariants,
+    lemmas,
+    protocol,
+    read_invariants,
+    state,
+    theorems,
+)
 from spec.proof.axioms import AXIOMS
+from spec.proof.clocks import drift_step
 from spec.proof.formulas import And, ForAll, Implies, Int, Not
 from spec.proof.logic import Bool, Server, Statement, parameters
 from spec.proof.majorities import counting_steps
@@ -162,11 +172,12 @@ def steps(without: str | None = None) -> Iterator[Step]:
 
     Raises `logic.HiddenBranchError` if the solver would not see all of the text.
     """
-    for module in (state, protocol, theorems, axioms, invariants, read_invariants, lemmas):
+    proof = axioms, invariants, read_invariants, lease_invariants, lemmas
+    for module in (state, protocol, theorems, *proof):
         check_syntax(module)
     if missing := [one.__name__ for one in THEOREMS if one not in {*INVARIANTS, *LEMMAS}]:
         raise ValueError(f"the outline does not prove {', '.join(missing)}")
-    yield from (Step(*step) for step in counting_steps())
+    yield from (Step(*step) for step in (*counting_steps(), drift_step()))
     yield from initial_steps()
     yield from lemma_steps()
     yield from action_steps(without=without)

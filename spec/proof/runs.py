@@ -14,7 +14,17 @@ from typing import Any
 from spec.proof import protocol
 from spec.proof.axioms import AXIOMS
 from spec.proof.concrete import RefusedError, TreeEntry, initial_state
-from spec.proof.logic import Commit, Entry, Read, Server, Servers, Statement, Term, parameters
+from spec.proof.logic import (
+    Commit,
+    Entry,
+    Read,
+    Round,
+    Server,
+    Servers,
+    Statement,
+    Term,
+    parameters,
+)
 from spec.proof.state import State
 from spec.proof.theorems import THEOREMS
 
@@ -110,6 +120,19 @@ class Run:
             self.do(protocol.respond, server)
         self.do(protocol.confirm_round, leader, self.s.rounds, quorum)
 
+    def promise(self, servers: str) -> None:
+        """Have the *servers* promise not to vote for one unit of time."""
+        for server in servers:
+            self.do(protocol.promise, server, self.s.now + 1)
+
+    def read_by_lease(self, leader: str, quorum: str) -> None:
+        """Begin a read, and serve it at the leader's commit index without heartbeats."""
+        self.do(protocol.begin_read)
+        self.do(protocol.use_lease, leader, self.s.committed[leader], quorum)
+        self.do(protocol.confirm_by_lease, self.s.rounds)
+        self.apply(leader, self.s.committed[leader])
+        self.serve(leader)
+
     def serve(self, server: str) -> None:
         """Serve the last read with the last round."""
         self.do(protocol.serve_read, server, self.s.reads, self.s.rounds)
@@ -122,6 +145,7 @@ class Run:
             Term: range(max(map(self.s.term, SERVERS)) + 1),
             Commit: range(self.s.commits + 1),
             Read: range(self.s.reads + 1),
+            Round: range(self.s.rounds + 1),
         }
         return _false(THEOREMS, self.s, values)
 
@@ -181,11 +205,13 @@ def _false(
 
 
 def run_with_every_action() -> Run:
-    """Return a run in which the leader replaces itself, and its successor confirms a read."""
+    """Return a run in which the leader replaces itself, and its successor confirms two reads."""
     run = Run("abc")
     run.elect("a", 2, "b")
     run.commit("a", "abd", run.append("a", "bcd", old_voters="abc"))
     run.commit("a", "bd", run.append("a", "bcd"))
+    run.promise("d")
+    run.do(protocol.hand_over, "a")
     run.do(protocol.restart, "a", run.root)
     run.elect("d", 3, "c")
     entry = run.commit("d", "cd")
@@ -193,6 +219,11 @@ def run_with_every_action() -> Run:
     run.confirm("d", entry, "cd")
     run.apply("c", entry)
     run.serve("c")
+    run.do(protocol.learn_of_leader, "c", 3)
+    run.promise("c")
+    run.read_by_lease("d", "cd")
+    run.do(protocol.wait)
+    run.elect("c", 4, "b")
     return run
 
 

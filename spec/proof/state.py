@@ -13,6 +13,7 @@ from spec.proof.logic import (
     Server,
     Servers,
     Term,
+    Time,
     Write,
 )
 
@@ -51,8 +52,9 @@ class State:
         # RequestVote: a candidate's last entry, and who has sent a vote for whom in which term.
         self.campaign_log = table("campaign_log", (Server, Term), Entry, root)
         self.voted = table("voted", (Server, Term, Server), Bool, False)
-        # AppendEntries and InstallSnapshot: the log and the commit index of each term's leader,
+        # AppendEntries and InstallSnapshot: each term's leader, its log and its commit index,
         # and the last entry that each server has acknowledged to that leader.
+        self.leader = table("leader", (Term,), Server, nobody)
         self.leader_log = table("leader_log", (Term,), Entry, root)
         self.leader_commit = table("leader_commit", (Term,), Entry, root)
         self.acknowledged = table("acknowledged", (Server, Term), Entry, root)
@@ -67,12 +69,22 @@ class State:
         self.reads_before_round = table("reads_before_round", (Round,), Read, 0)
         self.confirmed = table("confirmed", (Round,), Bool, False)
 
+        # Leases. `now` is the true time. A server's promise to the leader of a term has a deadline,
+        # which a crash does not change. A term is handed over once its leader has sent TimeoutNow.
+        self.now = logic.counter("now")
+        self.promised = table("promised", (Server, Term), Time, 0)
+        self.handed_over = table("handed_over", (Term,), Bool, False)
+        self.leased = table("leased", (Round,), Bool, False)
+        # A term that the server knows to have had a leader, or else 1. This is volatile.
+        self.known_leader_term = table("known_leader_term", (Server,), Term, 1)
+
         # The record of the run. The theorems and the proof refer to it, but no rule does.
         self.won = table("won", (Server, Term), Bool, False)
-        self.leader = table("leader", (Term,), Server, nobody)
+        self.reads_before_win = table("reads_before_win", (Term,), Read, 0)
         self.electors = table("electors", (Term,), Servers, logic.no_servers)
         self.was_applied = table("was_applied", (Entry,), Bool, False)
         self.served = table("served", (Read, Entry), Bool, False)
+        self.confirmed_by_lease = table("confirmed_by_lease", (Round,), Bool, False)
         # Commits are numbered from 1 across the cluster. Commit 0 is the initial configuration.
         self.commits = logic.counter("commits")
         self.commit_entry = table("commit_entry", (Commit,), Entry, root)
@@ -121,3 +133,13 @@ class State:
         return is_majority(servers, configuration.old_voters) & is_majority(
             servers, configuration.voters
         )
+
+    def is_only_voter(self, server: Server, log: Entry) -> Bool:
+        """Whether the last configuration in *log* has no other voter, old or new."""
+        configuration, every_server = log.configuration, self.logic.every_server
+        is_only_old = every_server(configuration.old_voters, lambda voter: voter == server)
+        return is_only_old & every_server(configuration.voters, lambda voter: voter == server)
+
+    def is_bound(self, server: Server, term: Term) -> Bool:
+        """Whether the server's promise in the term is running, and no transfer has waived it."""
+        return (self.promised[server, term] > self.now) & self.logic.negate(self.handed_over[term])

@@ -152,3 +152,5 @@ class Symbolic:
     def every_write(self, first: Write, last: Write, holds: Callable[[Write], Bool]) -> Bool:
         write = Formula(z3.FreshInt())
         return ForAll([write], Implies((first <= write) & (write <= last), holds(write)))
+
+    every_term = every_write

@@ -5,7 +5,7 @@ The first four are from Figure 3.2.
 
 from __future__ import annotations
 
-from spec.proof.logic import Bool, Commit, Entry, Read, Server, Statement, Term
+from spec.proof.logic import Bool, Commit, Entry, Read, Round, Server, Statement, Term
 from spec.proof.state import State
 
 
@@ -52,10 +52,18 @@ def commits_never_conflict(s: State, server: Server, entry: Entry) -> Bool:
 
 
 def reads_are_fresh(s: State, read: Read, applied: Entry, commit: Commit) -> Bool:
-    """A read sees every entry that was committed before the read began."""
+    """A read, with or without a lease, sees every entry that was committed before it began."""
     return s.logic.implies(
         s.served[read, applied] & (commit >= 0) & (commit <= s.commits_before_read[read]),
         applied.contains(s.commit_entry[commit]),
+    )
+
+
+def leases_are_exclusive(s: State, round_: Round, term: Term) -> Bool:
+    """If a lease confirms a read, no later term had a leader when the read began."""
+    return s.logic.implies(
+        s.confirmed_by_lease[round_] & s.has_leader(term) & (term > s.round_term[round_]),
+        s.reads_before_win[term] >= s.reads_before_round[round_],
     )
 
 
@@ -66,4 +74,5 @@ THEOREMS: tuple[Statement, ...] = (
     state_machine_safety,
     commits_never_conflict,
     reads_are_fresh,
+    leases_are_exclusive,
 )

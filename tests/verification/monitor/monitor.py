@@ -25,6 +25,7 @@ from tests.verification.monitor.comparison import (
     compare_server,
     entry_at,
 )
+from tests.verification.monitor.promises import follow_expiry, follow_promises
 from tests.verification.monitor.reads import Reads
 from tests.verification.monitor.steps import (
     Step,
@@ -122,9 +123,12 @@ class Monitor:
     def _follow(self, step: Step) -> None:
         s, node = self.state, step.new.id
         try:
+            follow_expiry(s, step)
             follow_election(s, step, self._servers)
             follow_log(s, step, self._servers)
             self._reads.follow_rounds(s, step, self._servers)
+            self._reads.follow_lease(s, step, self._servers)
+            follow_promises(s, step)
             for effect in step.effects:
                 follow_state_machine(s, node, effect)
                 self._reads.follow_effect(s, node, effect)

@@ -67,6 +67,8 @@ def follow_election(s: State, step: Step, servers: Sequence[NodeId]) -> None:
     term = max(vote.current_term - step.campaigns, 1)
     if term != s.term(node):
         perform(protocol.update_term, s, node, term)
+    if vote != step.old.vote and (led := [one for one in s.leader if one <= term]):
+        perform(protocol.learn_of_leader, s, node, max(led))
     if step.campaigns:
         perform(protocol.campaign, s, node)
     elif vote.voted_for not in (None, s.vote(node)):

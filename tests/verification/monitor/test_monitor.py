@@ -55,7 +55,8 @@ def test_the_monitor_exercises_every_action_of_the_abstract_protocol(monkeypatch
 
         monkeypatch.setattr(protocol, action.__name__, counted)
 
-    follow("cluster n1 n2 n3; elect n1; read n2; stabilize")
+    reads = "cluster n1 n2 n3 lease; elect n1; read n2; stabilize; read n1 by lease"
+    follow(f"{reads}; expire n3 stickiness; transfer n1 n2; stabilize")
 
     assert set(taken) == set(protocol.ACTIONS)
 
@@ -103,9 +104,7 @@ def test_the_monitor_visits_as_many_states_as_the_state_explorer(name):
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize(
-    "name", [name for name in WORLDS if name not in WHOLE and "lease" not in name]
-)
+@pytest.mark.parametrize("name", [name for name in WORLDS if name not in WHOLE])
 def test_the_first_states_of_an_exhaustive_search_conform_to_the_abstract_protocol(name):
     *_, counts = islice(walk(name), 500)
 

@@ -14,12 +14,13 @@ from dataclasses import replace
 from operator import methodcaller
 from typing import NamedTuple
 
-from huffleraft.core import Received
+from huffleraft.core import Leader, ReadRequested, Received, Timer, TimerExpired, step
 from tests.verification.monitor.monitor import Monitor
 from tests.verification.monitor.violation import ProtocolViolation
 from tests.verification.state_explorer.catalogue import WORLDS
 from tests.verification.state_explorer.initial_state import begin
-from tests.verification.state_explorer.moves import Move, alone, campaign, stream
+from tests.verification.state_explorer.moves import Move, alone, campaign, next_read, stream
+from tests.verification.state_explorer.node import Node
 from tests.verification.state_explorer.replay import PathScript
 from tests.verification.state_explorer.world import State, World
 
@@ -73,6 +74,8 @@ def walk(name: str) -> Iterator[Counts]:
             try:
                 for call in recorder.calls_of(state, move):
                     call(monitor)
+                if world.physics.has_leases:
+                    _try_leases(monitor, [world.nodes[k] for k in successor[: len(world.ids)]])
             except ProtocolViolation as violation:
                 violation.add_note(PathScript(world, (*path, move)).script(violation.name))
                 raise
@@ -81,6 +84,18 @@ def walk(name: str) -> Iterator[Counts]:
                 seen.add(successor)
                 queue.append((successor, monitor, (*path, move)))
         yield Counts(len(seen) - len(queue), transitions)
+
+
+def _try_leases(monitor: Monitor, nodes: list[Node]) -> None:
+    """Report the timers that a world lets expire between moves. Then try a read on each lease."""
+    expiry = TimerExpired(Timer.STICKINESS)
+    for node in nodes:
+        if Timer.STICKINESS not in node.waits:
+            monitor.stepped(node.server, expiry, node.server, ())
+    for node in nodes:
+        if isinstance(node.server.role, Leader) and node.server.role.lease:
+            read = ReadRequested((next_read(node),), lease=True)
+            monitor.copy().stepped(node.server, read, *step(node.server, read, protocol=2))
 
 
 class _Recorder:

@@ -3,9 +3,12 @@
 import re
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from huffleraft.core import Timer
+from huffleraft.driver import Timing
 from spec.proof import protocol, theorems
 from spec.proof.__main__ import main
 from spec.proof.counterexamples import COUNTEREXAMPLES
@@ -13,7 +16,7 @@ from spec.proof.logic import Entry
 
 z3 = pytest.importorskip("z3")
 
-from spec.proof import lemmas, outline, prover  # noqa: E402
+from spec.proof import clocks, lemmas, outline, prover  # noqa: E402
 from spec.proof.formulas import Formula  # noqa: E402
 
 pytestmark = pytest.mark.deep
@@ -79,8 +82,21 @@ def test_a_step_fails_at_the_limit():
     assert step.check(limit=work // 2) is None
 
 
+def test_the_drivers_lease_allows_for_drift_and_a_longer_one_does_not():
+    def ours(timeout, drift):
+        timing = SimpleNamespace(election_min=timeout, clock_drift=drift)
+        return Timing.duration(timing, Timer.LEASE, min)
+
+    def longer(timeout, drift):
+        return ours(timeout, drift) + 0.001
+
+    assert prover.Step(*clocks.drift_step(ours)).check() is not None
+    assert prover.Step(*clocks.drift_step(longer)).check() is None
+
+
 def test_the_facts_of_an_action_are_not_contradictory():
-    for step in prover.action_steps([protocol.restart]):
+    actions = protocol.restart, protocol.use_lease, protocol.confirm_by_lease
+    for step in prover.action_steps(actions):
         assert replace(step, goal=Formula(z3.BoolVal(False))).check(limit=20_000) is None, step.name
 
 

@@ -13,7 +13,10 @@ from tests.bugs.known_bugs.checks import (
     safety,
 )
 
-_LEASES = "the protocol has no clocks, so the monitor does not follow lease reads"
+_LEASES = (
+    "it needs a lease read after a promise has ended, which no run reached within the time limit;"
+    " on a script with that read, the monitor finds it"
+)
 
 BUGS = (
     bug("Q01", "a new leader serves reads before it commits an entry of its term",
@@ -44,12 +47,12 @@ BUGS = (
              "if (response.boot, response.number) != (server.boot, reads.number):",
              "if reads.number is None:")),
     bug("Q06", "a lease starts at the response instead of the request",
-        safety("aioraft-ng", monitor=_LEASES),
+        safety("aioraft-ng"),
         core("lease",
              "    if lease is None and role.may_lease and _round_started_since(old, role):",
              "    if role.may_lease and (_round_started_since(old, role) or role.reads is not"
              " getattr(old.role, 'reads', None)):")),
-    bug("Q06b", "a lease is held without a quorum", safety("thesis 6.4.1", monitor=_LEASES),
+    bug("Q06b", "a lease is held without a quorum", safety("thesis 6.4.1"),
         RuleTest("W16", "leases", "w16_a_leader_holds"), Schedules("reads", "LeaseByQuorum"),
         core("lease",
              "    if lease is not None and not lease.held and _has_quorum(server, role, lease):",
