@@ -69,9 +69,10 @@ a slow disk should step down.  The package `policies` makes them, and passes the
 
 **Reading order.**
 
-1. Figure 3.1: `state`, `election`, `follower`, `replication` and `commit`.  Look up their values in
-   `types`, `log`, `messages`, `events` and `effects` as you meet them.
-2. A whole step: `durability`, `rules`, `roles`, `progress` and `recovery`.
+1. The outline of a step: the function `rules.apply_rules`.
+2. Figure 3.1: `state`, `election`, `roles`, `follower`, `replication`, `progress`, `commit`,
+   `durability` and the rest of `rules`, then `recovery`.  Look up their values in `types`, `log`,
+   `messages`, `events` and `effects` as you meet them.
 3. The rest of the dissertation: `quorum_check`, `transfer`, `snapshot`, then `quorum`,
    `configuration`, `in_force` and `membership`, then `reads`, `forwarded_reads` and `lease`.
 4. What must always hold: `invariants`.

@@ -1,7 +1,10 @@
-"""The choices that Raft leaves open, and the only way in which a policy affects the rules.
+"""The choices that Raft leaves open, which the policies make for each step.
 
 The rules are safe for any value of these decisions, at any step. A bad decision can only cost time
 or memory. So you can read the rules without reading `policies`, which makes the decisions.
+
+One policy, `readiness`, acts on the events instead, as any embedder may. It delays an election
+timeout, drops TimeoutNow, requests transfers, and lists peers in `TransferRequested.unready`.
 """
 
 from __future__ import annotations

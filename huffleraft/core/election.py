@@ -77,7 +77,7 @@ def become_candidate(server: Server, *, leadership_transfer: bool = False) -> Tr
     *leadership_transfer* means that the leader asked for this election (§3.10). The vote requests
     carry this flag.
 
-    C.1 (§3.4). Spec: ``RequestVote``.
+    C.1 (§3.4). Spec: ``BecomeCandidate``.
     """
     rejections = reject_forwarded_reads(server, leader=None)
     server = replace(
@@ -189,7 +189,7 @@ def is_up_to_date(server: Server, last_log_id: EntryId) -> bool:
 def handle_pre_vote_response(server: Server, response: PreVoteResponse) -> Transition:
     """Count a pre-vote, and start the real election once a quorum has granted one.
 
-    §9.6.  Spec: ``HandlePreVoteResponse``.
+    §9.6.  Spec: ``ReceivePreVote``, ``Campaign``.
     """
     role = server.role
     if not (isinstance(role, PreCandidate) and response.vote_granted):

@@ -67,8 +67,6 @@ def request_read_index(old: Server, server: Server, event: Event) -> Transition:
     - A heartbeat that advances the commit index. These arrive too often.
 
     Those heartbeats and the appends that add entries are counted, and every fourth causes a resend.
-
-    Spec: ``AskReadIndex``.
     """
     role = server.role
     if not isinstance(role, Follower) or role.leader is None:
@@ -126,10 +124,7 @@ def _closed(reads: AskedReads) -> AskedReads:
 
 
 def handle_read_index_response(server: Server, response: ReadIndexResponse) -> Transition:
-    """Record the leader's read index. The reads are served once that index has been applied.
-
-    Spec: ``HandleReadIndexResponse``.
-    """
+    """Record the leader's read index. The reads are served once that index has been applied."""
     role = server.role
     if not isinstance(role, Follower) or role.leader != response.source:
         return server, ()
@@ -151,8 +146,6 @@ def handle_read_index_request(server: Server, request: ReadIndexRequest) -> Tran
     the same follower, because the follower is no longer waiting for the older one. A server that is
     not the leader ignores the request, because the sender already follows another leader or soon
     will.
-
-    Spec: ``HandleReadIndexRequest``.
     """
     role = server.role
     if not isinstance(role, Leader):

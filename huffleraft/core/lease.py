@@ -39,7 +39,7 @@ def keep_lease(old: Server, server: Server) -> Transition:
     of heartbeats, the lease timer is started before the heartbeats are sent. The leader holds the
     lease once a quorum has acknowledged that round.
 
-    Spec: ``KeepLease``.
+    Spec: ``HoldsLease``.
     """
     role = server.role
     if not isinstance(role, Leader) or not server.limits.lease:
@@ -83,7 +83,7 @@ def disable_lease(server: Server) -> Transition:
 
 
 def lease_expired(server: Server) -> Transition:
-    """Drop the expired lease.  The next round starts another.  Spec: ``LeaseExpired``."""
+    """Drop the expired lease.  The next round starts another."""
     role = server.role
     if not isinstance(role, Leader):
         return server, ()

@@ -11,7 +11,7 @@ reminder arrives. A server that lacks it halts.
 A later leader has no acknowledgement to go by, and treats such a server like any that is behind.
 
 Version 1 of the protocol has no `Reminder`. It sends a `ReadIndexResponse` with the number 0, which
-no request has.
+no request has. `step` sends the version that its caller chooses, and always accepts both.
 """
 
 from __future__ import annotations

@@ -150,7 +150,7 @@ def leave_joint(server: Server) -> Server:
     return _appended(server, replace(role, proposals=kept + moved), joint.leaving())
 
 
-def must_announce(old: Server, new: Server) -> bool:
+def commits_removal(old: Server, new: Server) -> bool:
     """Whether this step commits a configuration that removes servers.
 
     The leader must then tell the removed servers about the commit immediately, because no server is

@@ -109,12 +109,15 @@ def extended(server: Server, payloads: Sequence[Payload]) -> Log:
 
 
 def heartbeat(server: Server) -> Transition:
-    """Handle the heartbeat timer: contact every peer, and retry unanswered probes.
+    """Handle the heartbeat timer: restart it, and allow unanswered probes to be retried.
+
+    This sends nothing. At the end of the step, `apply_rules` calls `append_entries`, which then
+    contacts every peer.
 
     A heartbeat is an empty append whose previous index is ``next_index - 1``. If an earlier append
     was lost, the peer rejects the heartbeat, and so the leader detects the loss.
 
-    L.1 (§3.4). Spec: ``AppendEntries``.
+    L.1 (§3.4).
     """
     role = server.role
     if not isinstance(role, Leader):

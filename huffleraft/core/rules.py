@@ -57,7 +57,7 @@ from huffleraft.core.forwarded_reads import (
 from huffleraft.core.in_force import adopt
 from huffleraft.core.lease import keep_lease, lease_expired
 from huffleraft.core.lost_entries import as_reminder, handle_reminder
-from huffleraft.core.membership import configuration_request, leave_joint, must_announce, retire
+from huffleraft.core.membership import commits_removal, configuration_request, leave_joint, retire
 from huffleraft.core.messages import (
     AppendEntriesRequest,
     AppendEntriesResponse,
@@ -176,7 +176,7 @@ def _receive(server: Server, message: Message) -> Transition:
     A message is ignored if it claims to come from this server, or if no correct server could have
     sent it.
 
-    Spec: ``Receive``, ``UpdateTerm``, ``DropStaleResponse``.
+    Spec: ``Receive``, ``UpdateTerm``.
     """
     if message.source == server.id:
         return server, ()
@@ -224,6 +224,7 @@ def _dispatch(server: Server, message: Message) -> Transition:
             return (server, ()) if stale else handle_request_vote_response(server, message)
         case InstallSnapshotResponse():
             return (server, ()) if stale else handle_install_snapshot_response(server, message)
+        # No request has the number 0. Older peers send a `Reminder` in this form (`lost_entries`).
         case ReadIndexResponse(number=0):
             return _dispatch(server, as_reminder(message))
         case ReadIndexResponse():
@@ -267,7 +268,7 @@ def _must_broadcast(old: Server, new: Server, event: Event) -> bool:
     assert isinstance(new.role, Leader), "only a leader broadcasts"
     if isinstance(event, TimerExpired) and event.timer is Timer.HEARTBEAT:
         return True
-    if must_announce(old, new):
+    if commits_removal(old, new):
         return True
     begun_before = old.role.reads.begun if isinstance(old.role, Leader) else 0
     return new.role.reads.begun > begun_before

@@ -3,7 +3,8 @@
 State that belongs to one role is stored in that role's value, so a vote tally or a table of match
 indexes cannot outlive the role.  Nothing here is ever mutated.  Handlers create new values.
 
-A few fields are notes of the policies. The rules never use them (see `policies.notes`).
+Read `Server`, and then the four roles, from `Follower` to `Leader`. Look up the rest when you meet
+it. Skip the fields that are notes of the policies: the rules never use them (see `policies.notes`).
 """
 
 from __future__ import annotations
@@ -24,6 +25,83 @@ from huffleraft.core.types import (
     Vote,
     WriteNumber,
 )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Server:
+    """The complete state of one server. Two servers with equal state behave identically.
+
+    - ``last_applied`` is normally at or above the log's base. It is lower while a snapshot from the
+      leader is being written to the disk, because the state machine is restored only afterwards.
+    - ``reads_asked`` counts the ReadIndex requests sent since the server started, so that their
+      numbers are never reused (W15).
+    - ``streams`` lists the recipient of each unfinished `SendSnapshot`, including those that began
+      in an earlier term.
+    """
+
+    id: NodeId
+    boot: int
+    limits: Limits
+
+    # Persistent state, as in Figure 3.1. `disk` tracks how much of it is already durable.
+    vote: Vote
+    snapshot: Snapshot | None
+    log: Log
+    disk: Disk
+
+    # Volatile state, which can safely be lost in a crash.
+    membership: Membership
+    role: Role
+    commit_index: LogIndex
+    last_applied: LogIndex
+    reads_asked: int = 0
+    streams: tuple[NodeId, ...] = ()
+
+    @property
+    def current_term(self) -> Term:
+        """The latest term this server has seen.  Figure 3.1"""
+        return self.vote.current_term
+
+    @property
+    def leader(self) -> NodeId | None:
+        """The leader of the current term, if this server knows it."""
+        match self.role:
+            case Leader():
+                return self.id
+            case Follower(leader=leader):
+                return leader
+            case _:
+                return None
+
+    @property
+    def configuration(self) -> Configuration:
+        """The configuration in effect: the last one in the log, committed or not.  §4.1"""
+        return self.membership.configuration
+
+    @property
+    def peers(self) -> tuple[NodeId, ...]:
+        """The other servers that a leader replicates to: members and departing servers."""
+        leaving = {node for node, _ in self.membership.leaving}
+        return tuple(sorted(leaving.union(self.configuration.members) - {self.id}))
+
+    @property
+    def is_sticky(self) -> bool:
+        """Whether leader stickiness makes this server ignore vote requests. §4.2.3
+
+        That is the case if it is the leader, or has recently started or heard from a leader.
+        """
+        match self.role:
+            case Leader():
+                return True
+            case Follower(sticky=sticky):
+                return sticky
+            case _:
+                return False
+
+
+Transition: TypeAlias = tuple[Server, tuple[Effect, ...]]
+"""The result of a handler: the server's new state, and the effects to carry out."""
+
 
 # How a leader replicates to one peer.
 
@@ -89,10 +167,10 @@ class Progress:
     read_round: int = 0
     recently_active: bool = False
     active_before: bool | None = True
-    # Notes of the policies.
-    retention: Any = field(default=None, repr=False)
-    stalled_checks: int = field(default=0, repr=False)
-    pace: Any = field(default=None, repr=False)
+    # Notes of the policies. Two are `Any`, because the rules must not import their types.
+    retention: Any = field(default=None, repr=False)  # a `policies.retention.Retention`
+    stalled_checks: int = field(default=0, repr=False)  # how long this peer has stored nothing
+    pace: Any = field(default=None, repr=False)  # a `policies.pace.Pace`
     doubted_checks: int = field(default=0, repr=False)
 
     @property
@@ -269,7 +347,8 @@ class Leader:
     transfer: Transfer | None = None
     lease: Lease | None = None
     may_lease: bool = True
-    stalled_checks: int = field(default=0, repr=False)  # a note of the policies
+    # A note of the policies: how long the leader's own disk has been busy with `disk_witness`.
+    stalled_checks: int = field(default=0, repr=False)
 
 
 Role: TypeAlias = Follower | PreCandidate | Candidate | Leader
@@ -330,79 +409,3 @@ class Membership:
     configuration: Configuration
     index: LogIndex
     leaving: tuple[tuple[NodeId, str], ...] = ()
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Server:
-    """The complete state of one server. Two servers with equal state behave identically.
-
-    - ``last_applied`` is normally at or above the log's base. It is lower while a snapshot from the
-      leader is being written to the disk, because the state machine is restored only afterwards.
-    - ``reads_asked`` counts the ReadIndex requests sent since the server started, so that their
-      numbers are never reused (W15).
-    - ``streams`` lists the recipient of each unfinished `SendSnapshot`, including those that began
-      in an earlier term.
-    """
-
-    id: NodeId
-    boot: int
-    limits: Limits
-
-    # Persistent state, as in Figure 3.1. `disk` tracks how much of it is already durable.
-    vote: Vote
-    snapshot: Snapshot | None
-    log: Log
-    disk: Disk
-
-    # Volatile state, which can safely be lost in a crash.
-    membership: Membership
-    role: Role
-    commit_index: LogIndex
-    last_applied: LogIndex
-    reads_asked: int = 0
-    streams: tuple[NodeId, ...] = ()
-
-    @property
-    def current_term(self) -> Term:
-        """The latest term this server has seen.  Figure 3.1"""
-        return self.vote.current_term
-
-    @property
-    def leader(self) -> NodeId | None:
-        """The leader of the current term, if this server knows it."""
-        match self.role:
-            case Leader():
-                return self.id
-            case Follower(leader=leader):
-                return leader
-            case _:
-                return None
-
-    @property
-    def configuration(self) -> Configuration:
-        """The configuration in effect: the last one in the log, committed or not.  §4.1"""
-        return self.membership.configuration
-
-    @property
-    def peers(self) -> tuple[NodeId, ...]:
-        """The other servers that a leader replicates to: members and departing servers."""
-        leaving = {node for node, _ in self.membership.leaving}
-        return tuple(sorted(leaving.union(self.configuration.members) - {self.id}))
-
-    @property
-    def is_sticky(self) -> bool:
-        """Whether leader stickiness makes this server ignore vote requests. §4.2.3
-
-        That is the case if it is the leader, or has recently started or heard from a leader.
-        """
-        match self.role:
-            case Leader():
-                return True
-            case Follower(sticky=sticky):
-                return sticky
-            case _:
-                return False
-
-
-Transition: TypeAlias = tuple[Server, tuple[Effect, ...]]
-"""The result of a handler: the server's new state, and the effects to carry out."""

@@ -16,8 +16,7 @@ def step(server: Server, event: Event, *, protocol: int = 1) -> Transition:
     message from a peer can make it raise an exception. An AssertionError means that the core has a
     bug, or that the embedder broke one of its obligations.
 
-    Pass 2 as *protocol* if your wire format has `Reminder`. With 1, that type is never sent. The
-    messages of both versions are always accepted.
+    Pass 2 as *protocol* if your wire format has `Reminder`. It changes no rule (`lost_entries`).
     """
     assert protocol in (1, 2), "protocol must be 1 or 2"
     server, decisions = decide(server, event)

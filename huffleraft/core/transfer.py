@@ -38,7 +38,7 @@ def transfer_request(server: Server, event: TransferRequested) -> Transition:
     change at the same time, and a target that is not in the new configuration would soon have to
     step down.
 
-    §3.10. Spec: ``TransferRequest``.
+    §3.10.
     """
     role = server.role
     if not isinstance(role, Leader):
@@ -106,7 +106,7 @@ def transfer_expired(server: Server) -> Transition:
     If TimeoutNow was sent, the outcome is unknown: the message may only be delayed, and the target
     will campaign when it arrives.
 
-    §3.10. Spec: ``TransferExpired``.
+    §3.10.
     """
     role = server.role
     if not isinstance(role, Leader) or role.transfer is None:

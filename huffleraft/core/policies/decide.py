@@ -56,9 +56,12 @@ def decide(server: Server, event: Event) -> tuple[Server, Decisions]:
 
 
 def note_outcome(server: Server, decisions: Decisions, effects: tuple[Effect, ...]) -> Server:
-    """Note that the rules have made this leader give way, or have started to send a snapshot."""
+    """Note that the rules have made this leader give way, or have started to send a snapshot.
+
+    A leader gives way if it decides both to step down and to sit out the next elections.
+    """
     role = server.role
-    if decisions is _GIVE_WAY and isinstance(role, Follower):
+    if decisions.step_down and decisions.sit_out and isinstance(role, Follower):
         return replace(server, role=replace(role, skips=SKIPPED_TIMEOUTS))
     if not (server.streams and isinstance(role, Leader)):
         return server

@@ -1,14 +1,11 @@
 """The tables of `spec/README.md` agree with the modules, the core and the scripts."""
 
 import importlib
-import inspect
-import pkgutil
 import re
 from pathlib import Path
 
 import pytest
 
-from huffleraft import core
 from huffleraft.playground.rules import GROUPS
 from huffleraft.spec.actions import choosable
 from huffleraft.spec.specification import Specification
@@ -50,27 +47,19 @@ def test_each_action_of_the_base_module_has_a_row() -> None:
     assert missing <= {"Lose"}
 
 
-def test_what_the_core_says_of_the_specification_is_in_the_table() -> None:
-    """A docstring's ``Spec:`` names the action that the function is, where it is specified."""
-    told = {name: row[1] for row in ROWS for name in row[0]}
-    cited: dict[str, set[str]] = {}
-    for module in pkgutil.iter_modules(core.__path__):
-        for name, one in inspect.getmembers(
-            importlib.import_module(f"huffleraft.core.{module.name}")
-        ):
-            said = re.search(r"Spec:((?:\s+``\w+``,?)+)", inspect.getdoc(one) or "")
-            if (
-                said
-                and inspect.isfunction(one)
-                and name[0] != "_"
-                and one.__module__.endswith(f".{module.name}")
-            ):
-                for action in re.findall(r"\w+", said[1]):
-                    cited.setdefault(action, set()).add(f"{module.name}.{name}")
+def test_each_citation_in_the_core_is_in_the_table() -> None:
+    """Each name in the table is defined, so each ``Spec:`` citation names a definition too."""
+    listed = {(name, function) for row in ROWS for name in row[0] for function in row[1]}
+    cited = set()
+    for path in (ROOT / "huffleraft" / "core").rglob("*.py"):
+        text = path.read_text(encoding="utf-8")
+        for citation in re.finditer(r"Spec:((?:\s+``\w+``,?)*)", text):
+            *_, function = "", *re.findall(r"def (\w+)", text[: citation.start()])
+            assert citation[1], f"the citation in {path.stem}.{function} is malformed"
+            cited |= {(name, f"{path.stem}.{function}") for name in re.findall(r"\w+", citation[1])}
 
     assert len(cited) > 20
-    for action, functions in cited.items():
-        assert action not in told or functions & set(told[action]), f"{action}: {functions}"
+    assert cited - listed == set()
 
 
 def test_the_table_of_models_has_the_recorded_counts() -> None:

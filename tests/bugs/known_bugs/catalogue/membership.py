@@ -245,7 +245,7 @@ BUGS = (
         core("in_force", "        if node not in current\n", "        if False\n")),
     bug("configuration-change-is-not-announced",
         RuleTest("§4.2.2", "membership", "4_2_2_a_removed_server_is_notified"),
-        core("rules", "    if must_announce(old, new):\n        return True\n", "")),
+        core("rules", "    if commits_removal(old, new):\n        return True\n", "")),
     bug("removed-peer-is-dropped-before-it-has-the-entry",
         RuleTest("§4.2.2", "membership", "4_2_2_replication_to_a_removed"),
         core("in_force",
