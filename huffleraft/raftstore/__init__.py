@@ -17,7 +17,8 @@ locks. After the block of a synchronous store has exited, `Stopping` is also a R
 
 The modules `node`, `operations` and `machine_operations` define the async methods, which call
 `huffleraft.service`. The blocking versions in `sync` are generated from these three modules.
-`lifecycle` opens, runs and closes a node. `restore` builds a new cluster from a backup.
+`lifecycle` opens, runs and closes a node in the task of its `Owner`, which `context_manager` starts
+and stops. `restore` builds a new cluster from a backup.
 """
 
 from huffleraft.client.locking.async_lock import Lock

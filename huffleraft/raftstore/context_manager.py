@@ -1,101 +1,54 @@
-"""The context managers that open, run and close a node, for both `async with` and `with`."""
+"""The context manager that starts and stops a node's `Owner`, for both `async with` and `with`."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, ExitStack
+import math
+from collections.abc import Callable
 from types import TracebackType
-from typing import Any, Final, Generic, TypeVar
+from typing import Generic, TypeVar
 
 import anyio
-from anyio.from_thread import start_blocking_portal
 
-from huffleraft.http.access import Access
+from huffleraft.raftstore.body_scope import BodyScope
 from huffleraft.raftstore.closing import Portal
-from huffleraft.raftstore.lifecycle.running import running
-from huffleraft.raftstore.node import NodeOperations
-from huffleraft.service.parts import OpenedNode
-from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
+from huffleraft.raftstore.lifecycle.owner import Lifecycle, Owner
+from huffleraft.raftstore.loop_thread import LoopThread
 
-Operations = TypeVar("Operations", bound=NodeOperations)
 InTask = TypeVar("InTask")
 InThread = TypeVar("InThread")
-
-_BLOCKS: Final[dict[int, list[NodeBlock[Any]]]] = {}
-"""The open `NodeBlock`s of each task, by task id, from outermost to innermost."""
-
-
-class NodeBlock(Generic[Operations]):
-    """Runs a node for the duration of an `async with` block.
-
-    A task may close its nodes in any order, but it must exit cancel scopes innermost first. If the
-    task exits an outer block before an inner one, the outer block's node stops immediately, but the
-    outer block's cancel scopes stay open. The inner block takes over those scopes, and exits them
-    after it has exited its own.
-    """
-
-    def __init__(
-        self,
-        opening: Callable[[], Awaitable[tuple[OpenedNode, Access | None]]],
-        make: Callable[[OpenedNode], Operations],
-    ) -> None:
-        self._opening = opening
-        self._make = make
-        self._scopes = AsyncExitStack()
-
-    async def __aenter__(self) -> Operations:
-        opened, access = await self._opening()
-        operations = self._make(opened)
-        self._close = await self._scopes.enter_async_context(
-            running(opened, access, operations.joining, operations._begin_closing)  # noqa: SLF001
-        )
-        self._task = anyio.get_current_task().id
-        _BLOCKS.setdefault(self._task, []).append(self)
-        return operations
-
-    def adopt(self, outer: AsyncExitStack) -> None:
-        """Take over the cancel scopes of an *outer* block, to exit them when this block exits."""
-        outer.push_async_exit(self._scopes)
-        self._scopes = outer
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> bool | None:
-        blocks = _BLOCKS[self._task]
-        place = blocks.index(self)
-        del blocks[place]
-        if place < len(blocks):
-            blocks[place].adopt(self._scopes)
-            await self._close()
-            return False
-        if not blocks:
-            del _BLOCKS[self._task]
-        return await self._scopes.__aexit__(kind, error, trace)
 
 
 class Opening(Generic[InTask, InThread]):
     """The context manager that `open` returns. It supports both `async with` and `with`.
 
-    `async with` enters *block* directly. A plain `with` starts an event loop in a new thread and
-    enters *block* there. It then calls *in_thread* to wrap the block's value in a blocking
-    interface.
+    `async with` runs *lifecycle* in the current event loop. If *cancels_body* is true, a halt
+    cancels the body of that block. A plain `with` starts an event loop in a new thread, and calls
+    *in_thread* to wrap the node in a blocking interface.
+
+    Leaving either block raises the cause of a halt, unless the body has an exception of its own.
     """
 
     def __init__(
         self,
-        block: AbstractAsyncContextManager[InTask],
+        lifecycle: Lifecycle[InTask],
         in_thread: Callable[[InTask, Portal], InThread],
+        *,
+        cancels_body: bool = True,
     ) -> None:
-        self._block = block
+        self.lifecycle = lifecycle
         self._in_thread = in_thread
-        self._undo = ExitStack()
+        self._cancels_body = cancels_body
+        self._body: BodyScope | None = None
+        self._thread: LoopThread[InTask] | None = None
 
     async def __aenter__(self) -> InTask:
-        return await self._block.__aenter__()
+        owner = Owner(self.lifecycle)
+        value = await owner.start()
+        self._owner = owner
+        if self._cancels_body:
+            self._body = BodyScope()
+            owner.on_abort = self._body.cancel
+        return value
 
     async def __aexit__(
         self,
@@ -103,18 +56,21 @@ class Opening(Generic[InTask, InThread]):
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> bool | None:
-        return await self._block.__aexit__(kind, error, trace)
+        try:
+            is_caught = self._body is not None and self._body.leave(kind, error, trace)
+            if anyio.current_effective_deadline() == -math.inf:  # an enclosing scope is cancelled
+                self._owner.abort()
+        finally:
+            await self._owner.stop()
+        if self._owner.failure is not None and (error is None or is_caught):
+            raise self._owner.failure from self._owner.failure.__cause__
+        return is_caught
 
     def __enter__(self) -> InThread:
-        with ExitStack() as undo:
-            portal = undo.enter_context(
-                start_blocking_portal("asyncio", ASYNCIO_OPTIONS, name="huffleraft")
-            )
-            guarded = Portal(portal)
-            undo.callback(guarded.close)
-            value = undo.enter_context(portal.wrap_async_context_manager(self._block))
-            self._undo, self._pid = undo.pop_all(), os.getpid()
-        return self._in_thread(value, guarded)
+        thread = LoopThread(self.lifecycle)
+        value, portal = thread.start()
+        self._thread = thread
+        return self._in_thread(value, portal)
 
     def __exit__(
         self,
@@ -122,6 +78,9 @@ class Opening(Generic[InTask, InThread]):
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> bool | None:
-        if os.getpid() != self._pid:  # a forked child must leave its parent's node alone
-            return None
-        return self._undo.__exit__(kind, error, trace)
+        thread, self._thread = self._thread, None
+        if thread is not None:
+            thread.stop(error)
+            if thread.failure is not None and error is None:
+                raise thread.failure
+        return None

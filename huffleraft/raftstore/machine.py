@@ -6,8 +6,9 @@ from functools import partial
 from pathlib import Path
 from typing import Unpack
 
-from huffleraft.raftstore.context_manager import NodeBlock, Opening
+from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions, open_node
+from huffleraft.raftstore.lifecycle.running import own_node
 from huffleraft.raftstore.machine_operations import Machine, MachineOperations
 from huffleraft.raftstore.sync import SyncRaftMachine
 from huffleraft.store.memory import MemoryDisk
@@ -38,4 +39,4 @@ class RaftMachine(MachineOperations[Machine]):
         replicates something else.
         """
         opening = partial(open_node, data_dir, machine=kind, **options)
-        return Opening(NodeBlock(opening, cls), SyncRaftMachine[Machine])
+        return Opening(partial(own_node, opening, cls), SyncRaftMachine[Machine])

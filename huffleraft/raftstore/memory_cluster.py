@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from collections.abc import Callable
+from contextlib import AsyncExitStack
 from functools import partial
 from typing import Any, Final, Generic, TypeVar
 
 import anyio
 
 from huffleraft.core import Leader, NodeId
+from huffleraft.errors import MemberRemoved, StorageFailed
 from huffleraft.raftstore.closing import Portal
 from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions
+from huffleraft.raftstore.lifecycle.owner import Owner
 from huffleraft.raftstore.machine import RaftMachine
-from huffleraft.raftstore.memory_node import MemoryNode
 from huffleraft.raftstore.node import NodeOperations
 from huffleraft.raftstore.store import RaftStore
 from huffleraft.raftstore.sync import SyncRaftMachine, SyncRaftStore
@@ -33,6 +34,7 @@ Elections finish sooner, but the timeouts are still long enough to avoid spuriou
 busy computer.
 """
 
+_CRASHED: Final = "the node has crashed"
 _LEADER_TIMEOUT: Final = 30.0
 _POLL_SECONDS: Final = 0.005
 
@@ -55,7 +57,7 @@ class MemoryCluster(Generic[Node]):
         self._kinds: dict[NodeId, type | None] = dict.fromkeys(self.disks, kind)
         self._settings = settings or _SETTINGS
         self._hub = MemoryHub()
-        self._runs: dict[NodeId, MemoryNode[Node]] = {}
+        self._owners: dict[NodeId, Owner[Node]] = {}
 
     @staticmethod
     def of_stores(
@@ -63,7 +65,7 @@ class MemoryCluster(Generic[Node]):
     ) -> Opening[MemoryCluster[RaftStore], SyncMemoryCluster[SyncRaftStore]]:
         """Return a context manager that runs *size* `RaftStore` nodes and waits for a leader."""
         cluster = MemoryCluster[RaftStore](size, None, settings)
-        return Opening(cluster._running(), partial(SyncMemoryCluster, SyncRaftStore))
+        return Opening(cluster._run, partial(SyncMemoryCluster, SyncRaftStore), cancels_body=False)
 
     @staticmethod
     def of_machines(
@@ -71,31 +73,31 @@ class MemoryCluster(Generic[Node]):
     ) -> Opening[MemoryCluster[RaftMachine[Machine]], SyncMemoryCluster[SyncRaftMachine[Machine]]]:
         """Like `of_stores`, but run `RaftMachine` nodes that replicate an instance of *kind*."""
         cluster = MemoryCluster[RaftMachine[Machine]](size, kind, settings)
-        return Opening(cluster._running(), partial(SyncMemoryCluster, SyncRaftMachine[Machine]))
+        in_thread = partial(SyncMemoryCluster, SyncRaftMachine[Machine])
+        return Opening(cluster._run, in_thread, cancels_body=False)
 
-    @asynccontextmanager
-    async def _running(self) -> AsyncIterator[MemoryCluster[Node]]:
+    async def _run(self, owner: Owner[MemoryCluster[Node]]) -> None:
         async with AsyncExitStack() as ending:
             for node_id in self.disks:
                 # Crashing is faster than stopping, which waits for a leadership transfer.
                 ending.push_async_callback(self.crash, node_id)
                 await self.start(node_id)
             await self.leader()
-            yield self
+            await owner.serve(self)
 
     # Nodes.
 
     def __getitem__(self, node_id: NodeId) -> Node:
-        run = self._runs.get(self._check_id(node_id))
-        if run is None or run.node is None:
+        owner = self._owners.get(self._check_id(node_id))
+        if owner is None or owner.value is None:
             raise KeyError(f"{node_id} is not running")
-        return run.node
+        return owner.value
 
     @property
     def nodes(self) -> list[Node]:
         """The running nodes, in the order `n1`, `n2` and so on."""
-        runs = map(self._runs.get, self.disks)
-        return [node for run in runs if run is not None and (node := run.node) is not None]
+        owners = map(self._owners.get, self.disks)
+        return [node for owner in owners if owner is not None and (node := owner.value) is not None]
 
     async def leader(self, *, timeout: float = _LEADER_TIMEOUT) -> Node:
         """Wait for an established leader, and return it.
@@ -128,19 +130,21 @@ class MemoryCluster(Generic[Node]):
         Pass *kind* to run a new version of the replicated class. Raises ValueError if the node is
         already running, and any error of `RaftStore.open` or `RaftMachine.open`.
         """
-        run = self._runs.get(self._check_id(node_id))
-        if run is not None and run.node is not None:
+        owner = self._owners.get(self._check_id(node_id))
+        if owner is not None and owner.value is not None:
             raise ValueError(f"{node_id} is already running")
         await self.stop(node_id)
         kind = kind or self._kinds[node_id]
-        run = self._runs[node_id] = MemoryNode(self._open(node_id, kind), self.disks[node_id])
-        await run.started()
-        if run.node is None:
-            await self.stop(node_id)  # raises the error that prevented the start
+        owner = self._owners[node_id] = Owner(self._open(node_id, kind).lifecycle)
+        try:
+            node = await owner.start()
+        except BaseException:
+            owner.failure = None  # the next call must not raise it again
+            raise
         self._kinds[node_id] = kind
-        return self[node_id]
+        return node
 
-    def _open(self, node_id: NodeId, kind: type | None) -> AbstractAsyncContextManager[Any]:
+    def _open(self, node_id: NodeId, kind: type | None) -> Opening[Any, Any]:
         options: OpenOptions = {
             "node_id": node_id,
             "listen": None,
@@ -160,17 +164,29 @@ class MemoryCluster(Generic[Node]):
         If the node had already stopped with an error, such as a disk failure, this raises that
         error.
         """
-        if (run := self._runs.pop(self._check_id(node_id), None)) is not None:
-            await run.stop()
+        if (owner := self._owners.pop(self._check_id(node_id), None)) is not None:
+            await owner.stop()
+            if owner.failure is not None and not isinstance(owner.failure, MemberRemoved):
+                raise owner.failure
 
     async def crash(self, node_id: NodeId) -> None:
         """Kill a node, so that only the contents of its disk survive.
 
         If the node had already stopped with an error, this raises that error.
         """
-        if (run := self._runs.pop(self._check_id(node_id), None)) is not None:
-            self._hub.detach(node_id)
-            await run.crash()
+        if (owner := self._owners.get(self._check_id(node_id))) is None:
+            return
+        disk = self.disks[node_id]
+        earlier, disk.failure = disk.failure, _CRASHED
+        self._hub.detach(node_id)
+        owner.abort()
+        try:
+            await self.stop(node_id)
+        except StorageFailed as error:
+            if earlier is not None or _CRASHED not in str(error):
+                raise
+        finally:
+            disk.failure = earlier
 
     def cut(self, source: NodeId, to: NodeId) -> None:
         """Silently drop all messages from *source* to *to*, until `heal` is called."""

@@ -7,8 +7,9 @@ from functools import partial
 from pathlib import Path
 
 from huffleraft.core import NodeId
-from huffleraft.raftstore.context_manager import NodeBlock, Opening
+from huffleraft.raftstore.context_manager import Opening
 from huffleraft.raftstore.lifecycle.opening import OpenOptions, open_node
+from huffleraft.raftstore.lifecycle.running import own_node
 from huffleraft.raftstore.operations import StoreOperations
 from huffleraft.raftstore.sync import SyncRaftStore
 from huffleraft.runtime.memory_network import MemoryHub
@@ -77,11 +78,13 @@ class RaftStore(StoreOperations):
         IdentityMismatch, PortInUse, ConfigurationInvalid, FounderDiskGone, SeedsSilent,
         DataDirEmpty, EntriesLost, Contradicted, OtherCluster, MemberRefused or MemberRemoved.
 
-        If the node stops on its own, the body of the block is cancelled, and leaving the block
-        raises the cause. That is StorageFailed or Halted after a failure, MemberRemoved if the node
-        was removed from its cluster, MemberRefused if it was not allowed to join, EntriesLost if
-        its directory is an old copy or not its own, or Contradicted if its cluster has lost writes.
+        If the node stops on its own, the body of an `async with` is cancelled. The body of a plain
+        `with` goes on, and its requests raise Halted. Leaving either block raises the cause. That
+        is StorageFailed or Halted after a failure, MemberRemoved if the node was removed from its
+        cluster, MemberRefused if it was not allowed to join, EntriesLost if its directory is an old
+        copy or not its own, or Contradicted if its cluster has lost writes.
         """
         arguments = locals()
         options = {name: arguments[name] for name in OpenOptions.__annotations__}
-        return Opening(NodeBlock(partial(open_node, data_dir, **options), cls), SyncRaftStore)
+        opening = partial(open_node, data_dir, **options)
+        return Opening(partial(own_node, opening, cls), SyncRaftStore)

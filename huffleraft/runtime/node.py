@@ -28,7 +28,7 @@ from anyio.abc import TaskGroup, TaskStatus
 
 from huffleraft.codec.peer_messages import Kind, PeerMessage
 from huffleraft.consistency import Consistency
-from huffleraft.core import Limits, Log, LogIndex, NodeId, Server
+from huffleraft.core import Follower, Limits, Log, LogIndex, NodeId, Server
 from huffleraft.driver import DiskImage, Driver, Timing
 from huffleraft.driver.gate import Gate
 from huffleraft.driver.loss import Loss
@@ -151,14 +151,21 @@ class Node:
         self._tasks: TaskGroup | None = None
         self._stop_requested = False
         self._failure: HuffleraftError | None = None
+        self._has_ended = False  # cheaper to read than the event
         self._ended = anyio.Event()
 
     # Status.
 
     @property
     def server(self) -> Server:
-        """The state of the Raft core after its latest step."""
-        return self._context.server
+        """The state of the Raft core after its latest step.
+
+        A node that has halted, or has stopped as the leader, is a follower that knows no leader.
+        """
+        server = self._context.server
+        if self._failure is not None or (self._has_ended and server.leader == server.id):
+            return replace(server, role=Follower())
+        return server
 
     @property
     def applied(self) -> LogIndex:
@@ -338,6 +345,7 @@ class Node:
                 loop.begin()
                 task_status.started()
                 await self._run_main_loop()
+                self._log_halt()
                 with anyio.move_on_after(_DRAIN_SECONDS):
                     await loop.applier.drained()
                 self._tasks.cancel_scope.cancel()
@@ -413,7 +421,13 @@ class Node:
                 self._failure = InternalError(f"{type(error).__name__}: {error}")
                 self._loop.requests.abandon("the node halted on an internal error")
 
+    def _log_halt(self) -> None:
+        if self._failure is not None:
+            level = logging.WARNING if isinstance(self._failure, MemberRemoved) else logging.ERROR
+            _log.log(level, "%s has halted: %s", self.server.id, self._failure)
+
     def _end(self) -> None:
+        self._has_ended = True
         requests = self._loop.requests
         match self._failure:
             case None:

@@ -15,10 +15,9 @@ import random
 import socket
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 from pathlib import Path
 from typing import TypedDict
-
-import anyio
 
 from huffleraft.classes.machine import ClassMachine
 from huffleraft.classes.methods import name_of
@@ -46,6 +45,7 @@ from huffleraft.raftstore.lifecycle.last_start import Start, StartOptions, recor
 from huffleraft.raftstore.lifecycle.listed_peers import check_restored_start, listed_peers
 from huffleraft.raftstore.lifecycle.marks import lift_mark, read_loss
 from huffleraft.raftstore.lifecycle.promise import raise_promise
+from huffleraft.raftstore.lifecycle.shielding import run_shielded
 from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.runtime.memory_network import MemoryHub, MemoryNetwork
 from huffleraft.runtime.node import Node, promise_for
@@ -166,9 +166,7 @@ async def open_node(
             )
             founding = Bootstrap(node_id, cluster, configuration).founding
         # Shielded from cancellation, because a half-opened store could not be closed.
-        with anyio.CancelScope(shield=True):
-            store, recovered = await _open_store(disk, founding)
-        undo.push_async_callback(_close, store)
+        store, recovered = await run_shielded(partial(_open_store, disk, founding, undo))
         if loss is not None:
             lift_mark(disk, loss, recovered)
         if not join:  # a joining node need not know the cluster's name
@@ -216,11 +214,6 @@ def check_encrypted(listen: str, credentials: Credentials | None) -> None:
         )
 
 
-async def _close(store: SqliteStore | MemoryStore) -> None:
-    with anyio.CancelScope(shield=True):
-        await store.close()
-
-
 async def _check_id_is_unused(
     node_id: NodeId,
     cluster: str,
@@ -242,11 +235,15 @@ def _absolute(disk: Path | str | MemoryDisk) -> Path | MemoryDisk:
 
 
 async def _open_store(
-    disk: Path | MemoryDisk, founding: Founding
+    disk: Path | MemoryDisk, founding: Founding, undo: AsyncExitStack
 ) -> tuple[SqliteStore | MemoryStore, Recovered]:
+    store: SqliteStore | MemoryStore
     if isinstance(disk, MemoryDisk):
-        return await open_memory(disk, found=founding)
-    return await open_sqlite(disk, found=founding)
+        store, recovered = await open_memory(disk, found=founding)
+    else:
+        store, recovered = await open_sqlite(disk, found=founding)
+    undo.push_async_callback(run_shielded, store.close)
+    return store, recovered
 
 
 async def open_machine(

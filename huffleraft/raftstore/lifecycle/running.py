@@ -1,15 +1,11 @@
-"""Run an opened node and its listener for the duration of the caller's `async with` block.
-
-The node's tasks have their own task group. An exception from the body of the block propagates
-unchanged, without being wrapped in an exception group. If the node fails, the body is cancelled,
-and the node's error is raised when the block exits.
-"""
+"""The lifecycle of a node, which its `Owner` runs: open it, run its tasks, stop it and close it."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
+from typing import Any, Protocol, TypeVar
 
 import anyio
 from anyio.abc import SocketListener, TaskGroup, TaskStatus
@@ -23,7 +19,9 @@ from huffleraft.raftstore.lifecycle.joining import Joining
 from huffleraft.raftstore.lifecycle.lease_expiry import expire_leases
 from huffleraft.raftstore.lifecycle.listed_peers import watch_listed_peers
 from huffleraft.raftstore.lifecycle.marks import leave_mark
+from huffleraft.raftstore.lifecycle.owner import Owner
 from huffleraft.raftstore.lifecycle.promise import lower_promise
+from huffleraft.raftstore.lifecycle.shielding import run_shielded
 from huffleraft.runtime.node import Node
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.service import Service
@@ -37,23 +35,37 @@ _GRACE_AFTER_FAILURE = 0.2
 """The same fraction for a node that has failed. It is smaller, because no request can complete."""
 
 
-@asynccontextmanager
-async def running(
-    opened: OpenedNode,
-    access: Access | None,
-    joining: Joining | None,
-    before_stop: Callable[[], Awaitable[None]],
-) -> AsyncIterator[Callable[[], Awaitable[None]]]:
-    """Run *opened* for the duration of the block, then stop it gracefully and close it.
+class _Operations(Protocol):
+    joining: Joining | None
 
-    If *joining* is given, it runs in the background. *before_stop* is awaited just before the node
-    stops. The context manager yields a function that closes the node early.
+    async def _begin_closing(self) -> None: ...
 
-    If the block raises an exception, that exception propagates. Otherwise, if the node stopped on
-    its own, leaving the block raises the node's error: StorageFailed, Halted, EntriesLost,
-    MemberRemoved or MemberRefused.
-    """
-    raised: BaseException | None = None
+
+Operations = TypeVar("Operations", bound=_Operations)
+
+
+async def own_node(
+    opening: Callable[[], Awaitable[tuple[OpenedNode, Access | None]]],
+    make: Callable[[OpenedNode], Operations],
+    owner: Owner[Operations],
+) -> None:
+    """Open a node, and run it until it halts or *owner* is stopped. *make* builds its interface."""
+    opened, access = await opening()
+    try:
+        await _run_tasks(opened, access, make(opened), owner)
+    except ExceptionGroup:
+        _log.exception("%s has halted on an internal error", opened.server.id)
+        raise
+    finally:
+        owner.failure = opened.node.failure
+        if opened.hub is not None:
+            opened.hub.detach(opened.server.id)
+        await run_shielded(opened.close)
+
+
+async def _run_tasks(
+    opened: OpenedNode, access: Access | None, operations: Operations, owner: Owner[Operations]
+) -> None:
     listener = None
     if opened.network is not None:
         listener = Listener(
@@ -62,54 +74,15 @@ async def running(
             credentials=opened.credentials,
             access=access,
         )
-    tasks_ended, is_closed = anyio.Event(), False
-
-    async def close_early() -> None:
-        nonlocal is_closed
-        is_closed = True
-        with anyio.CancelScope(shield=True):
-            await _stop(opened, listener, before_stop)
-            tasks.cancel_scope.cancel()
-            await tasks_ended.wait()
-            await opened.close()
-        if opened.node.failure is not None:
-            raise opened.node.failure
-
-    try:
-        async with anyio.create_task_group() as block:
-            tasks: TaskGroup = await block.start(_hold_tasks, tasks_ended)
-            try:
-                await _start(opened, access, listener, tasks, block.cancel_scope)
-                if joining is not None:
-                    tasks.start_soon(_join, opened.node, joining, name="joining")
-                yield close_early
-            except anyio.get_cancelled_exc_class():
-                raise
-            except BaseException as error:  # noqa: BLE001  # re-raised outside the task group
-                raised = error
-            finally:
-                if not is_closed:
-                    with anyio.CancelScope(shield=True):
-                        await _stop(opened, listener, before_stop)
-                block.cancel_scope.cancel()
-    finally:
-        if not is_closed:
-            with anyio.CancelScope(shield=True):
-                await opened.close()
-    if not is_closed:
-        raised = raised or opened.node.failure
-    if raised is not None:
-        raise raised
-
-
-async def _hold_tasks(ended: anyio.Event, *, task_status: TaskStatus[TaskGroup]) -> None:
-    """Host the node's task group, so that it can be cancelled without cancelling the caller."""
-    try:
-        async with anyio.create_task_group() as tasks:
-            task_status.started(tasks)
-            await anyio.sleep_forever()
-    finally:
-        ended.set()
+    async with anyio.create_task_group() as tasks:
+        try:
+            await _start(opened, access, listener, tasks, owner.abort)
+            if operations.joining is not None:
+                tasks.start_soon(_join, opened.node, operations.joining, name="joining")
+            await owner.serve(operations)
+        finally:
+            await _stop(opened, listener, operations._begin_closing)  # noqa: SLF001
+        tasks.cancel_scope.cancel()
 
 
 async def _start(
@@ -117,7 +90,7 @@ async def _start(
     access: Access | None,
     listener: Listener | None,
     tasks: TaskGroup,
-    block: anyio.CancelScope,
+    abort: Callable[[], None],
 ) -> None:
     node = opened.node
     if node.level < IDENTITIES_SINCE and not node.is_empty:
@@ -125,10 +98,10 @@ async def _start(
     if opened.hub is not None:
         opened.hub.attach(node.server.id, node)
     if opened.network is not None:
-        await tasks.start(opened.network.run, node)
-    await tasks.start(_run_node, opened, listener, block)
+        await _start_task(tasks, opened.network.run, node)
+    await _start_task(tasks, _run_node, opened, listener, abort)
     if listener is not None and opened.listening is not None:
-        await tasks.start(listener.serve, await SocketListener.from_socket(opened.listening))
+        await _start_task(tasks, listener.serve, await SocketListener.from_socket(opened.listening))
     if opened.credentials is not None and listener is not None and opened.network is not None:
         renewals = (opened.network.renew_links, listener.close_after_responses)
         tasks.start_soon(opened.credentials.run, renewals, name="certificates")
@@ -143,6 +116,23 @@ async def _start(
         tasks.start_soon(expire_leases, node, opened.machine, drift, name="leases")
 
 
+class _Started(TaskStatus[None]):
+    def __init__(self) -> None:
+        self.event = anyio.Event()
+
+    def started(self, value: None = None) -> None:  # noqa: ARG002
+        self.event.set()
+
+
+async def _start_task(
+    tasks: TaskGroup, function: Callable[..., Coroutine[Any, Any, None]], *arguments: object
+) -> None:
+    """Like `TaskGroup.start`, which hangs if asyncio cancels the new task before it has run."""
+    status = _Started()
+    tasks.start_soon(partial(function, *arguments, task_status=status), name=function.__qualname__)
+    await status.event.wait()
+
+
 async def _join(node: Node, joining: Joining) -> None:
     try:
         await joining.run()
@@ -153,7 +143,7 @@ async def _join(node: Node, joining: Joining) -> None:
 async def _run_node(
     opened: OpenedNode,
     listener: Listener | None,
-    block: anyio.CancelScope,
+    abort: Callable[[], None],
     *,
     task_status: TaskStatus[None] = anyio.TASK_STATUS_IGNORED,
 ) -> None:
@@ -167,18 +157,16 @@ async def _run_node(
         # responses, then cancel everything else.
         if listener is not None:
             await listener.stop(_GRACE_AFTER_FAILURE * opened.settings.stop_timeout)
-        block.cancel()
+        abort()
 
 
 async def _stop(
     opened: OpenedNode, listener: Listener | None, before_stop: Callable[[], Awaitable[None]]
 ) -> None:
     """Stop the node and its listener concurrently. Requests in flight complete or fail."""
-    with anyio.move_on_after(opened.settings.stop_timeout):
+    with anyio.move_on_after(opened.settings.stop_timeout, shield=True):
         await before_stop()
         async with anyio.create_task_group() as stops:
             if listener is not None:
                 stops.start_soon(listener.stop, _GRACE * opened.settings.stop_timeout)
             stops.start_soon(opened.node.stop)
-    if opened.hub is not None:
-        opened.hub.detach(opened.server.id)
