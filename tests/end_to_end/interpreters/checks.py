@@ -16,7 +16,7 @@ from pathlib import Path
 from huffleraft.driver import decode_journal, encode_image, now
 from huffleraft.scripts.scenario import Scenario, run_script
 from tests.end_to_end.interpreters.driven import DrivenCluster
-from tests.huffleraft.driver.world import simulate
+from tests.huffleraft.driver.simulation import simulate
 
 TESTS = Path(__file__).parents[2] / "huffleraft"
 SCRIPTS = sorted((TESTS / "core" / "scripts").glob("*.txt"))

@@ -7,7 +7,7 @@ import pytest
 from huffleraft.conformance import assert_conforms, check
 from huffleraft.driver import Timing
 from tests.huffleraft.conformance.hosts import DriverHost, PlainStepHost, ReplicaHost, StepHost
-from tests.huffleraft.conformance.world import World
+from tests.huffleraft.conformance.workload import Workload
 from tests.support.amounts import amount
 from tests.support.planted import first_in_ci
 from tests.verification.search import adapters
@@ -16,7 +16,7 @@ HOSTS = [ReplicaHost, DriverHost, StepHost, PlainStepHost]
 
 
 def simulate(directory, host, seed, actions):
-    with World(directory, host, seed, lease=seed % 2 == 1, stalls=seed % 3 * 0.002) as world:
+    with Workload(directory, host, seed, lease=seed % 2 == 1, stalls=seed % 3 * 0.002) as world:
         world.work(20)
         for _ in range(actions):
             world.run(world.rng.expovariate(12))
@@ -54,26 +54,26 @@ def test_a_correct_host_is_never_accused(tmp_path, host):
     "fault", first_in_ci(["sends nothing on n2", "no written on n2", "other cluster on n4"])
 )
 def test_a_stuck_node_fails_the_search(tmp_path, monkeypatch, fault):
-    correct = World
-    monkeypatch.setitem(globals(), "World", lambda *args, **kw: correct(*args, fault, **kw))
+    correct = Workload
+    monkeypatch.setitem(globals(), "Workload", lambda *args, **kw: correct(*args, fault, **kw))
     result = adapters.conformance().run(0, tmp_path)
     assert f"node {fault[-2:]}" in result.failures["conformance"]
 
 
 @pytest.mark.long
 def test_a_cluster_that_does_not_recover_fails_the_search(tmp_path, monkeypatch):
-    def heal_without_a_network(world, heal=World.heal):
-        world.copies = lambda: 0
+    def heal_without_a_network(world, heal=Workload.heal):
+        world.conditions = replace(world.conditions, copies=(0,))
         return heal(world)
 
-    monkeypatch.setattr(World, "heal", heal_without_a_network)
+    monkeypatch.setattr(Workload, "heal", heal_without_a_network)
     with pytest.raises(AssertionError, match="did not recover"):
         adapters.conformance().run(0, tmp_path)
 
 
 @pytest.mark.long
 def test_replicas_may_change_their_timing_one_by_one(tmp_path):
-    with World(tmp_path, ReplicaHost, lease=True) as world:
+    with Workload(tmp_path, ReplicaHost, lease=True) as world:
         world.work(20)
         for host in world.running():
             world.crash(host)
@@ -87,7 +87,7 @@ def test_replicas_may_change_their_timing_one_by_one(tmp_path):
 
 @pytest.mark.long
 def test_a_driver_may_wait_longer_for_a_promise_or_a_restore(tmp_path):
-    with World(tmp_path, DriverHost, lease=True) as world:
+    with Workload(tmp_path, DriverHost, lease=True) as world:
         world.work(20)
         host = world.hosts["n1"]
         host.crash()
@@ -108,7 +108,7 @@ def test_a_driver_may_wait_longer_for_a_promise_or_a_restore(tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize("host", [ReplicaHost, DriverHost, StepHost])
 def test_only_the_node_that_lost_entries_is_accused_after_a_reminder(tmp_path, host):
-    with World(tmp_path, host) as world:
+    with Workload(tmp_path, host, 0, "older disk") as world:
         world.work(20)
         follower = next(one for one in world.running() if one is not world.leader())
         older = follower.disk

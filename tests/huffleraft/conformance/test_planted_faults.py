@@ -16,7 +16,7 @@ from tests.huffleraft.conformance.hosts import (
     ReplicaHost,
     StepHost,
 )
-from tests.huffleraft.conformance.world import World
+from tests.huffleraft.conformance.workload import Workload
 from tests.support.planted import first_in_ci
 
 
@@ -66,7 +66,7 @@ def restart_from_a_snapshot(world):
 def snapshot_an_earlier_state(world):
     """Nobody restores this snapshot, so only its data shows the mistake."""
     world.work(20)
-    data = world.leader().state()
+    data = world.leader().serialize()
     world.work(3)
     world.leader().replica.take_snapshot(data, world.now)
     world.work(3)
@@ -82,7 +82,7 @@ def deliver_a_reset_timer(world):
     """Deliver an expiry that was queued just before a heartbeat reset the timer."""
     world.work(20)
     host = next(host for host in world.running() if host.server.leader not in (None, host.name))
-    host.step(core.TimerExpired(core.Timer.STICKINESS), host.now())
+    host.step(core.TimerExpired(core.Timer.STICKINESS), host.clock())
 
 
 def crash_with_an_uncommitted_entry(world):
@@ -209,7 +209,7 @@ QUICK = {"reply first", "written early", "no cancel", "other timing", "same boot
     ),
 )
 def test_a_planted_fault_is_named(tmp_path, obligations, host, fault, scenario, words):
-    with World(tmp_path, host, 1, fault, lease="lease" in fault) as world:
+    with Workload(tmp_path, host, 1, fault, lease="lease" in fault) as world:
         scenario(world)
     report = check(tmp_path)
     assert {one.obligation for one in report.violations} == set(obligations.split()), str(report)
@@ -243,7 +243,7 @@ def join_from_a_snapshot(world):
     ),
 )
 def test_one_stuck_node_is_named(tmp_path, host, fault, words):
-    with World(tmp_path, host, 1, fault) as world:
+    with Workload(tmp_path, host, 1, fault) as world:
         world.work(50)
         join_from_a_snapshot(world)
     (reason,) = check(tmp_path).missing
@@ -260,7 +260,7 @@ def test_one_stuck_node_is_named(tmp_path, host, fault, words):
     ],
 )
 def test_a_stuck_cluster_is_explained(tmp_path, host, fault, words):
-    with World(tmp_path, host, 1, fault) as world:
+    with Workload(tmp_path, host, 1, fault) as world:
         world.run(5)
     reasons = check(tmp_path).missing
     assert len(reasons) >= 3
@@ -270,7 +270,7 @@ def test_a_stuck_cluster_is_explained(tmp_path, host, fault, words):
 @pytest.mark.deep
 @pytest.mark.parametrize("host", [DriverHost, StepHost])
 def test_a_lost_leader_without_leases_may_be_replaced_early(tmp_path, host):
-    with World(tmp_path, host, 1) as world:
+    with Workload(tmp_path, host, 1) as world:
         crash_the_leader(world)
     assert check(tmp_path).verdict == "conforms"
 

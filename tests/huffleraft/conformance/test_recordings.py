@@ -15,13 +15,13 @@ from huffleraft.conformance import Recorder, RecordingError, assert_conforms, ch
 from huffleraft.conformance.command import run
 from huffleraft.driver import DecodeError, DiskImage, Driver, Replica, Timing
 from tests.huffleraft.conformance.hosts import INITIAL, ReplicaHost, StepHost
-from tests.huffleraft.conformance.world import World
+from tests.huffleraft.conformance.workload import Workload
 
 ROOT = Path(__file__).parents[3]
 
 
 def record(directory, *faults, host=ReplicaHost):
-    with World(directory, host, 1, *faults) as world:
+    with Workload(directory, host, 1, *faults) as world:
         world.work(15)
         world.hosts["n1"].crash()
         world.hosts["n1"].start()
@@ -118,7 +118,7 @@ def test_each_write_is_looked_up_in_the_journal(tmp_path, on_replace, on_append,
 
 def test_a_run_without_a_committed_command_cannot_pass(tmp_path):
     assert "holds no recorded start" in check(tmp_path).missing[0]
-    with World(tmp_path, ReplicaHost) as world:
+    with Workload(tmp_path, ReplicaHost) as world:
         world.run(2)
     (reason,) = check(tmp_path).missing
     assert "no command was committed" in reason

@@ -24,18 +24,19 @@ class EarlierRelease:
     """Release 0.3.0, without snapshots. A member's address is its id."""
 
     def __init__(self, name, journal, now, members, **options):
+        del options["snapshot_files"], options["new_identity"]
         disk = decode_journal(journal) if journal else DiskImage.new(name, members)
         self.disk, self.origin = disk.next_boot(), find_origin(disk).number
-        self.driver, self.refs, self.greetings = Driver(self.disk, now, **options), count(1), []
-        self.tick = self.driver.tick
+        self._driver, self.refs, self.greetings = Driver(self.disk, now, **options), count(1), []
+        self.tick = self._driver.tick
 
     @property
     def server(self):
-        return self.driver.server
+        return self._driver.server
 
     @property
     def deadline(self):
-        return self.driver.deadline
+        return self._driver.deadline
 
     def receive(self, data, now):
         try:
@@ -45,41 +46,44 @@ class EarlierRelease:
         if isinstance(body, ChunkReceived):
             self.greeted(body)
         else:
-            self.driver.handle(core.Received(body), now)
+            self._driver.handle(core.Received(body), now)
 
     def greeted(self, greeting):
         pass
 
     def propose(self, command, now):
-        self.driver.handle(core.ClientRequested(((ref := next(self.refs), command),)), now)
+        self._driver.handle(core.ClientRequested(((ref := next(self.refs), command),)), now)
         return ref
 
     def change_members(self, voters, now, learners=()):
         members = tuple(voters.items()), tuple(dict(learners).items())
-        self.driver.handle(core.ConfigurationRequested(next(self.refs), *members), now)
+        self._driver.handle(core.ConfigurationRequested(next(self.refs), *members), now)
 
     def transfer_leadership(self, to, now):
-        self.driver.handle(core.TransferRequested(next(self.refs), to), now)
+        self._driver.handle(core.TransferRequested(next(self.refs), to), now)
 
     def next_write(self):
-        self.batch = self.driver.next_batch()
-        if self.batch is None:
+        if (batch := self._driver.next_batch()) is None:
             return None
+        self.batch = batch
         self.disk = self.disk.after(*self.batch.writes)
-        return Write(encode_image(self.disk), replaces=True, number=0)
+        return Write(encode_image(self.disk), replaces=True, number=self.batch.writes[-1].write)
 
     def written(self, _write, now):
-        self.driver.written(self.batch)
-        self.driver.tick(now)
+        self._driver.written(self.batch)
+        self._driver.tick(now)
+
+    def snapshot_tasks(self):
+        return ()
 
     def outgoing(self):
-        sends, self.greetings = [*self.greetings, *self.driver.outgoing()], []
+        sends, self.greetings = [*self.greetings, *self._driver.outgoing()], []
         for send in sends:
             if isinstance(send, core.Send):
                 yield send.to, frame(encode(PACKET, ("", send.to, self.server.id, send.message)))
 
     def results(self):
-        for result in self.driver.results():
+        for result in self._driver.results():
             yield result
             for entry in getattr(result, "entries", ()):
                 if isinstance(entry.payload, bytes):

@@ -1,7 +1,7 @@
 """The start of a progress run: cause faults, and then heal only a quorum of the hosts."""
 
 from huffleraft import core
-from tests.huffleraft.driver.hosts import read_disk
+from tests.huffleraft.driver.world.results import read_disk
 from tests.verification.progress.excuses import Excuse
 
 BANDWIDTH = 40_000  # bytes per second, for each direction of each link

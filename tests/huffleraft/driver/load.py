@@ -7,8 +7,8 @@ from random import Random
 
 from huffleraft import core
 from huffleraft.core.policies.retention import ENTRY_OVERHEAD
+from tests.huffleraft.driver.cluster import OperatedCluster
 from tests.huffleraft.driver.operators import IMPORT, Operator
-from tests.huffleraft.driver.world import World
 from tests.verification.progress.excuses import Excuse
 
 # The bounds, in seconds. The timeouts are the defaults, so the longest election timeout is 1.2.
@@ -39,22 +39,24 @@ def waits_for_a_disk(leader):
     return server.snapshot is not None and server.disk.snapshot_index < server.snapshot.id.index
 
 
-def draw_world(seed, rng):
+def draw_world(seed, rng, recordings):
     initial = {
         f"n{number + 1}": f"n{number + 1}.example" for number in range(rng.choice([3, 3, 4, 5]))
     }
     retained = rng.choice(TOO_LITTLE) if rng.random() < 0.25 else LIMITS.retained_bytes
     limits = replace(LIMITS, lease=rng.random() < 0.5, retained_bytes=retained)
     files, imported = rng.choice([0, 0.3, 1]), rng.choice([b"", b"", IMPORT])
-    return World(seed, limits=limits, initial=initial, files=files, imported=imported)
+    return OperatedCluster(
+        seed, limits=limits, initial=initial, files=files, imported=imported, recordings=recordings
+    )
 
 
 class Run:
     """One run. Its methods raise AssertionError if the healed hosts miss a bound."""
 
-    def __init__(self, seed, world=None):
+    def __init__(self, seed, world=None, recordings=None):
         rng = Random(f"progress {seed}")
-        self.world = world or draw_world(seed, rng)
+        self.world = world or draw_world(seed, rng, recordings)
         self.excuse = self.world.watcher.excuse
         self.operator = Operator(self.world, changes_timing=False)
         self.seed, self.rng, self.hosts = seed, rng, self.world.hosts
@@ -118,7 +120,8 @@ class Run:
             ready = [one for one in self.members() if not one.restore_time]
             behind = [one.name for one in ready if len(one.state) < acknowledged[0]]
             outrun = self.outrun_members(leader)
-            if not (behind and outrun.issuperset(behind)):
+            is_limited = world.limits.retained_bytes in TOO_LITTLE
+            if not (is_limited and behind and outrun.issuperset(behind)):
                 unexplained_at = world.now
             elif world.now > unexplained_at + REPORT and steps_per_write == 1:
                 self.reached.add("outrun member")
@@ -149,11 +152,13 @@ class Run:
         """Return the healed members that *leader* reports as too slow for the writes."""
         world = self.world
         names = world.healed.intersection(leader.replica.outrun_peers if leader else ())
-        assert not names or world.limits.retained_bytes in TOO_LITTLE, f"{names} are not outrun"
+        if names and world.limits.retained_bytes not in TOO_LITTLE:
+            leadership = world.watcher.leaderships[leader.name, leader.server.current_term]
+            assert all(map(leadership.has_needed_two_snapshots, names)), f"{names} are not outrun"
         return names
 
     def count_restores(self):
-        return sum(self.hosts[name].restores for name in self.world.healed)
+        return sum(len(self.hosts[name].restores) for name in self.world.healed)
 
     def is_settled(self, leader):
         """Whether no change is pending, and no peer will depose *leader* with a later term."""
@@ -177,7 +182,7 @@ class Run:
             if count % 4 == 0 and (hosts := self.members() if readers is None else readers):
                 host = self.rng.choice(hosts)
                 lease = host is leader and self.rng.random() < 0.5
-                self.require(host, world.read(host, lease=lease), "a read")
+                self.require(host, host.read(lease=lease), "a read")
             self.step(self.rng.uniform(0.5, 1.5) * step)
             server = leader.replica.server
             assert (server.leader, server.current_term) == (leader.name, term), (
@@ -226,7 +231,7 @@ class Run:
                 line += (
                     f"{type(server.role).__name__} of term {server.current_term}, "
                     f"log {server.log.base.index}..{server.log.last_index}, "
-                    f"applied {server.last_applied}, {host.restores} restores, "
+                    f"applied {server.last_applied}, {len(host.restores)} restores, "
                     f"sync {host.sync_time} s, {len(host.files)} files, {server.configuration}"
                 )
             lines.append(line if server else line + "down")

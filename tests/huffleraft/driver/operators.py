@@ -11,7 +11,7 @@ Identities make a mistake harmless only under a condition, so the operator keeps
 
 A copy beside its original must not form a quorum with voters that do not hear from the leader,
 because those would elect it. Both kinds of copy need a stable leader, so they are stages of
-`tests.huffleraft.driver.progress`.
+`progress`. `older_copies` needs no stable leader, because its other members have every entry.
 """
 
 from zlib import crc32
@@ -74,7 +74,7 @@ class Operator:
             return
         members = leader.replica.server.configuration
         if self.rng.randint(1, 2) < len(members.voters):
-            leader.request(leader.replica.transfer_leadership(None, world.now), "transfer")
+            leader.transfer()
         elif members.learners:
             promoted, *others = self.rng.sample(members.learners, len(members.learners))
             world.change_members(leader, {*members.voters, promoted}, others)
@@ -89,7 +89,7 @@ class Operator:
     def write_to_strangers(self):
         for one in self.world.strangers.values():
             if one.replica and one.replica.server.leader == one.id:
-                one.replica.propose(b"foreign", self.world.now)
+                one.replica.propose(b"foreign", one.clock())
                 one.pump()
 
     def may_wipe(self, host):
@@ -168,7 +168,7 @@ class Operator:
             delay = rng.choice(
                 [0, 2.5, 2.5]
             )  # before the restarts, or after the old promises ended
-            leader.later(delay, lambda: world.read(leader, lease=True))
+            leader.later(delay, lambda: leader.read(lease=True))
             world.after(delay + 0.1, lambda: setattr(world, "isolated", leader.name))
             for step in range(5, 20):
                 world.after(delay + step / 10, self.write_to_the_leader)

@@ -4,9 +4,9 @@ from dataclasses import replace
 from random import Random
 
 from huffleraft.driver import Timing
+from tests.huffleraft.driver.cluster import OperatedCluster
 from tests.huffleraft.driver.healing import DISK_SPEED
 from tests.huffleraft.driver.load import LIMITS, RESPONSE, Run
-from tests.huffleraft.driver.world import World
 from tests.verification.progress.overlap import LENGTHS, SIZES, Overlap
 
 CHECK = 1.2  # seconds
@@ -30,7 +30,7 @@ class HostEvents(Overlap):
 
     def hand_over(self, name):
         leader = self.world.leader()
-        leader.request(leader.replica.transfer_leadership(name, self.world.now), "transfer")
+        leader.transfer(name)
         yield
 
     def crash(self, name):
@@ -75,14 +75,16 @@ class HostEvents(Overlap):
         yield
 
 
-def run_overlap(seed):
+def run_overlap(seed, recordings=None):
     """Run *seed*, and return its counts. Raise AssertionError if a rule or a bound is broken."""
     rng = Random(f"overlap {seed}")
     transfer, checks = LENGTHS[seed % len(LENGTHS)]
     initial = {f"n{number}": f"n{number}.example" for number in range(1, rng.choice(SIZES) + 1)}
     limits = replace(LIMITS, lease=rng.random() < 0.5, bytes_per_append=2000, trailing_entries=2)
     files, timing = rng.choice([0, 0.5, 1]), Timing(heartbeat=0.2)
-    world = World(seed, limits=limits, initial=initial, files=files, timing=timing)
+    world = OperatedCluster(
+        seed, limits=limits, initial=initial, files=files, timing=timing, recordings=recordings
+    )
     run = Run(seed, world)
     world.healed, world.checks_packets = set(world.hosts), False
     world.snapshot_size = transfer * SNAPSHOT_BYTES_PER_CHECK
@@ -105,4 +107,5 @@ def run_overlap(seed):
     world.bandwidth = 100 * BANDWIDTH
     run.recover_again("the end of the overlapping events")
     run.serve(2 * RESPONSE, "after the overlapping events")
+    world.observer.finish()
     return world.watcher.counts

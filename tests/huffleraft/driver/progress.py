@@ -17,7 +17,7 @@ from tests.huffleraft.driver.healing import (
     heal_a_quorum,
 )
 from tests.huffleraft.driver.hosts import RESTART_DELAY
-from tests.huffleraft.driver.load import RECOVERY, RESPONSE, STEP, Run
+from tests.huffleraft.driver.load import RECOVERY, RESPONSE, STEP, TOO_LITTLE, Run
 from tests.verification.progress.completions import BASICS, CHANGES, IMPORTS, TRANSFERS
 from tests.verification.progress.excuses import Excuse
 
@@ -44,6 +44,7 @@ SITUATIONS = (
 COMPLETES = (*BASICS, CHANGES, IMPORTS, TRANSFERS)
 
 LARGE_SNAPSHOT_SIZE = 6 * DISK_SPEED
+INSTALL_SECONDS = 70  # 58 quorum checks
 BACKLOG_SECONDS = 20  # how long a slow link needs for the entries that a member has missed
 
 
@@ -78,7 +79,7 @@ def lose_a_read_request(run):
     world.padding = b""
     run.serve(0.2, "with a distant follower", step=STEP / 10, readers=[])
     world.cuts.add(link)
-    run.require(host, ref := world.read(host), "a read whose request was lost")
+    run.require(host, ref := host.read(), "a read whose request was lost")
     world.cuts.remove(link)
     while ref not in host.answers:
         run.serve(STEP, "with a distant follower", step=STEP / 10, readers=[])
@@ -157,7 +158,7 @@ def restore_slowly(run):
     host.restart()
     world.run(RESPONSE)
     if run.rng.random() < 0.7:
-        leader.request(leader.replica.transfer_leadership(None, world.now), "transfer")
+        leader.transfer()
     else:
         leader.restart()
     run.recover("a change of leader during a slow restore")
@@ -217,6 +218,28 @@ def send_a_backlog(run):
     run.reached.add("backlog on a slow link")
 
 
+def install_slowly(run):
+    """Return a member whose journal needs longer for a snapshot than a silent peer is awaited."""
+    world, host = run.world, run.spare
+    if not host or host.has_files or world.limits.retained_bytes in TOO_LITTLE:
+        return
+    run.finish_requests()
+    host.crash()
+    run.serve(3, "while a member was down")
+    run.finish_requests()
+    world.files, leader = 0, world.leader()
+    host.start()
+    restores, snapshot = len(host.restores), host.server.snapshot
+    host.disk_speed = SNAPSHOT_SIZE / INSTALL_SECONDS
+    world.until(lambda: host.server.snapshot != snapshot and host.write.replaces, RECOVERY)
+    host.disk_speed = DISK_SPEED
+    world.run(INSTALL_SECONDS - 5)
+    run.serve(4, "during a slow install", readers=[leader])
+    run.recover_again("a slow install")
+    assert len(host.restores) == restores + 1, "a slow install needed a second snapshot"
+    run.reached.add("slow install")
+
+
 def try_one_more_event(run):
     events = [wipe_a_member, run_a_copy, restore_slowly]
     events += [lose_a_snapshot_file, send_a_backlog]
@@ -227,11 +250,11 @@ def lose_entries(run):
     """Restart a follower with an older disk. It must halt or catch up."""
     if not (host := run.spare):
         return
-    world, disk = run.world, (host.journal, dict(host.files))
+    world, disk = run.world, host.back_up()
     others = [one for one in run.members() if one is not host]
     run.serve(RESPONSE, "before a member lost entries", readers=others)
     host.crash()
-    host.journal, host.files = disk
+    host.load(disk)
     host.has_lost_data, host.halts, acknowledged = True, [], world.acknowledged
     host.start()
     deadline = world.now + RECOVERY
@@ -253,15 +276,18 @@ def prevent_election_of_a_copy(run, host):
             run.hosts[name].crash()
 
 
-def run_progress(seed):
+def run_progress(seed, recordings=None):
     """Return the counts and situations of the run. Raise AssertionError if it missed a bound."""
-    run = Run(seed)
+    run = Run(seed, recordings=recordings)
     cause_faults(run)
     heal_a_quorum(run)
     run.recover("healing a quorum")
     return_a_member(run)
     lose_a_read_request(run)
     take_large_snapshots(run)
+    if seed % 3 == 0:
+        install_slowly(run)
     try_one_more_event(run)
     lose_entries(run)
+    run.world.observer.finish()
     return run.world.watcher.counts + Counter(run.reached)

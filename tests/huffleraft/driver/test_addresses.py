@@ -3,15 +3,16 @@
 import pytest
 
 from huffleraft.driver import Replica
-from tests.huffleraft.driver.world import World
+from tests.huffleraft.driver.cluster import OperatedCluster
+from tests.huffleraft.driver.world import CALM
 
 
-class Cluster(World):
+class Cluster(OperatedCluster):
     """A calm cluster of *size* voters. `roles` lists its hosts, with the first leader first."""
 
     def __init__(self, size):
         initial = {f"n{one + 1}": f"n{one + 1}.example" for one in range(size)}
-        super().__init__(1, is_faulty=False, initial=initial)
+        super().__init__(1, CALM, initial=initial)
         self.run(2)
         leader = self.leader()
         self.roles = [leader, *(self.hosts[name] for name in initial if name != leader.name)]

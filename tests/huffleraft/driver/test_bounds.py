@@ -14,7 +14,7 @@ from huffleraft.driver.origins import hash_origin
 from huffleraft.driver.promises import Promises
 from huffleraft.driver.signs_of_life import BUSY_TIMEOUTS, SignsOfLife
 from huffleraft.driver.timers import seconds_until
-from tests.huffleraft.driver.instant_cluster import working
+from tests.huffleraft.driver.scenes import working
 
 
 def test_a_host_waits_between_a_millisecond_and_a_second():

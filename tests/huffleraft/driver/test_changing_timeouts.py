@@ -9,10 +9,10 @@ from itertools import product
 
 import pytest
 
-from huffleraft import core
-from huffleraft.driver import Replica, Timing
+from huffleraft.driver import Timing
 from huffleraft.driver.journal_writer import JournalWriter
 from huffleraft.driver.promises import Promises
+from tests.huffleraft.driver.scenes import Scene
 
 pytestmark = pytest.mark.long
 
@@ -27,78 +27,46 @@ CASES = [
 ]
 
 
-class Cluster:
-    def __init__(self, **settings):
-        self.now, self.connected = 0.0, "abc"
-        self.replicas, self.journals, self.served = {}, dict.fromkeys(settings, b""), set()
-        for name, setting in settings.items():
-            self.start(name, setting)
-
-    def start(self, name, setting):
-        timing, lease = SETTINGS[setting]
-        self.replicas[name] = Replica(
-            name,
-            self.journals[name],
-            self.now,
-            members={one: one for one in "abc"},
-            timing=timing,
-            limits=core.Limits(lease=lease),
-            uniform=min if name == "c" else max,
-        )
-        self.settle(name)
-
-    def settle(self, name):
-        waiting = [name]
-        while waiting:
-            replica = self.replicas[name := waiting.pop(0)]
-            replica.tick(self.now)
-            while write := replica.next_write():
-                self.journals[name] = (b"" if write.replaces else self.journals[name]) + write.data
-                replica.written(write, self.now)
-            self.served |= {one.ref for one in replica.results() if isinstance(one, core.ReadReady)}
-            for to, packet in replica.outgoing():
-                if name in self.connected and to in self.connected and to in self.replicas:
-                    self.replicas[to].receive(packet, self.now)
-                    waiting.append(to)
-
-    def run(self, seconds, until=lambda: False):
-        end = self.now + seconds
-        while self.now < end and not until():
-            due, name = min((one.deadline, name) for name, one in self.replicas.items())
-            self.now = max(self.now, min(due, end))
-            self.settle(name)
-        return until()
-
-    def leaders(self):
-        return {name for name, one in self.replicas.items() if one.server.leader == name}
-
-    def serves_lease_read(self):
-        ref = self.replicas["a"].read(self.now, lease=True)
-        self.settle("a")
-        return ref in self.served
+def start(scene, name, setting):
+    timing, lease = SETTINGS[setting]
+    scene.start(name, "abc", lease=lease, timing=timing, uniform=min if name == "c" else max)
+    scene.run(0)
 
 
-def cut_off_with_a_lease(setting):
-    cluster = Cluster(a="long", b=setting, c="short")
-    assert cluster.run(10, cluster.leaders)
-    (leader,) = cluster.leaders()
-    cluster.replicas[leader].transfer_leadership("a", cluster.now)
-    cluster.settle(leader)
-    cluster.connected = "ab"
-    assert cluster.serves_lease_read()
-    cluster.connected = "bc"
-    return cluster
+def serves_lease_read(scene):
+    ref = scene.hosts["a"].read(lease=True)
+    scene.run(0)
+    return scene.outcomes.get(("a", ref)) == []
 
 
-def is_stale(case):
-    cluster = cut_off_with_a_lease(case[0])
+def cut_off_with_a_lease(setting, **options):
+    scene = Scene(**options)
+    for name, one in {"a": "long", "b": setting, "c": "short"}.items():
+        start(scene, name, one)
+    scene.run(10, until=scene.leading)
+    scene.newest_leader().transfer("a")
+    scene.run(0)
+    scene.isolated = "c"
+    assert serves_lease_read(scene)
+    scene.isolated = "a"
+    return scene
+
+
+def is_stale(case, **options):
+    scene = cut_off_with_a_lease(case[0], **options)
     for event in case[1:]:
         if event == "wait":
-            cluster.run(SHORT.election_max)
+            scene.run(SHORT.election_max)
         else:
-            cluster.start("b", event)
-    assert cluster.run(10, lambda: cluster.leaders() - {"a"}), f"no election after {case}"
-    return cluster.serves_lease_read()
+            start(scene, "b", event)
+    scene.run(10, until=lambda: set(scene.leaders()) - {"a"})
+    assert set(scene.leaders()) - {"a"}, f"no election after {case}"
+    return serves_lease_read(scene)
+
+
+def first_stale_case():
+    """Return it without the world's own checks, which would fail before the read."""
+    return next(case for case in CASES if is_stale(case, is_checked=False))
 
 
 def test_no_sequence_of_settings_gives_a_stale_read():
@@ -106,17 +74,17 @@ def test_no_sequence_of_settings_gives_a_stale_read():
 
 
 def test_a_lease_is_used_if_a_quorum_has_promised_enough():
-    assert cut_off_with_a_lease("long").serves_lease_read()
+    assert serves_lease_read(cut_off_with_a_lease("long"))
 
 
 def test_a_leader_that_ignores_promises_is_caught(monkeypatch):
     monkeypatch.setattr(Promises, "is_lease_unfounded", lambda *_: False)
 
-    assert next(filter(is_stale, CASES)) == ("short",)
+    assert first_stale_case() == ("short",)
 
 
 def test_a_journal_that_drops_the_promise_of_an_earlier_start_is_caught(monkeypatch):
     create = JournalWriter.__init__
     monkeypatch.setattr(JournalWriter, "__init__", lambda self, driver, _: create(self, driver, 0))
 
-    assert next(filter(is_stale, CASES)) == ("long", "short", "short")
+    assert first_stale_case() == ("long", "short", "short")

@@ -9,7 +9,7 @@ import pytest
 from huffleraft import core
 from huffleraft.driver import DecodeError, Timing
 from huffleraft.driver.packets import decode_packet
-from tests.huffleraft.driver.instant_cluster import addresses, working
+from tests.huffleraft.driver.scenes import addresses, working
 from tests.huffleraft.driver.test_identities import ask, led_by, split
 
 
@@ -19,7 +19,7 @@ def test_a_copy_is_refused_while_the_original_runs(is_behind):
     cluster.journals["c-copy"] = cluster.journals["c"]
     assert not is_behind or cluster.commits("a")
     cluster.start("c-copy", address="c-copy")
-    del cluster.up["b"]
+    cluster.stop("b")
     cluster.run(4)
     assert cluster.commits("a", b"last")
     assert (cluster.states["c"][-1], cluster.states["c-copy"]) == (b"last", [])
@@ -35,7 +35,7 @@ def test_followers_refuse_a_copy_too_so_that_it_cannot_win_an_election():
     cluster.journals["c-copy"] = cluster.journals["c"]
     cluster.start("c-copy", address="c-copy", timing=Timing(election_min=0.2, election_max=0.2))
     cluster.run(3)
-    del cluster.up["a"]
+    cluster.stop("a")
     cluster.run(3)
     assert cluster.states["c-copy"] == []
     assert "the one at c-copy" in cluster.up["b"].refused_peers["c"]
@@ -52,7 +52,7 @@ def test_a_copy_stays_reported_when_its_original_is_checked_again():
 
 
 def move(cluster, old, new):
-    del cluster.up[old]
+    cluster.stop(old)
     cluster.journals[new] = cluster.journals[old]
     cluster.start(new, address=new)
 
@@ -98,7 +98,7 @@ def test_a_late_packet_from_before_a_second_move_is_not_taken_for_a_copy():
 @pytest.mark.parametrize("late", [["c"], ["c1"], ["c", "c1"], ["c1", "c"]], ids="+".join)
 def test_processes_that_never_overlap_are_not_reported_however_late_their_packets(leader, late):
     for pause, lifetime in product([0.1, 0.5, 1.3], [1, 15]):
-        cluster = led_by(working(), leader)
+        cluster = led_by(working(is_checked=False), leader)  # minutes of idle heartbeats
         packets = record_packets(cluster.up["a"])
         for old, new, pauses in ("c", "c", 1), ("c", "c1", lifetime), ("c1", "c2", 15):
             move(cluster, old, new)
@@ -118,7 +118,7 @@ def test_a_copy_cannot_replace_an_original_that_was_not_asked():
     cluster.journals["c-copy"] = cluster.journals["c"]
     cluster.start("c-copy", address="c-copy")
     cluster.run(3)
-    del cluster.up["c-copy"]
+    cluster.stop("c-copy")
     packet = packets["c-copy"][-1]
     cluster.run(0.1)
     for _ in range(2):  # the second comes too soon for another greeting
@@ -148,6 +148,6 @@ def test_the_report_ends_when_the_copy_takes_the_place_of_a_stopped_original():
     cluster.start("c-copy", address="c-copy")
     cluster.run(4)
     assert "c" in cluster.up["a"].refused_peers
-    del cluster.up["c"]
+    cluster.stop("c")
     cluster.run(4)
     assert (cluster.states["c-copy"], cluster.up["a"].refused_peers) == ([b"first"], {})

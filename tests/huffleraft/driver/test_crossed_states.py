@@ -1,11 +1,11 @@
 """Three replicas start on current, older, wiped or restored journals, in every order. O6
 
 A service manager restarts each member that halts, and the others take writes between the starts.
-The checks use only what a host sees: journals, applied commands, halts and refused peers.
+The older journals may be from before a change of members. Besides those of the observer, the checks
+use only what a host sees: journals, applied commands, halts and refused peers.
 """
 
 from collections import defaultdict
-from functools import cache
 from itertools import combinations, count, permutations, product
 from random import Random
 
@@ -13,10 +13,19 @@ import pytest
 
 from huffleraft.core import HaltCause
 from huffleraft.driver import RestoreState, journal_from_state, replay_journal
-from tests.huffleraft.driver.instant_cluster import Cluster, addresses, working
+from tests.huffleraft.driver.scenes import addresses, working
 
 STATES = ("current", "older", "wiped", "restored")
 CASES = list(product(product(STATES, repeat=3), permutations("abc"), (False, True)))
+
+PASTS = {
+    "one voter": ("a", "", [("a", "bc"), ("abc", "")]),
+    "one voter and learners": ("a", "bc", [("abc", "")]),
+    "two voters": ("ab", "", [("ab", "c"), ("abc", "")]),
+    "four voters": ("abcd", "", [("abc", "")]),
+}
+"""The voters and the learners that the older journals have, and the changes that followed."""
+CHANGED = [(*case, past) for past in PASTS for case in CASES if "older" in case[0]]
 
 
 def commands_in(journal):
@@ -27,33 +36,45 @@ def commands_in(journal):
     ]
 
 
-@cache
-def journals():
-    """Return the journals in each state. Only the current ones have the write ``paid``."""
-    cluster = working()
+def prepare(voters, learners, changes):
+    """Return a stopped cluster, and its journals in each state. Only the current have ``paid``."""
+    cluster = working(voters)
+    for name in sorted(set("abc") - set(voters)):
+        cluster.start(name)
+    cluster.change(voters, learners, seconds=0.3)
     older = dict(cluster.journals)
+    for change in changes:
+        cluster.change(*change, seconds=0.3)
     assert cluster.commits(*cluster.leaders(), b"paid")
     cluster.compact()  # after a restart, only a snapshot shows what was committed
+    cluster.stop(*cluster.up)
     restored = {
         name: journal_from_state(name, addresses("abc"), b"first", cluster="restored")
         for name in "abc"
     }
     wiped = dict.fromkeys("abc", b"")
-    return dict(zip(STATES, (cluster.journals, older, wiped, restored), strict=True))
+    return cluster, dict(zip(STATES, (cluster.journals, older, wiped, restored), strict=True))
 
 
 class Crossing:
-    def __init__(self, states, compacts):
+    def __init__(self, states, compacts, past):
         self.states, self.compacts = dict(zip("abc", states, strict=True)), compacts
-        self.cluster, self.numbers = Cluster(), count()
+        self.initial, *later = PASTS.get(past, ("abc", "", []))
+        self.cluster, journals = prepare(self.initial, *later)
+        self.numbers = count()
+        # Members that are missing from each other's configurations may never exchange a packet.
+        self.met = set() if past else set(permutations("abc", 2))
         self.applied, self.refused, self.marked = defaultdict(set), defaultdict(set), {}
         self.cluster.passes = self.check_packet
         for name, state in self.states.items():
-            self.cluster.journals[name] = journals()[state][name]
+            self.cluster.journals[name] = journals[state][name]
+            if state != "current":
+                self.cluster.observer.replaced(name)
 
     def start(self, name):
         is_restored = self.states[name] == "restored"
-        self.cluster.start(name, "abc", cluster="restored" if is_restored else "")
+        members = self.initial if name in self.initial else None
+        self.cluster.start(name, members, cluster="restored" if is_restored else "")
 
     def work(self):
         cluster = self.cluster
@@ -65,10 +86,12 @@ class Crossing:
         cluster.run(0.2)
         if self.compacts:
             cluster.compact()
-        for name in cluster.states:
+        for name in [*cluster.up, *cluster.halts]:
             self.check_member(name)
 
-    def check_packet(self, source, *_):
+    def check_packet(self, source, target, _body):
+        if target in self.cluster.up:
+            self.met |= {(source, target), (target, source)}
         assert source not in self.marked, f"a restart of {source} undid its halt"
         return True
 
@@ -86,12 +109,14 @@ class Crossing:
     def check_end(self):
         cluster, states = self.cluster, list(self.states.values())
         for first, second in combinations(cluster.up, 2):
-            if cluster.states[first] != cluster.states[second]:
+            if cluster.states[first] != cluster.states[second] and (first, second) in self.met:
                 assert first in self.refused[second], f"{second} does not report the split"
                 assert second in self.refused[first], f"{first} does not report the split"
         for name, cause in cluster.causes.items():
             if self.states[name] == "current":
                 assert (cause, states.count("older")) == (HaltCause.CONTRADICTION, 2)
+            elif (self.states[name], name) == ("older", self.initial):  # an only voter
+                assert cause in (HaltCause.ENTRIES_LOST, HaltCause.CONTRADICTION)
             else:
                 assert cause is HaltCause.ENTRIES_LOST
         for name, state in self.states.items():
@@ -103,8 +128,8 @@ class Crossing:
             assert not any(self.refused.values())
 
 
-def cross(states, order, compacts):
-    crossing = Crossing(states, compacts)
+def cross(states, order, compacts, past=None):
+    crossing = Crossing(states, compacts, past)
     for name in order:
         crossing.start(name)
         crossing.work()
@@ -121,12 +146,18 @@ def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "cases",
     [
-        pytest.param(Random(1).sample(CASES, 12), id="some"),
-        pytest.param(Random(2).sample(CASES, 256), id="many", marks=pytest.mark.deep),
+        pytest.param(Random(1).sample(CASES, 12) + Random(1).sample(CHANGED, 6), id="some"),
+        pytest.param(
+            Random(2).sample(CASES, 256) + Random(2).sample(CHANGED, 64),
+            id="many",
+            marks=pytest.mark.deep,
+        ),
         pytest.param(CASES, id="all", marks=pytest.mark.release),
+        pytest.param(CHANGED, id="all changed", marks=pytest.mark.release),
     ],
 )
 def test_evidence_is_reported_and_no_restart_erases_it(cases):

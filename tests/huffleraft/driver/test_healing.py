@@ -2,16 +2,17 @@
 
 import pytest
 
+from tests.huffleraft.driver.cluster import INITIAL, OperatedCluster
 from tests.huffleraft.driver.healing import heal_a_quorum
 from tests.huffleraft.driver.load import LIMITS, Run
 from tests.huffleraft.driver.progress import return_a_member
-from tests.huffleraft.driver.world import INITIAL, World
+from tests.huffleraft.driver.world import CALM
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("voters", [{"n1", "n2"}, {"n2", "n3"}, {"n1", "n3"}])
 def test_the_healed_hosts_are_a_quorum_for_a_change_that_is_in_no_log_yet(voters):
-    run = Run(1, world := World(1, is_faulty=False, limits=LIMITS))
+    run = Run(1, world := OperatedCluster(1, CALM, limits=LIMITS))
     while not ((leader := world.leader()) and leader.replica.server.configuration.identities):
         assert world.now < 10, "no leader recorded the identities"
         world.run(0.001)
@@ -26,7 +27,7 @@ def test_the_healed_hosts_are_a_quorum_for_a_change_that_is_in_no_log_yet(voters
 @pytest.mark.long
 def test_the_return_of_one_member_does_not_correct_the_address_of_another():
     initial = {**INITIAL, "n4": "n4.example", "n5": "n5.example"}
-    run = Run(1, world := World(1, is_faulty=False, limits=LIMITS, initial=initial))
+    run = Run(1, world := OperatedCluster(1, CALM, limits=LIMITS, initial=initial))
     world.healed = set(initial) - {"n5"}
     run.hosts["n5"].move(knows_address=False)
     run.recover("a move")

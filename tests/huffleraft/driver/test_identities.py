@@ -10,7 +10,7 @@ from huffleraft.core.identities import ClusterIdentity
 from huffleraft.driver import Replica, Timing, decode_journal
 from huffleraft.driver.identity import Mismatch, Passport, check_passport
 from tests.huffleraft.driver.earlier_release import EarlierRelease, ReleaseWithGreetings
-from tests.huffleraft.driver.instant_cluster import Cluster, addresses, working
+from tests.huffleraft.driver.scenes import Scene, addresses, working
 
 LOST = core.HaltCause.ENTRIES_LOST
 RELEASES = pytest.mark.parametrize("release", [EarlierRelease, ReleaseWithGreetings])
@@ -57,7 +57,7 @@ def test_every_member_stores_the_identities_of_the_cluster_and_of_all_storages()
 
 def stalled_at(index):
     """Return a new cluster and its leader, whose entry at *index* has reached no peer."""
-    cluster = Cluster()
+    cluster = Scene()
     cluster.passes = lambda *seen: all(one.index < index for one in getattr(seen[2], "entries", ()))
     for name in "abc":
         cluster.start(name, "abc")
@@ -168,7 +168,7 @@ def test_a_members_own_log_shows_which_storage_is_wrong():
 @pytest.mark.parametrize("leader", ["b", "d"])
 def test_a_survivor_refuses_a_second_bootstrap_and_keeps_running(leader, has_twin):
     cluster = working()
-    del cluster.up["a"]
+    cluster.stop("a")
     journal = cluster.journals["a"]
     wipe(cluster, "abc" if has_twin else "bc", "abc")
     cluster.start("d")
@@ -203,7 +203,7 @@ def test_a_second_bootstrap_cannot_halt_a_member_whose_data_has_no_identity():
 def test_a_removed_member_cannot_be_added_again(kind):
     cluster = led_by(working(kind=kind), "b")
     ask(cluster, "b", "change_members", addresses("bc"))
-    del cluster.up["a"]
+    cluster.stop("a")
     for _ in range(2):
         for name in "bc":
             cluster.start(name)
@@ -245,7 +245,7 @@ def lease_read_when_cut_off(cluster):
     ],
 )
 def test_a_lease_needs_a_quorum_of_promises_that_are_long_enough(peer, has_lease):
-    cluster = Cluster()
+    cluster = Scene()
     for name, options in {"a": {"timing": SLOW, "lease": True}, "b": peer, "c": {}}.items():
         cluster.start(name, "abc", **options)
     cluster.run(5)
@@ -255,7 +255,7 @@ def test_a_lease_needs_a_quorum_of_promises_that_are_long_enough(peer, has_lease
 
 @pytest.mark.parametrize("lease", [False, True])
 def test_a_promise_is_kept_across_restarts_and_then_dropped(lease):
-    cluster = Cluster()
+    cluster = Scene()
     for name in "abc":
         cluster.start(name, "abc", timing=SLOW, lease=True)
     cluster.run(5)
@@ -298,7 +298,7 @@ def test_identities_survive_a_leader_of_an_earlier_release(release):
 @pytest.mark.parametrize("kind", [Replica, ReleaseWithGreetings])
 @pytest.mark.parametrize("lost", range(3))
 def test_another_cluster_stays_refused_after_restarts_and_a_lost_packet(kind, lost):
-    cluster = Cluster()
+    cluster = Scene()
     split(cluster, "ab")
     for name in "abcd":
         cluster.start(name, *(("abc", kind) if name in "ab" else ("cd",)))

@@ -1,5 +1,6 @@
 """A replica finds the evidence of a loss, and stores it before it halts. O6"""
 
+from contextlib import suppress
 from dataclasses import replace
 from itertools import combinations_with_replacement, product
 from pathlib import Path
@@ -8,10 +9,10 @@ import pytest
 
 from huffleraft import core
 from huffleraft.core import Entry, EntryId, HaltCause, Log
-from huffleraft.driver import Replica, Timing, decode_journal, encode_image
+from huffleraft.driver import DecodeError, Replica, Timing, decode_journal, encode_image
 from huffleraft.driver.loss import Loss, check_leader, conflict
 from huffleraft.driver.packets import decode_packet, encode_packet
-from tests.huffleraft.driver.instant_cluster import working
+from tests.huffleraft.driver.scenes import working
 from tests.huffleraft.driver.test_crossed_states import commands_in, cross
 from tests.huffleraft.driver.test_identities import LOST, led_by, split
 
@@ -25,7 +26,7 @@ def with_an_older_copy():
     cluster.up["a"].propose(b"paid", cluster.now)
     for name in "abca":
         cluster.serve(name)
-    del cluster.up["c"]
+    cluster.stop("c")
     cluster.journals["right"], cluster.journals["c"] = cluster.journals["c"], older
     return cluster
 
@@ -89,8 +90,8 @@ def test_older_copies_that_use_the_term_of_a_witness_again_are_noticed(seed, wri
     cluster = working()
     older = dict(cluster.journals)
     for names, commands in ("abc", [b"paid"] * 2), ("ab", [b"other"] * writes):
-        cluster.up.clear()
-        cluster.random.seed(seed)
+        cluster.stop(*cluster.up)
+        cluster.rng.seed(seed)
         for name in names:
             cluster.journals[name] = older[name]
             cluster.start(name)
@@ -176,20 +177,34 @@ def test_nothing_is_sent_or_served_until_the_mark_is_durable(is_writing):
     assert replica.next_write() is None
 
 
-@pytest.mark.parametrize("cause", [LOST, HaltCause.CONTRADICTION])
-def test_evidence_in_a_message_is_stored_although_the_passport_shows_none(cause):
-    cluster = led_by(working(), "a")
-    cluster.compact()
-    cluster.up["a"].read(cluster.now)
-    packet = decode_packet(dict(cluster.up["a"].outgoing())["c"])
-    term = packet.body.term + 1
-    if cause is LOST:
-        packet.body = core.Reminder("a", term, EntryId(term, 99))
-    else:
-        packet.body = core.AppendEntriesRequest("a", term, EntryId(term, 2), (), 0, 0)
-    cluster.up["c"].receive(encode_packet(packet), cluster.now)
+def forge(cluster, source, body):
+    """Give c a packet with the real passport of *source*, and the message that *body* returns."""
+    replica = led_by(cluster, source).up[source]
+    replica.read(cluster.now)
+    packet = decode_packet(dict(replica.outgoing())["c"])
+    packet.body = body(source, packet.body.term + 1)
+    with suppress(DecodeError):
+        cluster.up["c"].receive(encode_packet(packet), cluster.now)
     cluster.serve("c")
-    assert cluster.causes["c"] is decode_journal(cluster.journals["c"]).mark.cause is cause
+    return decode_journal(cluster.journals["c"])
+
+
+def test_a_reminder_is_stored_although_the_passport_shows_no_loss():
+    cluster = working(is_checked=False)
+    disk = forge(cluster, "a", lambda source, term: core.Reminder(source, term, EntryId(term, 99)))
+    assert cluster.causes["c"] is disk.mark.cause is LOST
+
+
+def test_a_conflict_in_a_message_is_stored_although_the_passport_shows_none():
+    def conflicting(source, term):
+        return core.AppendEntriesRequest(source, term, EntryId(term, 2), (), 0, 0)
+
+    cluster = working(is_checked=False)
+    cluster.compact()
+    assert forge(cluster, "a", conflicting).dispute
+    assert (cluster.halts, list(cluster.up["c"].refused_peers)) == ({}, ["a"])
+    disk = forge(cluster, "b", conflicting)
+    assert cluster.causes["c"] is disk.mark.cause is HaltCause.CONTRADICTION
 
 
 def test_a_member_that_cannot_store_its_mark_halts_and_reports_that():

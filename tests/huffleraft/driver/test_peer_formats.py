@@ -6,7 +6,7 @@ import pytest
 
 from huffleraft.driver import DecodeError
 from huffleraft.driver.packets import ChunkReceived, decode_packet, encode_packet
-from tests.huffleraft.driver.instant_cluster import Cluster, working
+from tests.huffleraft.driver.scenes import Scene, working
 
 GREETING_OF_0_5_0 = bytes.fromhex(
     "68720200000058fa3a099dcae2fd8d0000003c000000000000000161000000016201000000000000"
@@ -33,7 +33,7 @@ def test_a_stranger_is_refused_before_its_format_is_known():
 
 
 def test_the_format_follows_a_peer_through_an_upgrade_and_a_rollback():
-    cluster = Cluster()
+    cluster = Scene()
     cluster.start("a", "ab")
     cluster.serve("a")
     old = decode_packet(GREETING_OF_0_5_0)

@@ -3,7 +3,7 @@
 import pytest
 
 from huffleraft import core
-from tests.huffleraft.driver.instant_cluster import addresses, working
+from tests.huffleraft.driver.scenes import addresses, working
 
 pytestmark = pytest.mark.long
 

@@ -5,7 +5,7 @@ import pytest
 from huffleraft import conformance, core
 from huffleraft.core.policies.readiness import HANDOVER_REF
 from huffleraft.driver import DiskImage, Driver, Timing
-from tests.huffleraft.driver.file_cluster import NAMES, Cluster
+from tests.huffleraft.driver.snapshot_scenes import NAMES, SnapshotScene
 from tests.huffleraft.driver.test_obligations import breaks
 from tests.huffleraft.driver.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
 
@@ -29,7 +29,7 @@ def transfer(cluster, to):
     ref = cluster.leader.replica.transfer_leadership(to, cluster.now)
     cluster.leader.pump()
     cluster.run(0.1)
-    return cluster.leader.answers.get(ref)
+    return cluster.leader.answers[ref].outcome
 
 
 def restoring_driver(names=NAMES):
@@ -41,7 +41,7 @@ def restoring_driver(names=NAMES):
 
 @pytest.mark.parametrize("cause", ["a restart", "the leader's snapshot"])
 def test_leadership_is_not_transferred_to_it(tmp_path, cause):  # TiKV
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     if cause == "a restart":
         restart_slowly(cluster, cluster.follower)
     else:
@@ -85,7 +85,7 @@ def test_the_host_may_not_use_the_ref_of_the_handover():
 
 
 def test_with_the_best_log_it_wins_and_hands_over_at_once(tmp_path):
-    cluster = Cluster(tmp_path, recordings=tmp_path / "recordings")
+    cluster = SnapshotScene(tmp_path, recordings=tmp_path / "recordings")
     restart_slowly(cluster, cluster.follower)
     assert type(transfer(cluster, cluster.follower.name)) is core.Rejected
     cluster.third.crash()
@@ -99,12 +99,12 @@ def test_with_the_best_log_it_wins_and_hands_over_at_once(tmp_path):
     assert (cluster.follower.state, cluster.follower.answers) == ([b"c0"], {})
     cluster.third.crash()
     cluster.follower.crash()
-    assert conformance.check(cluster.recordings).violations == ()
+    assert conformance.check(cluster.observer.recordings).violations == ()
 
 
 def all_restoring(folder):
-    cluster = Cluster(folder)
-    members = cluster.members.values()
+    cluster = SnapshotScene(folder)
+    members = cluster.hosts.values()
     restart_slowly(cluster, *members)
     cluster.until(lambda: any(map(leads, members)))
     cluster.run(0.3)

@@ -4,17 +4,11 @@ from collections import Counter
 
 import pytest
 
+from tests.huffleraft.driver.cluster import INITIAL, OperatedCluster
 from tests.huffleraft.driver.progress import run_progress
-from tests.huffleraft.driver.world import INITIAL, World, simulate
+from tests.huffleraft.driver.simulation import REACHED, simulate
+from tests.huffleraft.driver.world import CALM
 from tests.support.seed import SEED, seed_on_failure
-
-REACHED = {
-    *("Committed", "Rejected", "Unknown", "HandedOver", "ReadReady", "Halt"),
-    *("RestoreState", "SnapshotChunk", "ReadIndexResponse", "TimeoutNow", "a torn write"),
-    *("RestoreSnapshot", "SnapshotFailed", "a torn snapshot file", "a move"),
-    *("a wipe with members", "a wipe without members", "a wiped majority", "a second cluster"),
-    *("a refused packet", "a removed id", "a slow restore", "a change of timing"),
-}
 
 
 def test_replicas_agree_under_faults_and_recover_after_them():
@@ -22,11 +16,11 @@ def test_replicas_agree_under_faults_and_recover_after_them():
 
 
 def test_a_host_restarts_after_a_write_of_which_only_the_first_half_reached_the_disk():
-    world = World(1, is_faulty=False, initial={"n1": INITIAL["n1"]})
+    world = OperatedCluster(1, CALM, initial={"n1": INITIAL["n1"]})
     world.run(1)
     world.propose(host := world.leader(), size=100)
     data, host.write = host.write.data, None
-    host.journal += data[: len(data) // 2].ljust(len(data), b"\0")
+    host.store(host.journal + data[: len(data) // 2].ljust(len(data), b"\0"))
     host.restart()
     world.run(1)
     assert (world.leader(), host.state) == (host, [])
@@ -40,7 +34,7 @@ def test_a_healed_quorum_makes_progress_while_the_other_faults_stay():
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_a_leader_serves_no_stale_lease_read_after_it_leaves_one_voter(seed):
-    world = World(seed, is_faulty=False)
+    world = OperatedCluster(seed, CALM)
     world.run(3)
     leader = world.leader()
     heir = next(world.hosts[name] for name in INITIAL if name != leader.name)
@@ -50,7 +44,7 @@ def test_a_leader_serves_no_stale_lease_read_after_it_leaves_one_voter(seed):
         if server.configuration.is_joint:
             leader.sync_time = 0.5
         world.run(0.002)
-        world.read(leader, lease=True)
+        leader.read(lease=True)
         lease = getattr(server.role, "lease", None)
         if lease and lease.held and not server.configuration.is_joint:
             world.isolated = leader.name

@@ -6,20 +6,21 @@ import pytest
 
 from huffleraft import core
 from huffleraft.driver import ApplyCommand, Replica, RestoreState
-from huffleraft.driver.packets import ChunkReceived, SnapshotChunk, decode_packet
+from huffleraft.driver.packets import ChunkReceived, SnapshotChunk
+from tests.huffleraft.driver.cluster import INITIAL, LIMITS, OperatedCluster
 from tests.huffleraft.driver.test_obligations import flush, sole_leader
-from tests.huffleraft.driver.world import INITIAL, LIMITS, World
+from tests.huffleraft.driver.world import STEADY
 
 CHUNK, CHUNKS = 2000, 20
 
 
-class Transfer(World):
+class Transfer(OperatedCluster):
     """A calm cluster, in which `follower` is about to need a snapshot from `sender`."""
 
     def __init__(self, commands=CHUNKS):
         self.chunks, self.drops = [], lambda *_: False
-        self.bytes_per_second, self.link_free = None, 0
-        super().__init__(1, is_faulty=False, limits=replace(LIMITS, bytes_per_append=CHUNK))
+        super().__init__(1, STEADY, limits=replace(LIMITS, bytes_per_append=CHUNK))
+        self.passes = self.note_packet
         self.run(2)
         self.sender = self.leader()
         self.follower, self.third = (self.hosts[one] for one in INITIAL if one != self.sender.name)
@@ -34,26 +35,13 @@ class Transfer(World):
             self.propose(self.leader(), size=CHUNK - 10)
         self.run(0.5)
 
-    def send(self, source, target, data):
-        body = decode_packet(data).body
+    def note_packet(self, source, _target, body):
         if isinstance(body, SnapshotChunk) and body.data:
             self.chunks.append(body.offset // CHUNK)
-        if self.drops(source, body):
-            return
-        if self.bytes_per_second and target == self.follower.name:
-            self.link_free = max(self.link_free, self.now) + len(data) / self.bytes_per_second
-            self.after(self.link_free - self.now, lambda: World.send(self, source, target, data))
-        else:
-            super().send(source, target, data)
-
-    def delay(self):
-        return 0.002
+        return not self.drops(source, body)
 
     def until(self, condition, seconds=5):
-        end = self.now + seconds
-        while not condition():
-            assert self.now < end, "the condition never became true"
-            self.run(0.002)
+        super().until(condition, seconds, step=0.002)
 
     def halfway(self):
         self.until(lambda: CHUNKS // 2 in self.chunks)
@@ -145,7 +133,7 @@ def test_a_newer_snapshot_replaces_a_partial_download():
 @pytest.mark.parametrize("seconds_per_chunk", [0.25, 0.5])
 def test_a_slow_link_is_not_filled_with_copies_of_a_chunk(seconds_per_chunk):  # Zeebe
     world = Transfer(commands=8)
-    world.bytes_per_second = CHUNK / seconds_per_chunk
+    world.follower.bandwidth = CHUNK / seconds_per_chunk
     world.caught_up(seconds=40 * seconds_per_chunk)
     assert world.chunks == list(range(8))
 

@@ -4,7 +4,7 @@ import pytest
 
 from huffleraft.core.policies import retention
 from huffleraft.driver.snapshots import Snapshots
-from tests.huffleraft.driver.file_cluster import LIMITS, Cluster
+from tests.huffleraft.driver.snapshot_scenes import LIMITS, SnapshotScene
 
 
 @pytest.fixture
@@ -12,16 +12,19 @@ def storing(tmp_path, monkeypatch):
     """Return a cluster whose follower has a whole snapshot, and a function that ends its write."""
     for name, checks in ("SILENT_CHECKS", 2), ("STORING_CHECKS", 3), ("HUNG_CHECKS", 9):
         monkeypatch.setattr(retention, name, checks)
-    cluster, writes = Cluster(tmp_path, in_memory=["follower"]), []
-    follower, store = cluster.follower, cluster.follower.store
+    cluster, writes = SnapshotScene(tmp_path, in_memory=["follower"]), []
+    follower, finish = cluster.follower, cluster.follower.finish_write
 
-    def store_unless_snapshot(write):
-        (writes.append if write.replaces and len(write.data) > 9000 else store)(write)
+    def finish_unless_snapshot():
+        if follower.write.replaces and len(follower.write.data) > 9000:
+            writes.append(follower.write)
+        else:
+            finish()
 
-    follower.store = store_unless_snapshot
+    follower.finish_write = finish_unless_snapshot
     cluster.leave_follower_behind(9000)
     cluster.until(lambda: writes)
-    return cluster, lambda: follower.later(0, store, writes.pop())
+    return cluster, lambda: follower.later(0, finish)
 
 
 def holds_log_after(cluster, checks):
@@ -50,7 +53,7 @@ def test_a_hung_disk_releases_the_log_and_is_reported(storing):
         assert not holds_log_after(cluster, 11)
         (reason,) = cluster.leader.replica.outrun_peers.values()
         assert "one snapshot after another" in reason
-    del cluster.follower.store
+    del cluster.follower.finish_write
     finish()
     cluster.catch_up()
     cluster.run(1.5)

@@ -10,7 +10,7 @@ from huffleraft.driver import DecodeError, decode_journal
 from huffleraft.driver.packets import SnapshotChunk
 from huffleraft.driver.readers import MemoryReader
 from huffleraft.snapshot_files import SnapshotFiles
-from tests.huffleraft.driver.file_cluster import Cluster
+from tests.huffleraft.driver.snapshot_scenes import SnapshotScene
 from tests.huffleraft.driver.test_snapshot_files import Sole, Source
 from tests.huffleraft.driver.test_snapshot_transfers import small_blocks_and_no_syncs  # noqa: F401
 
@@ -51,7 +51,7 @@ def test_a_snapshot_in_memory_is_hashed_only_as_far_as_it_has_been_read():
 
 @pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
 def test_a_snapshot_that_changes_on_its_way_is_sent_again(tmp_path, in_memory):  # Atomix
-    cluster, damaged = Cluster(tmp_path, in_memory=in_memory), []
+    cluster, damaged = SnapshotScene(tmp_path, in_memory=in_memory), []
 
     def damage_once(chunk):
         if damaged or not chunk.data:
@@ -67,7 +67,7 @@ def test_a_snapshot_that_changes_on_its_way_is_sent_again(tmp_path, in_memory): 
 
 @pytest.mark.long
 def test_the_leader_learns_that_its_file_does_not_match_its_hash(tmp_path):
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     cluster.leave_follower_behind(SIZE)
     forge(*cluster.leader.stored())
     cluster.until(lambda: cluster.leader.failures)
@@ -117,7 +117,7 @@ def test_a_newer_snapshot_does_not_wait_for_the_whole_check(sole):
 
 def replace_during_a_transfer(folder, pad, change=lambda chunk: chunk):
     """Lose the leader's file when a part has been sent, and save ``pad(state)`` instead."""
-    cluster = Cluster(folder)
+    cluster = SnapshotScene(folder)
     leader = cluster.leader
     intercept(leader, change)
     cluster.leave_follower_behind(SIZE)

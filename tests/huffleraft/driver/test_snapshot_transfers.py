@@ -8,7 +8,7 @@ import pytest
 
 from huffleraft import conformance, core, snapshot_files
 from huffleraft.driver import DATAGRAM_LIMITS, ReadSnapshot, WriteSnapshot, decode_journal, drafts
-from tests.huffleraft.driver.file_cluster import LIMITS, NAMES, Cluster, Member
+from tests.huffleraft.driver.snapshot_scenes import LIMITS, NAMES, Member, SnapshotScene
 
 MIB = 1 << 20
 DATAGRAMS = replace(DATAGRAM_LIMITS, trailing_entries=2)
@@ -22,11 +22,12 @@ def small_blocks_and_no_syncs(monkeypatch):
 
 
 def test_commands_commit_promptly_while_every_member_saves_a_snapshot(tmp_path):  # etcd
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     cluster.write()
-    cluster.disk_speed, leader = 125_000, cluster.leader
+    leader = cluster.leader
     term = leader.replica.server.current_term
-    for member in cluster.members.values():
+    for member in cluster.hosts.values():
+        member.disk_speed = 125_000
         member.take_snapshot(300_000)
     cluster.run(2)
     assert leader.replica.is_saving_snapshot
@@ -40,16 +41,18 @@ def test_commands_commit_promptly_while_every_member_saves_a_snapshot(tmp_path):
 def stall_followers(cluster, seconds):
     """Make both followers write a journal with a snapshot inside, which takes *seconds*."""
     cluster.write()
-    cluster.disk_speed = 100_000 / seconds
     for member in (cluster.follower, cluster.third):
+        member.disk_speed = 100_000 / seconds
         member.take_snapshot(100_000)
-    cluster.disk_speed = MIB
+        member.disk_speed = MIB
     cluster.write()
 
 
 @pytest.mark.long
 def test_the_leader_stays_while_its_followers_write_snapshots_into_their_journals(tmp_path):
-    cluster = Cluster(tmp_path, in_memory=("follower", "third"), recordings=tmp_path / "recordings")
+    cluster = SnapshotScene(
+        tmp_path, in_memory=("follower", "third"), recordings=tmp_path / "recordings"
+    )
     leader = cluster.leader
     term = leader.replica.server.current_term
     for count in (2, 4):  # together the two stalls last longer than one may
@@ -59,16 +62,16 @@ def test_the_leader_stays_while_its_followers_write_snapshots_into_their_journal
         cluster.run(11)
         assert (len(leader.state), read in leader.answers) == (count - 1, False)
         cluster.run(1.2)
-        assert (len(leader.state), type(leader.answers[read])) == (count, core.ReadReady)
+        assert (len(leader.state), type(leader.answers[read].outcome)) == (count, core.ReadReady)
     assert leader.replica.server.current_term == term
-    for member in cluster.members.values():
+    for member in cluster.hosts.values():
         member.crash()
-    conformance.assert_conforms(cluster.recordings)
+    conformance.assert_conforms(cluster.observer.recordings)
 
 
 @pytest.mark.long
 def test_the_leader_does_not_wait_for_ever_for_followers_that_write_snapshots(tmp_path):
-    cluster = Cluster(tmp_path, in_memory=("follower", "third"))
+    cluster = SnapshotScene(tmp_path, in_memory=("follower", "third"))
     stall_followers(cluster, 1000)
     cluster.run(19)
     assert cluster.leader.replica.server.leader == cluster.leader.name
@@ -79,17 +82,18 @@ def test_the_leader_does_not_wait_for_ever_for_followers_that_write_snapshots(tm
 @pytest.mark.parametrize("size", [0, 50_000, 120_001])
 @pytest.mark.parametrize("in_memory", [(), ("leader",), ("follower",)])
 def test_members_with_and_without_files_exchange_snapshots(tmp_path, in_memory, size):
-    cluster = Cluster(tmp_path, in_memory=in_memory)
+    cluster = SnapshotScene(tmp_path, in_memory=in_memory)
     cluster.leave_follower_behind(size)
     cluster.catch_up()
     assert len(cluster.follower.restores) == 1
 
 
 def test_an_empty_snapshot_is_transferred(tmp_path):
-    cluster = Cluster(tmp_path, limits=replace(LIMITS, trailing_entries=0))
+    cluster = SnapshotScene(tmp_path, limits=replace(LIMITS, trailing_entries=0))
     cluster.follower.crash()
-    cluster.write()
-    cluster.leader.state.clear()
+    voters = {name: name for name in NAMES}  # a change adds an entry, but no command
+    cluster.leader.replica.change_members(voters, cluster.now, learners={"new": "new"})
+    cluster.run(0.2)
     cluster.leader.take_snapshot()
     cluster.run(0.5)
     cluster.follower.start()
@@ -101,7 +105,7 @@ def test_an_empty_snapshot_is_transferred(tmp_path):
 def test_a_crash_after_any_step_leaves_a_member_that_recovers_and_cleans_up(tmp_path):
     def run(folder, role, crash_at):
         folder.mkdir()
-        cluster, steps = Cluster(folder), itertools.count()
+        cluster, steps = SnapshotScene(folder), itertools.count()
         cluster.write(3)
         victim = getattr(cluster, role)
         victim.take_snapshot(60_000)
@@ -124,7 +128,7 @@ def test_a_crash_after_any_step_leaves_a_member_that_recovers_and_cleans_up(tmp_
             assert cluster.follower.state == expected
             return False
         victim.start()
-        cluster.until(lambda: all(one.state == expected for one in cluster.members.values()))
+        cluster.until(lambda: all(one.state == expected for one in cluster.hosts.values()))
         cluster.run(0.1)
         assert len(victim.stored()) == 1
         return True
@@ -136,8 +140,8 @@ def test_a_crash_after_any_step_leaves_a_member_that_recovers_and_cleans_up(tmp_
 
 @pytest.mark.long
 def test_the_file_that_is_being_sent_outlives_a_newer_snapshot(tmp_path):
-    cluster = Cluster(tmp_path, limits=replace(LIMITS, trailing_entries=4))
-    cluster.bandwidth, leader = 400_000, cluster.leader
+    cluster = SnapshotScene(tmp_path, limits=replace(LIMITS, trailing_entries=4))
+    cluster.follower.bandwidth, leader = 400_000, cluster.leader
     cluster.leave_follower_behind(600_000)
     sent = leader.replica.server.snapshot.last_included_index
     cluster.until(cluster.follower.stored)
@@ -161,8 +165,8 @@ def write_steadily(cluster, seconds):
 @pytest.mark.long
 @pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
 def test_one_snapshot_is_enough_under_steady_writes(tmp_path, in_memory):  # openraft, Consul
-    cluster = Cluster(tmp_path, in_memory=in_memory)
-    cluster.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
+    cluster = SnapshotScene(tmp_path, in_memory=in_memory)
+    cluster.follower.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
     cluster.leave_follower_behind(200_000)
     write_steadily(cluster, 2)
     assert (follower.restores, len(leader.stored())) == ([], 0 if in_memory else 2)
@@ -178,8 +182,10 @@ def test_one_snapshot_is_enough_under_steady_writes(tmp_path, in_memory):  # ope
 @pytest.mark.parametrize("in_memory", [(), ("leader", "follower")])
 @pytest.mark.long
 def test_the_leader_names_a_member_that_the_writes_outrun(tmp_path, in_memory, ending):
-    cluster = Cluster(tmp_path, limits=replace(LIMITS, retained_bytes=1500), in_memory=in_memory)
-    cluster.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
+    cluster = SnapshotScene(
+        tmp_path, limits=replace(LIMITS, retained_bytes=1500), in_memory=in_memory
+    )
+    cluster.follower.bandwidth, leader, follower = 80_000, cluster.leader, cluster.follower
     cluster.leave_follower_behind(200_000)
     write_steadily(cluster, 2)
     for _ in range(3):
@@ -191,15 +197,15 @@ def test_the_leader_names_a_member_that_the_writes_outrun(tmp_path, in_memory, e
     if ending == "a halt":
         leader.replica.stop(cluster.now)
     else:
-        cluster.bandwidth = 10 * MIB
+        cluster.follower.bandwidth = 10 * MIB
         write_steadily(cluster, 3)
         assert follower.state == leader.state
     assert leader.replica.outrun_peers == {}
 
 
 def test_a_leader_that_restarts_without_its_retained_entries_conforms(tmp_path):
-    cluster = Cluster(tmp_path, recordings=tmp_path / "recordings")
-    cluster.bandwidth, leader = 80_000, cluster.leader
+    cluster = SnapshotScene(tmp_path, recordings=tmp_path / "recordings")
+    cluster.follower.bandwidth, leader = 80_000, cluster.leader
     cluster.leave_follower_behind(200_000)
     write_steadily(cluster, 1)
     expected, kept = leader.state, len(leader.replica.server.log)
@@ -207,18 +213,18 @@ def test_a_leader_that_restarts_without_its_retained_entries_conforms(tmp_path):
     leader.start()
     assert len(leader.replica.server.log) < kept
     cluster.until(lambda: leader.state == cluster.follower.state == expected)
-    for member in cluster.members.values():
+    for member in cluster.hosts.values():
         member.crash()
-    conformance.assert_conforms(cluster.recordings)
+    conformance.assert_conforms(cluster.observer.recordings)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("in_memory", [(), ("follower",)])
 def test_a_transfer_starts_again_if_the_receiver_restarts_at_once(tmp_path, in_memory):  # LogCabin
-    cluster = Cluster(tmp_path, in_memory=in_memory)
-    cluster.bandwidth, follower = 200_000, cluster.follower
+    cluster = SnapshotScene(tmp_path, in_memory=in_memory)
+    cluster.follower.bandwidth, follower = 200_000, cluster.follower
     cluster.leave_follower_behind(200_000)
-    cluster.until(lambda: cluster.bytes_sent > 150_000)
+    cluster.until(lambda: cluster.follower.bytes_received > 150_000)
     assert follower.restores == []
     follower.crash()
     follower.start()
@@ -235,17 +241,17 @@ def test_a_transfer_fills_a_slow_link_without_holding_up_heartbeats(
     tmp_path, monkeypatch, limits, bandwidth, latency
 ):
     monkeypatch.setattr(drafts, "BLOCK_SIZE", MIB)  # a chunk ends where a block ends
-    cluster = Cluster(tmp_path, limits=limits)
-    cluster.bandwidth, cluster.latency = bandwidth, latency
+    cluster = SnapshotScene(tmp_path, limits=limits)
+    cluster.follower.bandwidth, cluster.follower.latency = bandwidth, latency
     cluster.leave_follower_behind(6 * bandwidth)
     cluster.catch_up(seconds=9)
-    assert cluster.longest_wait < 0.6
-    assert cluster.bytes_sent < 7.1 * bandwidth
+    assert cluster.follower.longest_wait < 0.6
+    assert cluster.follower.bytes_received < 7.1 * bandwidth
 
 
 def test_a_transfer_survives_a_link_on_which_one_chunk_outlasts_the_election_timeout(tmp_path):
-    cluster = Cluster(tmp_path)
-    cluster.bandwidth = 4000
+    cluster = SnapshotScene(tmp_path)
+    cluster.follower.bandwidth = 4000
     cluster.leave_follower_behind(16_000)
     cluster.catch_up(seconds=15)
 
@@ -253,15 +259,15 @@ def test_a_transfer_survives_a_link_on_which_one_chunk_outlasts_the_election_tim
 @pytest.mark.long
 @pytest.mark.parametrize("loss, jitter", [(0.1, 0), (0, 0.02), (0.2, 0.02)])
 def test_loss_and_reordering_cause_few_repeated_chunks(tmp_path, loss, jitter):
-    cluster = Cluster(tmp_path, limits=DATAGRAMS)
-    cluster.loss, cluster.jitter = loss, jitter
+    cluster = SnapshotScene(tmp_path, limits=DATAGRAMS)
+    cluster.follower.loss, cluster.follower.jitter = loss, jitter
     cluster.leave_follower_behind(2 * MIB)
     cluster.catch_up(seconds=15)
-    assert cluster.bytes_sent < 2 * MIB * (1.2 + 3 * loss)
+    assert cluster.follower.bytes_received < 2 * MIB * (1.2 + 3 * loss)
 
 
 def test_chunks_shrink_if_the_link_loses_every_large_packet(tmp_path):
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     send = cluster.send
     cluster.send = lambda source, to, packet: len(packet) > 10_000 or send(source, to, packet)
     cluster.leave_follower_behind(300_000)
@@ -271,7 +277,7 @@ def test_chunks_shrink_if_the_link_loses_every_large_packet(tmp_path):
 @pytest.mark.long
 def test_a_receiver_with_a_slow_disk_holds_a_bounded_backlog(tmp_path, monkeypatch):
     monkeypatch.setattr(drafts, "BLOCK_SIZE", MIB)
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     cluster.leave_follower_behind(60 * MIB)
     cluster.until(cluster.follower.stored)
     follower, begin_task, held = cluster.follower, cluster.follower.begin_task, []
@@ -284,7 +290,7 @@ def test_a_receiver_with_a_slow_disk_holds_a_bounded_backlog(tmp_path, monkeypat
 
 
 def test_a_damaged_file_is_not_sent_and_a_new_snapshot_is_the_remedy(tmp_path):  # Zeebe
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     cluster.leave_follower_behind(120_000)
     leader = cluster.leader
     with leader.stored()[0].open("r+b") as file:
@@ -302,7 +308,7 @@ def test_a_damaged_file_is_not_sent_and_a_new_snapshot_is_the_remedy(tmp_path): 
 
 
 def test_a_receiver_with_a_full_disk_halts_and_catches_up_after_a_restart(tmp_path):  # ArcadeDB
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     follower = cluster.follower
 
     def full(chunks):
@@ -317,7 +323,7 @@ def test_a_receiver_with_a_full_disk_halts_and_catches_up_after_a_restart(tmp_pa
     follower.perform = perform
     cluster.leave_follower_behind(120_000)
     cluster.until(lambda: follower.halts)
-    assert "could not be stored: [Errno 28] No space" in follower.halts[0]
+    assert "could not be stored: [Errno 28] No space" in follower.halts[0].reason
     assert follower.stored() == []
     follower.perform = follower.files.perform
     follower.start()
@@ -325,16 +331,18 @@ def test_a_receiver_with_a_full_disk_halts_and_catches_up_after_a_restart(tmp_pa
 
 
 def test_a_member_acknowledges_entries_during_a_long_restore_whose_file_stays(tmp_path):
-    cluster = Cluster(tmp_path, limits=replace(LIMITS, retained_bytes=0))  # for a second snapshot
+    cluster = SnapshotScene(
+        tmp_path, limits=replace(LIMITS, retained_bytes=0)
+    )  # for a second snapshot
     follower = cluster.follower
     follower.restore_time = 3
     cluster.leave_follower_behind(1000)
     cluster.until(lambda: follower.restores)
-    cluster.loss = 1
+    cluster.follower.loss = 1
     cluster.write(5)
     cluster.leader.take_snapshot()
     cluster.run(0.1)
-    cluster.loss = 0
+    cluster.follower.loss = 0
     cluster.third.crash()
     cluster.write(seconds=1.5)
     assert (len(cluster.leader.state), follower.state, len(follower.stored())) == (11, [], 2)
@@ -347,7 +355,7 @@ def test_a_member_acknowledges_entries_during_a_long_restore_whose_file_stays(tm
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     recordings = tmp_path / "recordings"
-    cluster = Cluster(tmp_path, recordings=recordings)
+    cluster = SnapshotScene(tmp_path, recordings=recordings)
     follower = cluster.follower
     cluster.leave_follower_behind(1000)
     cluster.write(3)
@@ -362,8 +370,10 @@ def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
     follower.pump()
     cluster.write(seconds=1)
     assert bool(follower.halts) is is_damaged
-    assert isinstance(follower.answers[refs[0]], core.Rejected if is_damaged else core.ReadReady)
-    for member in cluster.members.values():
+    assert isinstance(
+        follower.answers[refs[0]].outcome, core.Rejected if is_damaged else core.ReadReady
+    )
+    for member in cluster.hosts.values():
         member.crash()
     assert conformance.check(recordings).violations == ()
 
@@ -371,7 +381,7 @@ def test_the_conformance_check_accepts_a_host_with_files(tmp_path, is_damaged):
 @pytest.mark.long
 @pytest.mark.parametrize("proof", ["checked", "sent"])
 def test_the_loss_of_a_file_is_reported_even_after_an_earlier_read_error(proof, tmp_path):
-    cluster = Cluster(tmp_path)
+    cluster = SnapshotScene(tmp_path)
     leader = cluster.leader
 
     def fail_once(task):
@@ -393,8 +403,7 @@ def test_the_loss_of_a_file_is_reported_even_after_an_earlier_read_error(proof, 
 
     leader.stored()[0].unlink()
     if proof == "sent":
-        cluster.members["new"] = new = Member(cluster, "new")
-        new.start(members=())
+        cluster.add(Member(cluster, "new")).start()
         voters = {name: name for name in NAMES}
         leader.replica.change_members(voters, cluster.now, learners={"new": "new"})
         leader.pump()

@@ -7,20 +7,11 @@ import pytest
 
 from huffleraft.core import HaltCause
 from huffleraft.driver import Replica, decode_journal, encode_image
-from tests.huffleraft.driver.instant_cluster import addresses, working
+from tests.huffleraft.driver.scenes import addresses, working
 from tests.huffleraft.driver.test_crossed_states import commands_in
 from tests.huffleraft.driver.test_identities import led_by, split
 
 BOTH = (False, True)
-
-
-def change(cluster, voters, learners=""):
-    for name in sorted({*voters, *learners} - cluster.up.keys()):
-        cluster.start(name)
-    (leader,) = cluster.leaders()
-    cluster.up[leader].change_members(addresses(voters), cluster.now, learners=addresses(learners))
-    cluster.run(2)
-    assert cluster.up[voters[0]].server.configuration.electors == tuple(voters)
 
 
 def restart(cluster, names, journals=None, seconds=3):
@@ -50,12 +41,12 @@ def grown(before, after, *, with_learners=False, reuses_term=False):
     cluster, added = working(before), after.removeprefix(before)
     older = dict(cluster.journals)
     if with_learners:
-        change(cluster, before, added)
+        cluster.change(before, added)
         older = dict(cluster.journals)
     if reuses_term:
         restart(cluster, before)
-    change(cluster, before, added)
-    change(cluster, after)
+    cluster.change(before, added)
+    cluster.change(after)
     write(cluster, after, command=b"paid")
     return cluster, older
 
@@ -96,7 +87,7 @@ def test_an_older_minority_halts_no_current_member(
 def test_former_voters_on_older_copies_do_not_stop_an_only_voter(learners, compacts):
     cluster = led_by(working(), "a")
     older = dict(cluster.journals)
-    change(cluster, "a", learners)
+    cluster.change("a", learners)
     write(cluster, "a", command=b"paid")
     if compacts:
         cluster.compact()
@@ -111,7 +102,7 @@ def test_former_voters_on_older_copies_do_not_stop_an_only_voter(learners, compa
 
 def test_an_only_voter_that_lost_an_unsynced_change_keeps_running():
     cluster = working("a")
-    change(cluster, "a", "b")
+    cluster.change("a", "b")
     write(cluster, "a", command=b"paid")
     cluster.up["a"].change_members(addresses("ab"), cluster.now)
     for _, packet in cluster.up["a"].outgoing():
@@ -146,7 +137,7 @@ def test_a_witness_halts_once_its_side_cannot_have_a_quorum():
 @pytest.mark.parametrize("leader, compacts", list(product("ab", BOTH)))
 def test_a_witness_keeps_the_last_copy_after_every_process_has_forgotten(leader, compacts):
     cluster = witness_of_one()
-    del cluster.up["c"]
+    cluster.stop("c")
     write(cluster, "ab", 30)
     if compacts:
         cluster.compact()

@@ -20,6 +20,8 @@ from tests.verification.client_simulator.requests import Requests
 from tests.verification.client_simulator.streams import Streams
 from tests.verification.client_simulator.watches import Watches
 from tests.verification.client_simulator.world import PROMPT, World
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.nodes import ObservedNodes
 from tests.verification.search.result import Result
 
 WORKLOADS = ("requests", "watches", "locks", "streams", "watches", "locks")
@@ -102,6 +104,7 @@ def _draw_limits(world, rng, workload):
 
 def _simulate(world, config, folder, workload, duration, stop_at):
     loop = world.network.loop
+    ObservedNodes(ClusterObserver("nodes"), lambda error: world.fail("observer", error))
     opening = simulated_cluster(config, folder)  # never closed: the process ends with the run
     world.cluster = loop.run_until_complete(opening.__aenter__())
     world.spawn(world.keep_checking())

@@ -47,8 +47,9 @@ from huffleraft.scripts.cluster import CoreCluster
 from huffleraft.scripts.packets import Packet
 from tests.verification.core_simulator.conditions import DRIFT, Conditions, duration
 from tests.verification.core_simulator.machine import Machine
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.cores import ObservedCores
 from tests.verification.progress.excuses import Excuse
-from tests.verification.progress.watcher import Watcher
 from tests.verification.timeline import Action, Timeline
 
 Answered: TypeAlias = Callable[[NodeId, Reply | ReadReady], None]
@@ -81,7 +82,7 @@ class SimulatedCluster(CoreCluster):
     extra delay of its packets. The next message of the class ``to_lose`` is lost, and so is every
     append with entries whose term is ``fruitless_term``. With ``has_streams``, a snapshot travels
     in parts, and fails as soon as one is lost. With ``reports_streams``, a quorum check is given
-    the peers that have taken a part. With ``is_watched``, ``watcher`` sees every step.
+    the peers that have taken a part.
     """
 
     def __init__(
@@ -98,8 +99,9 @@ class SimulatedCluster(CoreCluster):
         self.answered, self.told = answered, told
         self.check_clusters = check
         self.steps = 0
-        self.watcher = Watcher("core")
-        self.is_watched, self.has_streams, self.reports_streams = check, False, False
+        self._checks = ClusterObserver("core")
+        self.watcher = self._checks.watcher
+        self.has_streams, self.reports_streams = False, False
         self._advancing: dict[NodeId, set[NodeId]] = {}
         ids = [f"n{number}" for number in range(1, conditions.founders + conditions.spares + 1)]
         self.rates = {node: dice.uniform(1 - DRIFT / 2, 1 + DRIFT / 2) for node in ids}
@@ -131,6 +133,15 @@ class SimulatedCluster(CoreCluster):
         for node in ids:
             self._flush_rows_later(node)
 
+    def attach_observer(self, *, monitor: bool = True) -> None:
+        """Run the checks of the shared observer. Call this before any step."""
+        if not monitor:
+            self._checks.monitor = None
+        self._checks.may_use_lease = lambda server: (
+            self.deadlines[server.id].get(Timer.LEASE, -1) >= self.timeline.now
+        )
+        self.observe(ObservedCores(self, self._checks))
+
     # Faults.
 
     def fail_power(self, node: NodeId) -> None:
@@ -155,6 +166,7 @@ class SimulatedCluster(CoreCluster):
     def wipe(self, node: NodeId) -> None:
         """Restart *node* with an empty disk, against obligation O6."""
         self.fail_power(node)
+        self.observer.wiped.add(node)
         self.nodes[node].disk, self.nodes[node].rows = Image(Vote(), None, Log()), ()
         self.saved[node] = Machine({}, {})
         self.power_on(node)
@@ -202,8 +214,6 @@ class SimulatedCluster(CoreCluster):
         if self.told is not None:
             self.told(self.timeline.now, node, event, effects)
         self._check_step(old, event, new, effects)
-        if self.is_watched:
-            self.watcher.stepped(old, event, new, effects)
         self.nodes[node].server = new
         for effect in effects[:crash_after]:
             self._carry_out(node, effect)

@@ -91,7 +91,8 @@ class Run:
         conditions = conditions or draw_conditions(self.dice)
         self.simulation = Simulation(seed, check=False, conditions=conditions)
         self.cluster, self.timeline = self.simulation.cluster, self.simulation.timeline
-        self.cluster.is_watched, self.excuse = True, self.cluster.watcher.excuse
+        self.cluster.attach_observer()
+        self.excuse = self.cluster.watcher.excuse
         self.healed: set[NodeId] = set()
         self.reached: set[str] = set()
         self.quiet = 0.0

@@ -53,7 +53,9 @@ class Simulation:
 
         Raises `InvariantViolation` if checks are on and a property is violated.
         """
-        if self.monitor:
+        if self.check:
+            self.cluster.attach_observer(monitor=self.monitor)
+        elif self.monitor:
             self.cluster.observe(Monitor())
         administrator = Administrator(self.cluster, self.timeline, Random(f"requests {self.seed}"))
         self.timeline.run(self.cluster.conditions.lasts)

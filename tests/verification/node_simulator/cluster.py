@@ -41,7 +41,8 @@ from tests.verification.node_simulator.oracle import FOR_A_CLIENT, Oracle
 from tests.verification.node_simulator.quiet import check_deadlines
 from tests.verification.node_simulator.records import Records
 from tests.verification.node_simulator.restored import fill_directory
-from tests.verification.progress.watcher import Watcher
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.nodes import ObservedNodes
 
 T = TypeVar("T")
 
@@ -126,19 +127,22 @@ class NodeCluster:
             referee = Referee(empty_state(restored_at - 1))
             referee.apply(self._restored)
         self.oracle = Oracle(referee, lambda: loop.now, self._report)
+        observer = ClusterObserver("nodes", look_every=32)
+        self._observed = ObservedNodes(observer, self._report)
         self.records = Records(
-            settings, lambda name: self.nodes[name].clock.local_time(loop.now), self._restored
+            settings, lambda name: self.nodes[name].clock.local_time(loop.now), observer.history
         )
+        observer.may_use_lease = self.records.may_use_lease
         self.records.applied = lambda name: (
             store._node._context.machine.last_applied if (store := self.nodes[name].store) else 0
         )
-        self.moments, self.watcher = Moments(), Watcher("nodes")
+        self.moments, self.watcher = Moments(), observer.watcher
         self._chance, self._outside, self._folder = chance, copy_context(), folder
         self.hub = self._connect()
         self.nodes: dict[str, SimulatedNode] = {}
         for name in names:
             self._create(name)
-        self.failure: InvariantViolation | None = None
+        self.failure: AssertionError | None = None
         """The first violation that any node has hit."""
         self.dies_of_rare_writes = False
         """Whether to kill the next node that writes a vote, a snapshot or a truncation."""
@@ -162,7 +166,7 @@ class NodeCluster:
     def _may_exit(self, node: SimulatedNode, error: Exception) -> bool:
         return node.disk.is_broken and isinstance(error, HuffleraftError)
 
-    def _report(self, found: InvariantViolation) -> None:
+    def _report(self, found: AssertionError) -> None:
         self.failure = self.failure or found
 
     def __str__(self) -> str:
@@ -203,18 +207,19 @@ class NodeCluster:
                 begun.set_result(None)
                 await node.stop.wait()
         except Exception as error:  # noqa: BLE001  # any error is checked below
+            self._observed.stopped(node.life, error)
             if not self._may_exit(node, error):
                 self.failure = self.failure or InvariantViolation(
                     "NodesGoOn", f"{node.name}: {type(error).__name__}: {error}"
                 )
         self._kept.append(node.store)
+        self._observed.stopped(node.life)
         self.records.ended(node.name)
         node.leave()
 
     def _observe(self, old: Server, event: Event, new: Server, effects: tuple[Effect, ...]) -> None:
         try:
             self.records.observe(old, event, new, effects)
-            self.watcher.stepped(old, event, new, effects)
             count_step(self._settings, old, event, new, effects)
             if (store := self.nodes[new.id].store) is not None:
                 check_deadlines(store, self.records.nodes[new.id].awake_since)
@@ -246,6 +251,7 @@ class NodeCluster:
             return
         node.life.kill()
         self._kept.append((node.life, node.store))
+        self._observed.stopped(node.life)
         self.records.ended(name)
         node.leave()
         self.hub.detach(name)

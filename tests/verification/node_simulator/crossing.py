@@ -10,7 +10,7 @@ import gc
 import shutil
 from contextlib import suppress
 from contextvars import Context
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import combinations, permutations, product
 
@@ -50,6 +50,8 @@ class Case:
     between: str
     elections: int
     """How many elections the cluster held after the older copies were taken."""
+    first_voters: int = 3
+    """How many voters the older copies have. The other members were added or promoted later."""
 
     @property
     def loses_writes(self):
@@ -78,6 +80,14 @@ CASES = [
     for states in product(STATES, repeat=3)
 ]
 """Each block of 384 has all states in all orders, and each sequence of states with all `WRITES`."""
+
+_GROWN = [
+    replace(case, first_voters=voters)
+    for voters in (1, 2)
+    for case in (*CASES[:384], *CASES[1536:1920])
+    if "older" in case.states
+]
+CASES += _GROWN
 
 
 def run(seed, clock):
@@ -130,10 +140,7 @@ class Crossing:
     async def prepare(self):
         """Run a cluster, cut its power, and give each member a directory in its state."""
         site = self.site
-        site.start(*site.members)
-        await site.all_serve()
-        await asyncio.sleep(2)
-        older = {machine: site.copy_of(machine) for machine in site.members}
+        older = await site.grow_from(self.case.first_voters)
         for _ in range(self.case.elections):
             await site.restart(*site.members)
             await site.all_serve()
@@ -148,6 +155,8 @@ class Crossing:
             self.keys.update(kept)
             if state != "current":
                 shutil.rmtree(machine.data_dir)
+                machine.has_other_data = True
+                site.observer.replaced(machine.id)
             if state == "older":
                 older[machine].rename(machine.data_dir)
             if state == "restored":
@@ -187,8 +196,7 @@ class Crossing:
         hashing = self.site.settings.verify_interval if self.case.reuses_a_term else 0
         await asyncio.sleep(SETTLE_SECONDS + hashing)
         for machine, state in self.states.items():
-            # In a reused term, each side may have the only copy of a write.
-            codes = EXITS[state] | ({26} if self.case.reuses_a_term else set())
+            codes = self._fitting_exits(machine, state)
             for error in machine.exits:
                 require(error.exit_code in codes, "AdviceFits", "{}: {}", state, error)
                 self.situations.add(f"exit {error.exit_code}")
@@ -210,6 +218,17 @@ class Crossing:
                 require(self.case.loses_writes, "HealthyNodesGoOn", "{}", machine.exits[0])
             if state == "older" and held.get(machine, set()) >= set(self.site.keys):
                 self.situations.add("caught up")
+
+    def _fitting_exits(self, machine, state):
+        codes, has_joined = set(EXITS[state]), "join" in machine.options
+        if self.case.reuses_a_term:  # each side may have the only copy of a write
+            codes.add(26)
+        # An only voter commits at once, and a learner's copy has entries that the others lack.
+        if state == "older" and (has_joined or self.case.first_voters == 1):
+            codes.add(26)
+        if state == "wiped" and has_joined:
+            codes.add(IdTaken.exit_code)
+        return codes
 
     async def check_directories(self):
         """Check that `restore --from-data-dir` finds each acknowledged key on some machine."""

@@ -96,9 +96,12 @@ def listen_to_transfers(records: Records, watcher: Watcher) -> None:
 
     def acknowledged(sender: SnapshotSender, source: str, answer: SnapshotWanted) -> None:
         leader = sender._context.server
-        if source in leader.streams and (offer := records.offers.get((leader.id, answer.number))):
+        if offer := records.offers.get((leader.id, answer.number)):
             leadership = watcher.leaderships[leader.id, offer.install.term]
-            leadership.note_bytes(source, offer.digest, answer.offset)
+            if source in leader.streams:
+                leadership.note_bytes(source, offer.digest, answer.offset)
+            else:
+                leadership.note_sign_of_life(source)
         wanted(sender, source, answer)
 
     SnapshotSender.wanted = acknowledged

@@ -33,6 +33,7 @@ async def _without_data(site, machines, *may_exit):
     kept = [site.copy_of(one) for one in machines]
     for one in machines:
         shutil.rmtree(one.data_dir)
+        site.observer.replaced(one.id)
         one.is_impostor, one.may_exit, one.exits = True, may_exit, []
     yield
     site.kill(*machines)

@@ -1,8 +1,7 @@
 """Records each node's writes and timers, and checks that no node claims more than is durable.
 
 The core's effects say what must be written, held back and timed, and the store reports what it has
-done. This module compares the two. It also runs the core's cluster invariants on the actual
-contents of the disks.
+done. This module compares the two.
 """
 
 from __future__ import annotations
@@ -16,7 +15,6 @@ from huffleraft.core import (
     CancelTimer,
     ClientRequested,
     Effect,
-    Entry,
     Event,
     Leader,
     Log,
@@ -34,22 +32,16 @@ from huffleraft.core import (
     TimerExpired,
 )
 from huffleraft.core.invariants import (
-    Cluster,
     History,
     Image,
-    check_cluster,
-    disk_will_agree,
     replay,
     require,
 )
-from huffleraft.core.types import replace
 from huffleraft.ports import Recovered
 from huffleraft.settings import NodeSettings
 from tests.verification.node_simulator.attempts import Attempts
-from tests.verification.node_simulator.restored import CommittedFrom
+from tests.verification.observer.disks import Disk
 
-LOOK_EVERY = 32
-"""The number of steps between checks of the whole cluster."""
 LATE = 0.002
 """Seconds that a timer may be late. Code takes no simulated time, but a sleep takes 1 ms."""
 
@@ -78,11 +70,11 @@ class NodeRecord:
 class Records:
     """The records of all nodes. *now* returns the time on a node's own clock.
 
-    *restored* is the entry with which the log of a restored cluster starts.
+    *history* is the observer's.
     """
 
     def __init__(
-        self, settings: NodeSettings, now: Callable[[NodeId], float], restored: Entry | None
+        self, settings: NodeSettings, now: Callable[[NodeId], float], history: History
     ) -> None:
         self.nodes: dict[NodeId, NodeRecord] = {}
         self.attempts = Attempts()
@@ -91,7 +83,7 @@ class Records:
         """Returns the index of a node's state machine, or 0 if that is unknown."""
         self._settings = settings
         self._now = now
-        self._history = History(committed=CommittedFrom(restored) if restored else [])
+        self._history = history
         self.offers: dict[tuple[NodeId, int], SnapshotOffer] = {}
         """The offer of each stream, by its sender and number."""
 
@@ -102,10 +94,7 @@ class Records:
         image = Image(found.vote, found.snapshot, Log(found.base, found.entries))
         before = self.nodes.get(found.node_id)
         if before is not None:
-            may_be, images = before.disk, [before.disk]
-            for write in before.under_way:
-                may_be = replay(write, may_be)
-                images.append(may_be)
+            images = Disk(before.disk, before.under_way).possible_images()
             require(image in images, "KeptInOrder", "{} holds {}", found.node_id, image)
             require(found.boot > before.boot, "BootRises", "{} {}", found.node_id, found.boot)
         self.nodes[found.node_id] = NodeRecord(image, found.boot)
@@ -119,8 +108,6 @@ class Records:
         """Record and check one step of a node."""
         one = self.nodes[new.id]
         one.server = new
-        if new.commit_index > len(self._history.committed):
-            self._history.learn(new)  # before a snapshot can replace the entries
         if isinstance(event, Persisted):
             told = event.write
             require(told <= one.durable, "OnlyDurableIsTold", "{} {}", told, one.durable)
@@ -138,8 +125,6 @@ class Records:
         _matches_never_fall(old, new)
         self._asked(new.id, effects)
         self.steps += 1
-        if self.steps % LOOK_EVERY == 0:
-            self.look()
 
     def _asked(self, node: NodeId, effects: tuple[Effect, ...]) -> None:
         one, now = self.nodes[node], self._now(node)
@@ -206,21 +191,10 @@ class Records:
 
     # Invariants.
 
-    def look(self) -> None:
-        """Check the cluster-wide invariants."""
-        running = {node: one.server for node, one in self.nodes.items() if one.server is not None}
-        servers = {node: self._awake(server) for node, server in running.items()}
-        disks = {node: one.disk for node, one in self.nodes.items()}
-        check_cluster(Cluster(servers, disks), self._history)
-        for node, server in servers.items():
-            disk_will_agree(server, disks[node], self.nodes[node].under_way)
-
-    def _awake(self, server: Server) -> Server:
-        """Return *server* without its lease, if that has expired unnoticed during a pause."""
-        role, started = server.role, self.nodes[server.id].timers.get(Timer.LEASE, 0.0)
-        if not isinstance(role, Leader) or self._now(server.id) - started < self._settings.lease:
-            return server
-        return replace(server, role=replace(role, lease=None))
+    def may_use_lease(self, server: Server) -> bool:
+        """Whether the lease of *server* still runs. It can expire unnoticed during a pause."""
+        started = self.nodes[server.id].timers.get(Timer.LEASE, 0.0)
+        return self._now(server.id) - started < self._settings.lease
 
     def look_at_timers(self, node: NodeId) -> None:
         """Check that *node* has the timers that its role needs, and that none is overdue."""

@@ -20,6 +20,8 @@ from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnat
 from tests.verification.node_simulator.cluster import SimulatedNode
 from tests.verification.node_simulator.disks import Disk
 from tests.verification.node_simulator.tcp import TcpLinks
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.nodes import ObservedNodes
 
 TIMEOUT = 15.0
 
@@ -32,6 +34,8 @@ class Machine(SimulatedNode):
         self.is_enabled = False
         self.is_impostor = False
         """Whether the machine lacks its member's data, or is a second process of that member."""
+        self.has_other_data = False
+        """Like `is_impostor`, for a machine that the members may be unable to recognize."""
         self.may_exit = ()
         self.exits = []
 
@@ -51,6 +55,8 @@ class Site:
         self.links = TcpLinks(self.loop, rng, 1e7, lambda *_: None)
         self._folder, self._numbers, self._kept = folder, count(1), []
         self.machines, self.keys, self.failure = [], [], None
+        self.observer = ClusterObserver("nodes")
+        self._observed = ObservedNodes(self.observer, self._report, self._is_impostor)
         self.members = [self.add_machine(f"n{number + 1}") for number in range(size)]
         for one in self.members:
             one.options["bootstrap"] = {one.id: one.address for one in self.members}
@@ -87,6 +93,7 @@ class Site:
             if one.life is not None:
                 one.life.kill()
                 self._kept.append((one.life, one.store))
+                self._observed.stopped(one.life)
                 one.leave()
 
     async def restart(self, *machines):
@@ -101,6 +108,7 @@ class Site:
                 machine.store = store
                 await asyncio.Event().wait()
         except Exception as error:  # noqa: BLE001  # any error is checked here
+            self._observed.stopped(machine.life, error)
             machine.exits.append(error)
             if not isinstance(error, machine.may_exit):
                 self._fail("HealthyNodesGoOn", f"{machine.id} on {machine.name}: {error!r}")
@@ -117,12 +125,45 @@ class Site:
                 self._fail("ImpostorsAreNotHeard", f"{machine.id} got {event.message}")
 
     def _fail(self, check, message):
-        self.failure = self.failure or InvariantViolation(check, message)
+        self._report(InvariantViolation(check, message))
+
+    def _report(self, violation):
+        self.failure = self.failure or violation
+
+    def _is_impostor(self, name):
+        (machine,) = [one for one in self.machines if one.name == name]
+        return machine.is_impostor or machine.has_other_data
 
     # The operator's tools.
 
     def copy_of(self, machine):
         return shutil.copytree(machine.data_dir, self._folder / f"copy-{next(self._numbers)}")
+
+    async def grow_from(self, size):
+        """Start a cluster of *size* voters, and add the other members. Return a copy of each.
+
+        The copies are from before the others joined, and theirs from before they were promoted.
+        """
+        self.members, later = self.members[:size], self.members[size:]
+        initial = {one.id: one.address for one in self.members}
+        for one in self.members:
+            one.options["bootstrap"] = initial
+        self.start(*self.members)
+        await self.all_serve()
+        await asyncio.sleep(2)
+        copies = {one: self.copy_of(one) for one in self.members}
+        for one in later:
+            del one.options["bootstrap"]
+            one.options |= {"join": list(initial.values()), "learner": True}
+            self.start(one)
+            await self.ask(one, lambda store: store.joined())
+            await asyncio.sleep(2)
+            copies[one] = self.copy_of(one)
+            self.members.append(one)
+        if later:
+            ids = [one.id for one in later]
+            await self.ask(self.members[0], lambda store: store.change_members(promote=ids))
+        return copies
 
     async def ask(self, machine, what):
         """Run *what* on the store of *machine*, and return its result."""

@@ -18,6 +18,10 @@ STALLED_CHECKS = 17
 """A peer that has stored nothing for more checks than this has stalled."""
 SILENT_CHECKS = 52
 """A peer is long silent after this many checks without a response. A leader waits up to 50."""
+ALIVE_CHECKS = 18
+"""For this many checks, a sign of life keeps a peer from being silent. A leader waits for 16."""
+HUNG_CHECKS = 302
+"""After this many checks without a response, signs of life do not count. A leader waits for 300."""
 DOUBTED_CHECKS = 16
 """How long a leader doubts a retried snapshot, if its host does not report that it advances."""
 DISK_CHECKS = 2
@@ -32,6 +36,11 @@ class _Peer:
     """Whether it has responded to a message of Raft since the last check."""
     match: int = 0
     doubted_until: int = 0
+    alive_until: int = 0
+    offered: int = 0
+    completed: int = 0
+    """The indexes of the last snapshots whose transfers have started and succeeded."""
+    needed_two: bool = False
     received: dict[Hashable, int] = field(default_factory=dict)
     """The most bytes that it has had of each snapshot."""
 
@@ -48,12 +57,15 @@ class Leadership:
         if isinstance(event, core.Persisted) or not server.disk.outstanding:
             self._wrote_at = self._checks
         if isinstance(event, core.SnapshotSent) and event.ok:
-            self._peers[event.to].heard_at = self._checks
+            peer = self._peers[event.to]
+            peer.heard_at, peer.completed = self._checks, peer.offered
         elif isinstance(event, core.Received) and event.message.term == server.current_term:
             message = event.message
             if isinstance(message, core.AppendEntriesResponse | core.InstallSnapshotResponse):
                 peer = self._peers[message.source]
                 peer.heard_at, peer.has_responded = self._checks, True
+                if isinstance(message, core.InstallSnapshotResponse):
+                    peer.completed = max(peer.completed, message.match)
                 if message.match > peer.match:
                     peer.match, peer.advanced_at = message.match, self._checks
 
@@ -63,6 +75,21 @@ class Leadership:
         peer.heard_at = self._checks
         if received > peer.received.get(snapshot, 0):
             peer.received[snapshot], peer.advanced_at = received, self._checks
+
+    def note_sign_of_life(self, name: str) -> None:
+        """Record a peer's report that it is still storing a snapshot."""
+        peer = self._peers[name]
+        peer.alive_until = min(self._checks + ALIVE_CHECKS, peer.heard_at + HUNG_CHECKS)
+
+    def has_needed_two_snapshots(self, name: str) -> bool:
+        """Whether a peer was sent a later snapshot after it had received a whole one."""
+        return self._peers[name].needed_two
+
+    def note_snapshot(self, name: str, index: int) -> None:
+        """Record that the leader starts to send a peer the snapshot up to *index*."""
+        peer = self._peers[name]
+        peer.needed_two |= 0 < peer.completed < index and peer.match <= peer.completed
+        peer.offered = index
 
     def doubt(self, name: str) -> None:
         """Do not count a peer as advancing during the next `DOUBTED_CHECKS`."""
@@ -95,8 +122,12 @@ class Leadership:
 
     def silent_peers(self, server: core.Server) -> set[str]:
         """Return the present and former peers that have long been silent."""
-        names = {*server.peers, *self._peers}
-        return {name for name in names if self._checks - self._peers[name].heard_at > SILENT_CHECKS}
+        peers = {name: self._peers[name] for name in {*server.peers, *self._peers}}
+        return {
+            name
+            for name, peer in peers.items()
+            if self._checks > max(peer.heard_at + SILENT_CHECKS, peer.alive_until)
+        }
 
     def needs_a_snapshot(self, server: core.Server) -> bool:
         """Whether the peers that respond are a quorum only with one that needs a snapshot."""

@@ -13,7 +13,7 @@ SILENT_COMPACTIONS = "completed: compactions beside a long-silent peer"
 
 
 class Watcher:
-    """An observer for all servers of one cluster. *simulator* is "core", "hosts" or "nodes"."""
+    """The observer's part for progress. *simulator* is "core", "hosts" or "nodes"."""
 
     def __init__(self, simulator: str) -> None:
         self._simulator = simulator
@@ -28,16 +28,12 @@ class Watcher:
         assert self._simulator in excuse.simulators, f"{excuse} is not for {self._simulator}"
         self.counts[excuse.count] = 1
 
-    def recovered(self, *_: object) -> None:
-        """Do nothing, because the next step shows the restart."""
-
     def stepped(
         self,
         old: core.Server,
         event: core.Event,
         new: core.Server,
         effects: tuple[core.Effect, ...],
-        _now: float = 0,
     ) -> None:
         """Check and count one step. Raise InvariantViolation if a leader breaks a rule."""
         self._completions.note(old, event, new, effects)
@@ -47,6 +43,9 @@ class Watcher:
             return
         leadership = self.leaderships[old.id, old.current_term]
         leadership.note(old, event)
+        for effect in effects:
+            if isinstance(effect, core.SendSnapshot):
+                leadership.note_snapshot(effect.to, effect.message.snapshot.id.index)
         if isinstance(event, core.TimerExpired) and event.timer is core.Timer.CHECK_QUORUM:
             if leadership.needs_a_snapshot(old):
                 self.counts[NEEDED_SNAPSHOTS] += 1

@@ -45,6 +45,8 @@ from huffleraft.scripts.cluster import ONE_AT_A_TIME
 from huffleraft.scripts.packets import Packet
 from tests.verification.diagram.counterexample import describe
 from tests.verification.monitor.monitor import Monitor
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.cores import ObservedCores
 from tests.verification.properties.healing import heal
 from tests.verification.properties.recorded import RecordedCluster
 
@@ -84,7 +86,9 @@ class AnySchedule(RuleBasedStateMachine):
         self.cluster = RecordedCluster(
             size, spares=spares, limits=limits, check_steps=self.check_steps
         )
-        if self.monitored:
+        if self.monitored and self.check_steps:
+            self.cluster.observe(ObservedCores(self.cluster, ClusterObserver("core")))
+        elif self.monitored:
             self.cluster.observe(Monitor())
 
     # Selecting nodes and packets.

@@ -42,21 +42,20 @@ def core(judge: str = "both", steps: bool = False) -> Prepared:
 
 
 def hosts() -> Prepared:
-    from tests.huffleraft.driver.test_simulated_hosts import REACHED
-    from tests.huffleraft.driver.world import simulate
+    from tests.huffleraft.driver.simulation import REACHED, simulate
     from tests.verification.progress.completions import BASICS, CHANGES, IMPORTS, TRANSFERS
 
-    def run(seed: int, _: Path) -> Result:
-        world = simulate(seed)
+    def run(seed: int, folder: Path) -> Result:
+        world = simulate(seed, recordings=folder)
         return Result(world.reached + world.watcher.counts)
 
     return Prepared(run, REACHED, (*BASICS, CHANGES, IMPORTS, TRANSFERS))
 
 
 def leases() -> Prepared:
-    from tests.verification.lease_simulator.cluster import REQUIRED, simulate
+    from tests.huffleraft.driver.leases import REQUIRED, simulate
 
-    return Prepared(lambda seed, _: Result(simulate(seed)), REQUIRED)
+    return Prepared(lambda seed, folder: Result(simulate(seed, folder)), REQUIRED)
 
 
 def nodes(*, alone: bool = False) -> Prepared:
@@ -98,11 +97,12 @@ def clients(check: str | None = None, logs: Path | None = None, **choices: objec
     )
 
 
-def progress(module: str) -> Prepared:
+def progress(module: str, *, records: bool = False) -> Prepared:
     simulator = import_module(module)
 
-    def run(seed: int, _: Path) -> Result:
-        return _progressed(simulator.run_progress(seed), simulator.SITUATIONS)
+    def run(seed: int, folder: Path) -> Result:
+        options = _recording(seed, folder) if records else {}
+        return _progressed(simulator.run_progress(seed, **options), simulator.SITUATIONS)
 
     return Prepared(run, simulator.SITUATIONS, simulator.COMPLETES)
 
@@ -122,11 +122,21 @@ def _progressed(counts: Mapping[str, int], situations: Collection[str]) -> Resul
     return Result(counts, description=", ".join(sorted(counts.keys() & situations)))
 
 
-def overlap(module: str) -> Prepared:
+def overlap(module: str, *, records: bool = False) -> Prepared:
     from tests.verification.progress.overlap import COMPLETES
 
     simulator = import_module(module)
-    return Prepared(lambda seed, _: Result(simulator.run_overlap(seed)), completes=COMPLETES)
+
+    def run(seed: int, folder: Path) -> Result:
+        options = _recording(seed, folder) if records else {}
+        return Result(simulator.run_overlap(seed, **options))
+
+    return Prepared(run, completes=COMPLETES)
+
+
+def _recording(seed: int, folder: Path) -> dict[str, Path]:
+    """Turn the conformance check on in one long run of seven, because it repeats every step."""
+    return {"recordings": folder} if seed % 7 == 0 else {}
 
 
 def overlap_of_nodes() -> Prepared:

@@ -44,7 +44,7 @@ _ROWS = (
     Search(
         "progress-hosts",
         "a healed quorum of Replica hosts",
-        partial(adapters.progress, "tests.huffleraft.driver.progress"),
+        partial(adapters.progress, "tests.huffleraft.driver.progress", records=True),
     ),
     Search("progress-nodes", "a healed quorum of whole nodes", adapters.progress_of_nodes),
     Search(
@@ -55,7 +55,7 @@ _ROWS = (
     Search(
         "overlap-hosts",
         "Replica hosts under events that overlap",
-        partial(adapters.overlap, "tests.huffleraft.driver.overlap"),
+        partial(adapters.overlap, "tests.huffleraft.driver.overlap", records=True),
     ),
     Search("overlap-nodes", "whole nodes under events that overlap", adapters.overlap_of_nodes),
     Search("schedules", "schedules of the core that Hypothesis generates", adapters.schedules),

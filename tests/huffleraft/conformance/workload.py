@@ -1,25 +1,32 @@
-"""The network, clients and faults around the simulated hosts of `hosts`.
+"""The requests and faults for the simulated hosts of `hosts`.
 
 The recorder's clock stalls at random, as a process on a loaded machine does.
 """
 
-from random import Random
+from dataclasses import replace
 
 from huffleraft import core
 from huffleraft.driver import Timing
 from tests.huffleraft.conformance.hosts import INITIAL, ReplicaHost
-from tests.verification.timeline import Network
+from tests.huffleraft.driver.world import CALM, World
+
+LOSSY = replace(CALM, slow=(0, 0.3), slow_chance=0.03, copies=(0, 2, *[1] * 30))
 
 
-class World(Network):
-    """Three initial members and one server that may join, under seeded faults."""
+class Workload(World):
+    """Three initial members and one server that may join, on hosts of the class *host*.
+
+    If there are *faults* to plant, they are left for the conformance check to find.
+    """
+
+    leader = World.newest_leader
 
     def __init__(self, directory, host, seed=0, *faults, lease=False, stalls=0.0):
-        super().__init__()
-        self.directory, self.faults, self.stalls = directory, faults, stalls
-        self.rng, self.recorders = Random(seed), []
-        self.limits = core.Limits(trailing_entries=1, bytes_per_append=24, lease=lease)
-        self.hosts = {name: host(self, name) for name in (*INITIAL, "n4")}
+        limits = core.Limits(trailing_entries=1, bytes_per_append=24, lease=lease)
+        super().__init__(seed, LOSSY, limits=limits, recordings=directory, is_checked=not faults)
+        self.faults, self.stalls, self.processes = faults, stalls, []
+        for name in (*INITIAL, "n4"):
+            self.add(host(self, name))
 
     def __enter__(self):
         for host in self.hosts.values():
@@ -27,32 +34,14 @@ class World(Network):
         return self
 
     def __exit__(self, *_):
-        for recorder in self.recorders:
-            recorder.close()
+        for process in self.processes:
+            process.stop_recording()
 
-    def stalling_clock(self):
+    def read_clock(self):
         before = self.now
         if self.rng.random() < self.stalls:
             self.now += self.rng.uniform(0, 2)
         return self.rng.choice([before, self.now])
-
-    def delay(self):
-        return self.rng.uniform(0, 0.3 if self.rng.random() < 0.03 else 0.01)
-
-    def copies(self):
-        return self.rng.choice([0, 2, *[1] * 30])
-
-    def deliver(self, target, data):
-        host = self.hosts.get(target)
-        if host and host.recorder:
-            host.do(host.receive, data)
-
-    def running(self):
-        return [host for host in self.hosts.values() if host.recorder]
-
-    def leader(self):
-        leaders = [host for host in self.running() if host.server.leader == host.name]
-        return max(leaders, key=lambda host: host.server.current_term, default=None)
 
     def work(self, requests=30):
         """Propose and read for a while, without crashes."""
@@ -68,10 +57,10 @@ class World(Network):
     def heal(self):
         """End the faults and add every server. Return those that commit nothing new within 18 s."""
         self.isolated, self.stalls = None, 0.0
-        last = max(host.server.log.last_index for host in self.hosts.values())
+        last = max(process.server.log.last_index for process in self.processes)
         for _ in range(40):
             for host in self.hosts.values():
-                if host.recorder is None:
+                if host.process is None:
                     host.start()
             if leader := self.leader():
                 voters = set(leader.server.configuration.voters)
@@ -92,7 +81,7 @@ class World(Network):
         """Make one random request or cause one random fault."""
         host = self.rng.choice(list(self.hosts.values()))
         leader, roll = self.leader() or host, self.rng.random()
-        if host.recorder is None:
+        if host.process is None:
             if isinstance(host, ReplicaHost):  # promises make it safe to change its timeouts
                 host.timing = Timing(election_min=0.4 + roll / 2)
             host.start()

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from tests.verification.lease_simulator.cluster import REQUIRED, simulate
+from tests.huffleraft.driver.leases import REQUIRED, simulate
 
 
 @pytest.mark.deep

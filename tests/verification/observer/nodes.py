@@ -1,0 +1,83 @@
+"""Connects the observer to whole nodes, which run as incarnations on the simulated loop."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from huffleraft.driver import Driver
+from huffleraft.driver.gate import Gate
+from huffleraft.runtime.step_log import StepLog
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE, Incarnation
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.process import Process
+
+_EXIT_CODES_OF_MARKS = (24, 26)
+
+
+class ObservedNodes:
+    """Reports every node of this program to *observer*, so use it in a program with one run.
+
+    A node would catch a failed check, so that is passed to *fail*. *is_impostor* gets the name of
+    a machine that is starting.
+    """
+
+    def __init__(
+        self,
+        observer: ClusterObserver,
+        fail: Callable[[AssertionError], None],
+        is_impostor: Callable[[str], bool] = lambda _: False,
+    ) -> None:
+        self._observer, self._fail, self._is_impostor = observer, fail, is_impostor
+        self._processes: dict[Incarnation, Process] = {}
+        self._nonces: dict[int, Incarnation] = {}
+        self._has_failed = False
+        self._after(StepLog, "recovered", self._recovered)
+        self._after(StepLog, "stepped", lambda _, *step: self._process().stepped(*step))
+        self._after(Driver, "written", self._written)
+        self._after(Gate, "attach", lambda gate, *_: self._nonces.update({gate.nonce: NODE.get()}))
+        self._after(Gate, "refuse", self._refused)
+
+    def stopped(self, life: Incarnation, error: Exception | None = None) -> None:
+        """Report that *life* was killed, or has exited with or without an *error*."""
+        if process := self._processes.pop(life, None):
+            process.stopped()
+            if getattr(error, "exit_code", None) in _EXIT_CODES_OF_MARKS:
+                with self._reporting():
+                    self._observer.require_not_intact(f"{life.node} exited: {error}", process)
+
+    def _after(self, owner: type, name: str, hook: Callable[..., None]) -> None:
+        method = getattr(owner, name)
+
+        def hooked(*arguments, **options):
+            result = method(*arguments, **options)
+            if not self._has_failed and NODE.get().is_running:
+                with self._reporting():
+                    hook(*arguments)
+            return result
+
+        setattr(owner, name, hooked)
+
+    @contextmanager
+    def _reporting(self) -> Iterator[None]:
+        try:
+            yield
+        except AssertionError as error:
+            self._has_failed = True
+            self._fail(error)
+
+    def _process(self) -> Process:
+        return self._processes[NODE.get()]
+
+    def _recovered(self, _log, server, effects, now) -> None:
+        life = NODE.get()
+        process = self._observer.new_process(server.id, is_impostor=self._is_impostor(life.node))
+        self._processes[life] = process
+        process.recovered(server, effects, now)
+
+    def _written(self, _driver, batch) -> None:
+        self._process().written(batch.writes[-1].write)
+
+    def _refused(self, gate, peer, passport, refused, *_) -> None:
+        pair = [self._processes.get(self._nonces.get(one.nonce)) for one in (gate, passport)]
+        if all(pair):
+            what = f"{gate.server.id} refused the healthy {peer}: {refused.why}"
+            self._observer.require_not_intact(what, *pair)
