@@ -17,7 +17,7 @@ from tests.huffleraft.driver.healing import (
     heal_a_quorum,
 )
 from tests.huffleraft.driver.hosts import RESTART_DELAY
-from tests.huffleraft.driver.load import RECOVERY, RESPONSE, STEP, TOO_LITTLE, Run
+from tests.huffleraft.driver.load import RECOVERY, RESPONSE, STEP, STUCK_DISK, TOO_LITTLE, Run
 from tests.verification.progress.completions import BASICS, CHANGES, IMPORTS, TRANSFERS
 from tests.verification.progress.excuses import Excuse
 
@@ -225,6 +225,7 @@ def install_slowly(run):
         return
     run.finish_requests()
     host.crash()
+    world.run(STUCK_DISK + 2)  # until the leader keeps no entries for it
     run.serve(3, "while a member was down")
     run.finish_requests()
     world.files, leader = 0, world.leader()

@@ -99,11 +99,12 @@ class Crossing:
         cluster, journal = self.cluster, self.cluster.journals[name]
         self.applied[name].update(cluster.states[name])
         assert self.applied[name] <= set(commands_in(journal)), f"{name} erased a committed write"
-        if name in cluster.halts:
+        # A new cluster without commands halts without a mark, and may run after a restart.
+        if cluster.causes.get(name) not in (None, HaltCause.WRONG_CLUSTER):
             halt = cluster.causes[name], journal
             assert name not in cluster.up
             assert self.marked.setdefault(name, halt) == halt, f"a restart changed {name}"
-        else:
+        elif name in cluster.up:
             self.refused[name].update(cluster.up[name].refused_peers)
 
     def check_end(self):
@@ -117,6 +118,8 @@ class Crossing:
                 assert (cause, states.count("older")) == (HaltCause.CONTRADICTION, 2)
             elif (self.states[name], name) == ("older", self.initial):  # an only voter
                 assert cause in (HaltCause.ENTRIES_LOST, HaltCause.CONTRADICTION)
+            elif (self.states[name], name) == ("wiped", self.initial):
+                assert cause in (HaltCause.ENTRIES_LOST, HaltCause.WRONG_CLUSTER)
             else:
                 assert cause is HaltCause.ENTRIES_LOST
         for name, state in self.states.items():

@@ -1,8 +1,9 @@
 """Three nodes start again, each on a current, older, wiped or restored data directory.
 
-The seed selects the three states, the order of the starts, and what happens between them. Every
-node that exits is restarted. The checks know only what the operator has done, which writes were
-acknowledged, and what an operator can see: keys, exit codes, refused peers and directories.
+The seed selects the three states, the order of the starts, and what happens between them. The
+older directories may be from before the cluster grew. Every node that exits is restarted. The
+checks here know only what the operator has done, which writes were acknowledged, and what an
+operator can see: keys, exit codes, refused peers and directories.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ import anyio.to_thread
 import huffleraft.client  # noqa: F401 - a node that moves needs it, so import it before forking
 from huffleraft.core import Limits
 from huffleraft.core.invariants import require
-from huffleraft.errors import HuffleraftError
+from huffleraft.errors import HuffleraftError, MemberRefused
 from huffleraft.kv.queries import Found
 from huffleraft.raftstore.restore.backup import _fill
 from huffleraft.raftstore.restore.survivor import _back_up
@@ -129,6 +130,12 @@ async def _run(case, folder, rng):
     return crossing.situations
 
 
+def _knows(machine, other):
+    """Whether *machine* has a reason to call *other*."""
+    members = machine.store.server.configuration.members
+    return other.id in (*members, *machine.options.get("bootstrap", ()))
+
+
 class Crossing:
     def __init__(self, site, case):
         self.site, self.case = site, case
@@ -202,6 +209,8 @@ class Crossing:
                 self.situations.add(f"exit {error.exit_code}")
         held = {machine: await self._keys_of(machine) for machine in self._running()}
         for first, second in combinations(held, 2):
+            if not (_knows(first, second) or _knows(second, first)):
+                continue
             is_reported = first.id in second.refused and second.id in first.refused
             if self.case.reuses_a_term and first.store._node.findings.diverged:
                 is_reported = True
@@ -227,7 +236,7 @@ class Crossing:
         if state == "older" and (has_joined or self.case.first_voters == 1):
             codes.add(26)
         if state == "wiped" and has_joined:
-            codes.add(IdTaken.exit_code)
+            codes.add(MemberRefused.exit_code)
         return codes
 
     async def check_directories(self):

@@ -1,7 +1,7 @@
 """Bugs in the driver that show only when an operator changes a setting or makes a mistake."""
 
 from tests.bugs.known_bugs.bug import bug, patch
-from tests.bugs.known_bugs.checks import Hosts, Progress
+from tests.bugs.known_bugs.checks import Crossing, Hosts, Progress
 
 BUGS = (
     bug("a-replica-admits-any-passport", Hosts("was admitted", 14),
@@ -16,4 +16,13 @@ BUGS = (
         patch("driver.driver", "now + disk.promise", "now + 0 * disk.promise")),
     bug("a-restoring-replica-counts-as-ready", Progress("hosts", "during a slow restore", 2),
         patch("driver.replica", "is_ready=not self._snapshots.restoring", "is_ready=True")),
+    bug("an-older-member-halts-an-intact-quorum", Hosts("IntactQuorum", 3),
+        Crossing("IntactQuorum", 5022),
+        patch("driver.gate", "if is_leaderless and not server.configuration.is_quorum(our_side):",
+              "if is_leaderless:")),
+    bug("a-member-is-marked-for-an-uncommitted-entry", Hosts("IntactQuorum", 1),
+        patch("driver.gate", "min(progress.match_index, server.commit_index)",
+              "progress.match_index")),
+    bug("a-leader-ignores-signs-of-life", Progress("hosts", "a second snapshot", 0),
+        patch("driver.snapshots", "if self._is_storing(ack):", "if False:")),
 )  # fmt: skip
