@@ -82,6 +82,8 @@ ReceiveTimeoutNow(m) ==
   /\ promised' = Kept
 
 -------------------------------------------------------------------------------
+CampaignsTypeOK == promised \in [Server -> SUBSET Server]
+
 \* A candidate holds every entry that was committed before the term in which it received its
 \* pre-votes or its TimeoutNow.
 NobodyCampaignsInVain ==

@@ -100,6 +100,11 @@ Tick ==
   /\ UNCHANGED <<vars, round>>
 
 -------------------------------------------------------------------------------
+ReadsTypeOK ==
+  /\ round \in [Server -> [number : Nat, answered : SUBSET Server, read_index : Nat, asked : Nat]]
+  /\ sticky \in [Server -> Nat]
+  /\ lease \in [Server -> Nat]
+
 IsConfirmed(i) == IsQuorum(round[i].answered, CurrentConfig(node[i].log))
 MayServe(i) == IsConfirmed(i) /\ round[i].read_index <= LastApplied(i)
 HoldsLease(i) == lease[i] > 0 /\ IsConfirmed(i)

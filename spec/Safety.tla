@@ -101,4 +101,42 @@ ElectableComplete ==
 CommitMonotone ==
   [][\A i \in Server : \/ node'[i].commit_index >= node[i].commit_index
                        \/ node'[i] = Recovered(disk[i], node'[i].commit_index)]_vars
+
+-------------------------------------------------------------------------------
+\* Types.  Campaigns.tla and Reads.tla give the types of their own variables.
+
+ConfigurationType == [old_voters : SUBSET Server, voters : SUBSET Server, learners : SUBSET Server]
+EntryType == [term : Nat, configuration : ConfigurationType]
+IdType == [term : Nat, index : Nat]
+ImageType == [current_term : Nat, voted_for : Server \cup {Nil}, log : Seq(EntryType)]
+NodeType ==
+  [role : {"Follower", "Candidate", "Leader"}, current_term : Nat, voted_for : Server \cup {Nil},
+   log : Seq(EntryType), commit_index : Nat, votes_granted : SUBSET Server,
+   match_index : [Server -> Nat]]
+
+\* The messages of all modules.
+MessageType ==
+  [type : {"RequestVoteRequest", "PreVoteRequest"}, source : Server, to : Server, term : Nat,
+   last_log_id : IdType] \cup
+  [type : {"RequestVoteResponse", "PreVoteResponse"}, source : Server, to : Server, term : Nat,
+   vote_granted : BOOLEAN] \cup
+  [type : {"AppendEntriesRequest"}, source : Server, to : Server, term : Nat,
+   prev_log_id : IdType, entries : Seq(EntryType), leader_commit : Nat] \cup
+  [type : {"AppendEntriesResponse"}, source : Server, to : Server, term : Nat,
+   success : BOOLEAN, match : Nat] \cup
+  [type : {"InstallSnapshotRequest"}, source : Server, to : Server, term : Nat,
+   last_included_index : Nat, last_included : EntryType] \cup
+  [type : {"InstallSnapshotResponse"}, source : Server, to : Server, term : Nat, match : Nat] \cup
+  [type : {"TimeoutNow"}, source : Server, to : Server, term : Nat] \cup
+  [type : {"RoundRequest"}, source : Server, to : Server, term : Nat, read_round : Nat] \cup
+  [type : {"RoundResponse"}, source : Server, to : Server, term : Nat,
+   success : BOOLEAN, read_round : Nat]
+
+\* Each variable of Raft.tla has a value of its type.
+TypeOK ==
+  /\ node \in [Server -> NodeType]
+  /\ disk \in [Server -> ImageType]
+  /\ writes \in [Server -> Seq([image : ImageType, sends : SUBSET MessageType])]
+  /\ messages \subseteq MessageType
+  /\ committed \in Seq([term : Nat, configuration : ConfigurationType, by : Nat])
 ===============================================================================
