@@ -21,6 +21,9 @@ JUST_ELECTED = f"cluster n1 n2 lease; campaign n1; {EXCHANGE}; {EXCHANGE}; drop"
 NO_QUORUM = "use_lease: lease with a quorum"
 EARLY_VOTE = "grant_vote: vote only after a promise ends"
 LATE_RESPONSE = f"{ELECTED}; {READ}; deliver n1 -> n2; expire n2 stickiness; deliver n2 -> n1"
+LATE_REJECTION = (
+    f"{ELECTED}; campaign n2; {READ}; stabilize n1 n2; campaign n3 promised; deliver n2 -> n3"
+)
 SCENES = {
     "Q06": (NO_QUORUM, f"{LATE_RESPONSE}; {READ}"),
     "Q06b": (NO_QUORUM, f"{ELECTED}; {READ}; {READ}"),
@@ -55,6 +58,10 @@ SCENES = {
     "restarted-server-is-not-sticky": (
         EARLY_VOTE,
         f"{LEASED}; crash n2; restart n2; campaign n3; stabilize n2 n3",
+    ),
+    "later-term-ends-stickiness": (
+        EARLY_VOTE,
+        f"{LATE_REJECTION}; deliver n3 -> n2 vote? t3 keep; stabilize n2 n3",
     ),
     "E14": (EARLY_VOTE, f"{LEASED}; campaign n3; stabilize n2 n3"),
 }
