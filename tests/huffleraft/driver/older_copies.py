@@ -11,12 +11,11 @@ def return_older_copies(world):
     rng = world.rng
     grow(world, rng.choice([3, 3, 5]))
     voters = world.committed.voters
-    backups = [one for one in world.backups if one[0] != world.committed] or world.backups
-    configuration, copies = rng.choice(backups)
-    names = [name for name in voters if name in copies]
-    rng.shuffle(names)
-    names.sort(key=configuration.has_vote, reverse=True)
-    del names[(len(voters) - 1) // 2 :]
+    choices = [(one, copies, choose_minority(world, one, copies)) for one, copies in world.backups]
+    electable = [choice for choice in choices if choice[0].is_quorum(set(choice[2]))]
+    configuration, copies, names = rng.choice(
+        rng.choice([electable, electable, choices]) or choices
+    )
     count_situations(world, configuration, names)
 
     # A removed member may lack committed entries, so it could follow the copies in good faith.
@@ -32,6 +31,13 @@ def return_older_copies(world):
     for host in older:
         host.stop()
     catch_up(world, [name for name in voters if name not in names], "after the copies stopped")
+
+
+def choose_minority(world, configuration, copies):
+    """Return a largest minority of the voters, preferring those that vote in *configuration*."""
+    voters = world.committed.voters
+    names = [name for name in world.rng.sample(voters, len(voters)) if name in copies]
+    return sorted(names, key=configuration.has_vote, reverse=True)[: (len(voters) - 1) // 2]
 
 
 def count_situations(world, configuration, names):

@@ -233,11 +233,11 @@ def install_slowly(run):
     restores, snapshot = len(host.restores), host.server.snapshot
     host.disk_speed = SNAPSHOT_SIZE / INSTALL_SECONDS
     world.until(lambda: host.server.snapshot != snapshot and host.write.replaces, RECOVERY)
-    host.disk_speed = DISK_SPEED
+    host.disk_speed, index = DISK_SPEED, host.server.snapshot.id.index
     world.run(INSTALL_SECONDS - 5)
     run.serve(4, "during a slow install", readers=[leader])
     run.recover_again("a slow install")
-    assert len(host.restores) == restores + 1, "a slow install needed a second snapshot"
+    assert host.restores[restores:] == [index], "a slow install needed a second snapshot"
     run.reached.add("slow install")
 
 

@@ -54,11 +54,13 @@ def simulate(seed, actions=200, recordings=None):
 
 
 def cut_off_a_minority(world):
-    """Leave the leader of five voters with one follower, and use both sides."""
+    """Leave the leader of five voters with one follower, use both sides, and join them again."""
     if not (old := world.leader()) or len(voters := old.server.configuration.voters) < 5:
         return
     follower = world.hosts[world.rng.choice([name for name in voters if name != old.name])]
     before, world.cuts = world.cuts, world.cuts | {*world.links_around([old.name, follower.name])}
+    for _ in range(world.rng.choice([0, 25, 25])):  # so that the minority has the longer log
+        world.propose(old)
     for _ in range(20):
         world.run(old.timing.election_max / 10)
         for leader in world.leading():
@@ -69,3 +71,6 @@ def cut_off_a_minority(world):
             if host.replica:
                 host.read(lease=world.rng.random() < 0.5)
     world.cuts = before
+    world.run(old.timing.election_max)
+    follower.restart()  # two followers compare their passports only after a start
+    world.run(0.2)

@@ -63,7 +63,8 @@ class Leadership:
             message = event.message
             if isinstance(message, core.AppendEntriesResponse | core.InstallSnapshotResponse):
                 peer = self._peers[message.source]
-                peer.heard_at, peer.has_responded = self._checks, True
+                peer.heard_at = self._checks
+                peer.has_responded |= not _retracts(message, peer.match)
                 if isinstance(message, core.InstallSnapshotResponse):
                     peer.completed = max(peer.completed, message.match)
                 if message.match > peer.match:
@@ -151,6 +152,15 @@ class Leadership:
         heard = {name for name, peer in self._peers.items() if peer.heard_at > since}
         storing = {name for name in heard if self._peers[name].advanced_at > since}
         return _is_quorum(server, heard) and not _is_quorum(server, storing)
+
+
+def _retracts(response: core.Message, match: int) -> bool:
+    """Whether a peer rejects an entry that it has acknowledged.
+
+    The response is late, or the peer has lost entries. Neither shows that it can form a quorum.
+    """
+    is_rejection = isinstance(response, core.AppendEntriesResponse) and not response.success
+    return is_rejection and 0 < response.prev_log_id.index <= match
 
 
 def _is_quorum(server: core.Server, peers: set[str]) -> bool:

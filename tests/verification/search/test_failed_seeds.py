@@ -31,6 +31,10 @@ FAILED_SEEDS = {
         "operators --seed 2089115912",
         "wipe a member",
     ),
+    "a late rejection was taken for a response of a peer that advances": (
+        "hosts --seed 29",
+        "a different import",
+    ),
     "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.

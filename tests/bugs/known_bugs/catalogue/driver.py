@@ -116,7 +116,7 @@ BUGS = (
     bug("followers-are-silent-while-they-write-a-snapshot",
         Progress("hosts", "deposed during a large snapshot in the journal", 14),
         patch("driver.signs_of_life", "return last if timing", "return None if timing")),
-    bug("only-a-leader-is-answered-at-its-new-address", Progress("hosts", "no steady commits", 32),
+    bug("only-a-leader-is-answered-at-its-new-address", Progress("hosts", "no steady commits", 53),
         patch("driver.peers", "_queue(self.addresses.of(to),",
               "_queue(self.addresses.of(to)[-(to == self._driver.server.leader) :][:1],")),
 )  # fmt: skip
