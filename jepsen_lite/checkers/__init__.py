@@ -15,7 +15,7 @@ read.
 Suggested reading order:
 
 - `linearizability`: registers, and any model that is given as a function.
-- `evidence` and `keys`: helpers for the checkers that follow.
+- `evidence`, `no_evidence` and `keys`: helpers for the checkers that follow.
 - `sets`, `bank`, `counter`, `queues`, `locks`, `unique_ids` and `echo`: checkers without a search.
 - `kafka`: append-only logs.
 - `transactions`: isolation levels.

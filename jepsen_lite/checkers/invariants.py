@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from jepsen_lite.checkers.evidence import finding
+from jepsen_lite.checkers.no_evidence import require_evidence
 from jepsen_lite.history import History, Operation
 from jepsen_lite.history.models import Illegal
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
@@ -112,7 +113,7 @@ def with_invariants(
     own = combine([check_invariant(history, *one) for one in by_name(invariants).items()])
     own = replace(own, message=f"Invariants: {own.message}.")
     if check is None:
-        return own
+        return require_evidence(own, history)
     worse, better = sorted((check, own), key=lambda one: -one.valid.gravity)
     message = f"{worse.message} {better.message}"
     details = {**check.details, **own.details}

@@ -337,7 +337,10 @@ def _print_result(history: "History", result: Check, *, as_json: bool, is_partia
         return
     counted = f"{ok + failed:,} of {total:,} operations completed: {ok:,} ok and {failed:,} failed."
     if not history.model.free_form:  # Scripts rely on one line, which starts with the verdict.
-        print(*(line for line in _describe(result) if not line.startswith(" ")), "In all,", counted)
+        sentences = [line for line in _describe(result) if not line.startswith(" ")]
+        if is_partial and result.valid is Verdict.UNKNOWN:
+            sentences = ["Unknown: the check has a gap, and --fail-on-gaps accepts none."]
+        print(*sentences, "In all,", counted, *gap_rows(result.gaps))
         return
     lines = [*_describe(result), counted, *gap_rows(result.gaps)]
     if is_partial:

@@ -174,6 +174,12 @@ class GapCode(StrEnum):
         "remove the cause that the check names, and run the test again",
     )
 
+    NO_EVIDENCE = (
+        "no-evidence",
+        _NARROWS,
+        "no operation in the history succeeded, or no register was read",
+        "check that the clients reach the system, and that their results are recorded",
+    )
     PLANT_MISSED = (
         "plant-missed",
         _NARROWS,

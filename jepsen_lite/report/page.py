@@ -9,8 +9,9 @@ from typing import Final
 from urllib.parse import quote
 
 from jepsen_lite.history import History
+from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
-from jepsen_lite.outcome.wording import worth_reading
+from jepsen_lite.outcome.wording import headline_of, worth_reading
 from jepsen_lite.report import tables
 from jepsen_lite.report.axis import Axis
 from jepsen_lite.report.clients import client_chart, group_by_client
@@ -60,9 +61,13 @@ def write_history_report(
     *name* identifies the history on the page, and *command* repeats the check. Raise OSError if the
     file cannot be written.
     """
+    headline = check.message
+    if check.valid is Verdict.TRUE and with_effect(check.gaps, GapEffect.NARROWS):
+        headline = headline_of(check.valid, check.gaps, passed=headline, test="The check")
     stored = {
         "valid": check.valid.to_json(),
-        "headline": "" if check.valid is Verdict.FALSE else check.message,
+        "headline": "" if check.valid is Verdict.FALSE else headline,
+        "gaps": [gap.to_json() for gap in check.gaps],
         "checks": {check.name: check.to_json()},
     }
     data = ReportData(

@@ -18,6 +18,7 @@ from typing import Any, Final
 from jepsen_lite.checkers.keys import check_each_key
 from jepsen_lite.checkers.linearizability.any_search import Call, Outcome, Step, Timed, search
 from jepsen_lite.checkers.linearizability.search import NODES_MAX
+from jepsen_lite.checkers.no_evidence import require_evidence
 from jepsen_lite.history import EventType, History, Operation
 from jepsen_lite.history.models import Illegal
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Finding, Verdict
@@ -53,7 +54,7 @@ def check_model(
     def check_one(part: History) -> Check:
         return check_calls(calls_of(part), guarded, frozen(initial), read_only, budget)
 
-    return check_each_key(history, check_one)
+    return require_evidence(check_each_key(history, check_one), history)
 
 
 def _guarded(step: Step, read_only: Collection[str]) -> Step:

@@ -159,14 +159,14 @@ def _caveats(history: History, violation: Violation | None) -> str:
         known = [one for one in operations if one.completion and one.completion.type in definite]
         if indefinite := len(operations) - len(known):
             text += f" The outcome of {indefinite} of the operations is unknown."
-        if not any(map(_observed_a_value, operations)):
+        if not any(map(observed_a_value, operations)):
             text += " No operation read a value, so the check could not have failed."
     if history.torn is not None:
         text += f" Line {history.torn} is truncated and was skipped."
     return text
 
 
-def _observed_a_value(operation: Operation) -> bool:
+def observed_a_value(operation: Operation) -> bool:
     """Return whether *operation* completed and revealed something about the register's value."""
     return operation.definite and isinstance(operation.action(), Read | Cas | Mismatch)
 
