@@ -17,6 +17,8 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
 
     A write can be lost by a fault that starts after it, or by one that has just ended. For lost
     writes that ran between two faults, the sentence therefore names both. The same goes for jobs.
+
+    Damage can show long after its fault, so operations that overlap no fault do not clear any.
     """
     if data.results.names_cause:
         return ""
@@ -24,6 +26,8 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
     # If all faults are power losses, `outages` says the same more precisely.
     if len(instances) <= 1 or len(data.faults) == len(data.power_losses):
         return ""
+    if finding.kind == "duplicated" and instances[0].f == "submit":
+        return ""  # A history shows when a job was submitted, but not when it ran.
     spans = sorted((one.invoke.time, ended_ns(one)) for one in instances)
     begins, ends = [begin for begin, _ in spans], sorted(end for _, end in spans)
     periods: Counter[str] = Counter()
@@ -45,5 +49,6 @@ def describe_coincidence(data: ReportData, finding: Finding) -> str:
         return f"{every} affected operations ran {' and '.join(everywhere)}."
     parts = [f"{times:,} ran {when}" for when, times in common if times]
     if not parts:
-        return f"None of the {len(instances):,} affected operations ran during a fault."
+        shown_ns = max([ends[-1], *map(ended_ns, data.proof(finding))])
+        return "" if data.faults_between(0, shown_ns) else "This happened before the first fault."
     return f"Of the {len(instances):,} affected operations, {'; '.join(parts)}."

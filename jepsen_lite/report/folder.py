@@ -98,7 +98,7 @@ def _read_logs(folder: Path) -> dict[str, TimedLog]:
         for path in sorted(folder.glob("nodes/*/log"), key=lambda path: natural_key(str(path)))
         if path.is_file() and path.resolve().is_relative_to(folder.resolve())
     }
-    return logs if any(log.marks for log in logs.values()) else {}
+    return logs if any(mark.size for log in logs.values() for mark in log.marks) else {}
 
 
 def _read_additions(folder: Path, settings: Mapping[str, object]) -> Additions:

@@ -1,4 +1,7 @@
-"""Choose the lines of the nodes' logs that may explain an exit or a finding."""
+"""Choose the lines of the nodes' logs that may explain an exit or a finding.
+
+Servers log errors when they or their peers are stopped, so the shutdown after the run is left out.
+"""
 
 from __future__ import annotations
 
@@ -69,8 +72,9 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
     """
     proof = data.proof(finding)
     if not proof:
-        checks = data.results.checks.values()
-        return latest_output(data, [check for check in checks if finding in check.findings])
+        checks = [check for check in data.results.checks.values() if finding in check.findings]
+        # The check `alive` also fails if a node does not shut down cleanly.
+        return latest_output(data, checks, with_shutdown=finding.kind == "alive")
     begin_ns, end_ns = proof[0].invoke.time, max(map(ended_ns, proof))
     moments = {ended_ns(one) for one in (*proof[:2], proof[-1])}
     last_ns = max(map(ended_ns, data.instances(finding)), default=begin_ns)
@@ -79,7 +83,7 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
         moments |= {fault.begin_ns, fault.end_ns or fault.begin_ns}
     involved = set(map(node_of, proof))
     nodes = sorted(data.logs, key=lambda node: node not in involved)[:NODES_MAX]
-    lines = {node: list(_near(data.logs[node], moments)) for node in nodes}
+    lines = {node: list(_near(data.logs[node], moments, data.end_ns)) for node in nodes}
     events = _events(data, nodes, min(moments) - _NEARBY_NS, max(moments) + _NEARBY_NS)
     times = [*moments, *(data.logs[node].time_of(one) for node in nodes for one in lines[node])]
     events.sort(key=lambda row: min(abs(row.time_ns - time) for time in times))
@@ -91,7 +95,9 @@ def around_finding(data: ReportData, finding: Finding) -> Excerpt:
     return _excerpt(data, "What the nodes printed around this finding", lines, events)
 
 
-def latest_output(data: ReportData, checks: Iterable[CheckResult]) -> Excerpt:
+def latest_output(
+    data: ReportData, checks: Iterable[CheckResult], *, with_shutdown: bool = False
+) -> Excerpt:
     """Return the output since their last start of the nodes that *checks* blame, or of all."""
     blamed = {node for check in checks for node in check.blamed}
     nodes = ([node for node in data.logs if node in blamed] or list(data.logs))[:NODES_MAX]
@@ -101,16 +107,19 @@ def latest_output(data: ReportData, checks: Iterable[CheckResult]) -> Excerpt:
         until_ns = max([until_ns, *(mark.time_ns for mark in log.marks[-1:])])
         began_ns = _down_before(data, node, until_ns)
         start, end = log.size_at(began_ns), log.size_at(until_ns)
+        if not with_shutdown:
+            end = log.size_at_shutdown(until_ns)
         lines[node] = log.first(start, end, _LINES_AFTER) + log.ending(start, end, _EXIT_LINES)
         since_ns = min(since_ns, began_ns)
     events = _events(data, nodes, since_ns - _NEARBY_NS, until_ns)[-_EVENTS_MAX:]
     return _excerpt(data, f"What {', '.join(nodes)} printed since the last start", lines, events)
 
 
-def _near(log: TimedLog, moments: set[int]) -> Iterator[Line]:
+def _near(log: TimedLog, moments: set[int], end_ns: int) -> Iterator[Line]:
+    limit = log.size_at_shutdown(end_ns)
     for moment in moments:
         start, middle, end = (log.size_at(moment + side * _NEARBY_NS) for side in (-1, 0, 1))
-        yield from log.around(start, middle, end, _LINES_BEFORE, _LINES_AFTER)
+        yield from log.around(start, middle, min(end, limit), _LINES_BEFORE, _LINES_AFTER)
     yield from log.alarming(log.size_at(min(moments)), log.size_at(max(moments)), _ALARMING_LINES)
 
 

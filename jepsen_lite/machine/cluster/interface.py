@@ -251,6 +251,8 @@ class BaseCluster(ABC):
 
     async def _stop_nodes(self, within: float) -> None:
         """Stop every node, which may take *within* seconds, and write `proxy.json`."""
+        for process in self.nodes.values():
+            process.mark_shutdown()
         try:
             await asyncio.gather(*(process.stop(within) for process in self.nodes.values()))
             report = await self.proxy.report()

@@ -87,6 +87,10 @@ class BaseProcess(ABC):
         """Whether the process was sent SIGKILL or SIGTERM but has not exited yet."""
         return self._exit_requested and self.state is not State.DOWN
 
+    def mark_shutdown(self) -> None:
+        """Record that the rest of the log was printed after the run."""
+        self._timer.mark(shutdown=True)
+
     def prepare_kill(self) -> None:  # noqa: B027  # only a node with several processes needs it
         """Stop the node at once, if sending SIGKILL to all its processes takes a while."""
 

@@ -44,11 +44,13 @@ _STACK_FRAME: Final = re.compile(
 """The parts of a stack trace, in lower case, whose words are about code and not about an event."""
 
 
-class Mark(msgspec.Struct, frozen=True, gc=False):
+class Mark(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """At *time_ns* on the run's clock, the log had *size* bytes."""
 
     time_ns: int
     size: Annotated[int, msgspec.Meta(ge=0, le=1 << 62)]
+    shutdown: bool = False
+    """Whether the run was over, and the harness began to stop the nodes."""
 
 
 class LogTimer:
@@ -59,13 +61,13 @@ class LogTimer:
         self._times = log.resolve().with_name(TIMES_FILE)
         self._size = 0
 
-    def mark(self) -> None:
-        """Record the size of the log if it has changed. A failure must not stop the run."""
+    def mark(self, *, shutdown: bool = False) -> None:
+        """Record the size of the log if it has changed, or at the *shutdown*. Ignore errors."""
         with suppress(OSError):
-            if (size := self._log.stat().st_size) != self._size:
+            if (size := self._log.stat().st_size) != self._size or shutdown:
                 # A shell's `> /dev/stderr` empties the log, which makes the earlier marks wrong.
-                with self._times.open("ab" if size > self._size else "wb") as times:
-                    times.write(msgspec.json.encode(Mark(self._now(), size)) + b"\n")
+                with self._times.open("ab" if size >= self._size else "wb") as times:
+                    times.write(msgspec.json.encode(Mark(self._now(), size, shutdown)) + b"\n")
                 self._size = size
 
     async def keep_marking(self) -> None:
@@ -89,7 +91,7 @@ class TimedLog:
     def __init__(self, path: Path) -> None:
         self._path = path
         self.marks: tuple[Mark, ...] = ()
-        """Empty if the node printed nothing, or if the run did not record the times."""
+        """Empty if the run did not record the times."""
         with suppress(OSError, ValueError):
             self.marks = read_lines(path.resolve().with_name(TIMES_FILE), Mark)
 
@@ -97,6 +99,11 @@ class TimedLog:
         """Return how many bytes the node had printed at *time_ns*."""
         at = bisect_right(self.marks, time_ns, key=lambda mark: mark.time_ns)
         return self.marks[at - 1].size if at else 0
+
+    def size_at_shutdown(self, default_ns: int) -> int:
+        """Return the log's size when the run was over, or at *default_ns* if that is not known."""
+        recorded = (mark.size for mark in self.marks if mark.shutdown)
+        return next(recorded, self.size_at(default_ns))
 
     def time_of(self, line: Line) -> int:
         """Return the time at which the start of *line* was first seen. There must be marks."""

@@ -15,6 +15,7 @@ from jepsen_lite.report import write_history_report, write_report
 from jepsen_lite.report.jepsen_faults import faults_from_events
 from jepsen_lite.report.summary import report_run
 from tests.jepsen_lite.report.foreign import Run, failed, lost_and_stale
+from tests.jepsen_lite.report.forgetful import checked
 from tests.jepsen_lite.report.reading import extent, one, parse, rows, text
 
 PASSED = Check("set", Verdict.TRUE, "No element was lost.")
@@ -135,9 +136,35 @@ def test_every_affected_operation_is_marked_and_counted_by_fault(tmp_path):
     run.write(tmp_path, failed(Finding("stale", "Stale.", lines[:1], instances=lines[:3])))
     assert "All 3 affected operations ran during isolate of n1 at 2.0 s." in report_run(folder)
     run.write(tmp_path, failed(Finding("stale", "Stale.", lines[:1], instances=lines[3:5])))
-    assert "None of the 2 affected operations ran during a fault." in report_run(folder)
+    assert "affected operations" not in report_run(folder)
     run.write(tmp_path, failed(Finding("stuck", "Stuck.", lines[:1], instances=lines[3:5])))
     assert "Both affected operations ran in the 1.0 s before kill of n2" in report_run(folder)
+
+
+@pytest.mark.parametrize("fault_at", [0, 3, 9])
+def test_the_faults_are_cleared_only_if_the_proof_ends_before_them(tmp_path, fault_at):
+    run = Run()
+    run.fault("kill", "n1", fault_at, fault_at + 0.5)
+    lines = run.lines(*(run.operation(0, "add", at, at) for at in (1, 2, 5)))
+
+    summary = report_run(run.write(tmp_path, failed(Finding("x", "?", lines, instances=lines[:2]))))
+
+    assert ("before the first fault" in summary) == (fault_at == 9)
+    assert "during a fault" not in summary
+
+
+def test_repeated_jobs_are_not_blamed_on_the_fault_during_their_submits(tmp_path):
+    run = Run(model="jobs-exactly-once")
+    run.fault("slow", "n1", 0.5, 2.5)
+    run.fault("kill", "n2", 3, 4)
+    for job in (1, 2):
+        run.operation(0, "submit", job, job)
+    run.operation(0, "read", None, 5, result={"finished": [1, 2, 1, 2]})
+
+    summary = report_run(checked(run, tmp_path))
+
+    assert "fault: kill of n2" in summary
+    assert "during slow" not in summary
 
 
 @pytest.mark.parametrize(

@@ -107,6 +107,27 @@ def test_a_node_that_does_not_rejoin_is_quoted_since_its_last_start(run, finding
     assert [row for row in rows if "|" in row] == ["30.000 s n2 | waiting for a donor"]
 
 
+@pytest.mark.parametrize("findings", [[], [LOST], [Finding("no-rejoin", "n2 is stuck.", ())]])
+def test_the_shutdown_after_the_run_is_not_quoted(run, findings):
+    run.prints("n2", 91, b"the read failed\n")
+    run.timers["n2"].mark(shutdown=True)
+    run.prints("n2", 91, b"FATAL: stopped\n")
+
+    [rows] = run.excerpts(*findings, name="recovery")
+
+    assert [row for row in rows if "|" in row] == ["91.000 s n2 | the read failed"]
+    assert "91.000 s n2 | FATAL: stopped" in run.excerpts(Finding("alive", "Unclean.", ()))[0]
+
+
+def test_without_a_recorded_shutdown_an_excerpt_ends_with_the_history(run):
+    run.prints("n1", 89, b"serving\n")
+    run.prints("n1", 91, b"FATAL: stopped\n")
+
+    [rows] = run.excerpts(LOST)
+
+    assert [row for row in rows if "|" in row] == ["89.000 s n1 | serving"]
+
+
 @pytest.mark.long
 def test_logs_stay_text_and_their_size_is_bounded(run):
     run.excerpts(*[LOST] * 3)
