@@ -29,6 +29,7 @@ class GuestList(Target):
     workload = "set"
     clients_per_node = 4
     operation_seconds = 5
+    recovery_seconds = 10
     fault_seconds = 1
 
     def commands(self, me, nodes):

@@ -32,12 +32,13 @@ for name, value in {
     "run.chaos_run.OVERTIME_FACTOR_MAX": 40,
     "nemeses.policy.ATTEMPTS": 10,
     "Target.start_seconds": 120,
-    "Target.recovery_seconds": 120,
     "run.target_run.TargetRun.may_converge_late": lambda _: False,  # These replicas never do.
 }.items():
     patch(f"jepsen_lite.{name}", value).start()  # This fails if the name has moved.
 """
 """Ends a run once it has enough load and each fault has had an effect, however long that takes."""
+
+SLOW_MACHINE = "-    recovery_seconds = 10\n+    recovery_seconds = 120\n"
 
 
 def patched(source, diff):
@@ -86,6 +87,8 @@ def test_the_code_on_the_page_is_the_code_of_the_example():
 def test_a_command_prints_what_the_page_shows(tmp_path, monkeypatch, step):
     shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True, ignore=shutil.ignore_patterns("runs"))
     (tmp_path / "conftest.py").write_text(CONFTEST, "utf-8")
+    target = tmp_path / "target.py"
+    target.write_text(patched(target.read_text("utf-8"), SLOW_MACHINE), "utf-8")
     commands = [index for index, (language, _) in enumerate(BLOCKS) if language == "console"]
     assert len(commands) == 6
     server = tmp_path / "server.py"
