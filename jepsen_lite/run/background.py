@@ -5,21 +5,23 @@
 - Any other server, such as a backend of a load balancer, must respond to its callers.
 - The traffic of the remaining nodes shows only that they have started, which narrows the pass.
 
-The target's `ready` replaces the last two rules. A node that does nothing may be a standby, so a
-role is only expected to keep as many nodes at work as it did at the previous gate.
+The target's `ready` replaces the last two rules, but never the first. A node that does nothing may
+be a standby, so a role is only expected to keep as many nodes at work as it did before.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final, TypeAlias
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS
+from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.job_watch import JobWatch
+from jepsen_lite.run.standbys import Group, Standbys, Working, lacks_nodes
 from jepsen_lite.run.traffic import Traffic
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import join_names
@@ -28,12 +30,14 @@ from jepsen_lite.workload.backlog import Backlog
 Read: TypeAlias = Callable[[], Awaitable[Backlog | str | None]]
 """Returns the backlog, or why it could not be read, or None if the workload has no jobs."""
 
-Group: TypeAlias = tuple[str, ...]
-"""The nodes of one role."""
-
 PAUSE_SECONDS_MAX: Final = 0.5
 
-_IDLE: Final = "no work was seen for a long time, which is normal only for a standby"
+STANDBY_SECONDS: Final = 4.0
+STANDBY_JOBS: Final = 5
+"""A node that has started is taken for a standby once it has been idle for `STANDBY_SECONDS`, and
+the others have finished `STANDBY_JOBS` jobs for each worker."""
+
+_IDLE: Final = "no work was seen, which is normal only for a standby"
 _STOPPED: Final = "it finished some jobs and then no more for a long time, so it may be stuck"
 _IDLE_REMEDY: Final = "read the log, unless this is a standby"
 LIMITS_FOR_JOBS: Final = (
@@ -82,23 +86,55 @@ class Background:
     _workers: set[str] = field(default_factory=set)
     """The nodes that have ever finished a job."""
     _finished: int = 0
-    _knows_standbys: bool = False
-    _at_work: dict[Group, int] = field(default_factory=dict)
+    _standbys: Standbys = field(default_factory=Standbys)
+    _at_work: Working = field(default_factory=dict)
+    """What the latest look saw."""
+    _work: dict[str, int] = field(default_factory=dict)
+    """How many jobs each of those nodes has finished in all, or how many bytes a server sent."""
+    _narrowed_in: dict[str, ProxyReport | None] = field(default_factory=dict)
+    """The `traffic_at_start` of the incarnation in which each node got its gap."""
     silent: set[str] = field(default_factory=set)
     """The nodes whose start was awaited in vain, and is not awaited again."""
 
     async def wait(self, read: Read, within: float) -> str:
         """Wait for all the evidence, for about *within* seconds. Return the problem, or ""."""
-        problem = await self._look(read, within)
-        if self._workers and not (problem or self._knows_standbys):
+        standbys, begin_ns = self._standbys, self.cluster.now()
+        if problem := await self._look(read, within):
+            return problem
+        if standbys.are_counted:
+            woken = standbys.woken(self._work)
+            problem = await self._recount(read, within) if woken else ""
+            standbys.finish_recount(woken)
+            return problem
+        if self._workers:
             # A standby may have helped with the first backlog, or until its primary had started.
+            # The later the last worker began, the more likely it is that a handover is in progress.
+            if not lacks_nodes(self._at_work):
+                await asyncio.sleep(min(seconds(self.cluster.now() - begin_ns), STANDBY_SECONDS))
             problem = await self._look(read, within)
-            self._knows_standbys = True
+        standbys.finish_count(set(self.cluster.nodes).difference(*self._at_work), self._work)
         return problem
 
-    async def _look(self, read: Read, within: float) -> str:
+    async def _recount(self, read: Read, within: float) -> str:
+        """Find out whether a supposed standby has taken over, or works beside the others."""
+        for pause in (0, STANDBY_SECONDS):  # Both work for a moment during a handover.
+            await asyncio.sleep(pause)
+            problem = await self._look(read, within, wants_all=True)
+            if problem or not self._standbys.grown(self._at_work):
+                return problem
+        for group, nodes in self._standbys.grown(self._at_work).items():
+            self._standbys.expect(group, nodes)
+            for node in nodes.intersection(self.gaps):
+                # Otherwise, it may have been stuck until a restart.
+                if self._narrowed_in[node] is self.cluster.traffic_at_start.get(node):
+                    del self.gaps[node], self._narrowed_in[node]
+        return ""
+
+    async def _look(self, read: Read, within: float, *, wants_all: bool = False) -> str:
+        """Wait for the jobs, and for the nodes that should work. Wait briefly for the others."""
         first = traffic = await Traffic.of(self.cluster)
         jobs, begin_ns, self.stuck = JobWatch(within), self.cluster.now(), ()
+        standbys, started_at = self._standbys, 0.0
         while True:
             backlog = await read() if self._has_jobs(traffic) else None
             waited = seconds(self.cluster.now() - begin_ns)
@@ -109,11 +145,15 @@ class Background:
             working = dict(self._working(jobs, first, traffic))
             starting = self._starting(traffic, jobs.workers)
             lacks_jobs = backlog is not None and not self._is_done(jobs)
-            lacks_nodes = any(
-                len(nodes) < self._at_work.get(group, len(group))
-                for group, nodes in working.items()
-            )
-            if not (starting or lacks_jobs or lacks_nodes) or jobs.is_overdue(waited):
+            if starting or not self._have_started(working, traffic):
+                started_at = waited
+            # A node that was slow to start gets as long again to begin its work.
+            has_waited = waited - started_at >= max(STANDBY_SECONDS, started_at)
+            if has_waited and jobs.finished >= STANDBY_JOBS * len(self._job_nodes()):
+                awaits_nodes = standbys.are_counted and lacks_nodes(working, standbys.spare)
+            else:
+                awaits_nodes = lacks_nodes(working, () if wants_all else standbys.spare)
+            if not (starting or lacks_jobs or awaits_nodes) or jobs.is_overdue(waited):
                 break
             await _pause(waited)
             traffic = await Traffic.of(self.cluster)
@@ -122,6 +162,7 @@ class Background:
         if lacks_jobs and (problem := self._judge_jobs(jobs, traffic, waited)):
             return problem
         self.silent.update(starting)
+        self._note_work(working, jobs.by_node, traffic)
         self._note_unproven(traffic, has_jobs=jobs.was_read and not self.needs_workers)
         return self._judge_roles(working, waited)
 
@@ -148,13 +189,22 @@ class Background:
 
     def workers(self, traffic: Traffic) -> tuple[str, ...]:
         """Return the nodes whose roles finish jobs, or else those that only call other nodes."""
-        known = tuple(node for group in self._groups() if self._do_jobs(group) for node in group)
-        return known or self._callers(traffic)
+        return self._job_nodes() or self._callers(traffic)
+
+    def _job_nodes(self) -> Group:
+        return tuple(node for role in self._roles() if self._do_jobs(role) for node in role)
 
     def _callers(self, traffic: Traffic) -> tuple[str, ...]:
         return tuple(node for node in self.cluster.nodes if not traffic.is_server(node))
 
-    def _groups(self) -> Iterator[Group]:
+    def _groups(self) -> list[Group]:
+        """Return the roles. If a role of standbys has taken over jobs, all workers form a group."""
+        roles = list(self._roles())
+        if any(self._do_jobs(role) and self._standbys.spare.issuperset(role) for role in roles):
+            return [self._job_nodes(), *(role for role in roles if not self._do_jobs(role))]
+        return roles
+
+    def _roles(self) -> Iterator[Group]:
         roles, nodes = self.cluster.roles, self.cluster.nodes
         for role in dict.fromkeys(map(roles.get, nodes)):
             yield tuple(node for node in nodes if roles.get(node) == role)
@@ -187,6 +237,19 @@ class Background:
             ):
                 yield group, {node for node in group if traffic.sent(node) > first.sent(node)}
 
+    def _note_work(self, working: Working, jobs: Mapping[str, int], traffic: Traffic) -> None:
+        self._at_work = working
+        self._work = {
+            node: jobs.get(node, 0) if self._do_jobs(group) else traffic.sent(node)
+            for group in working
+            for node in group
+        }
+
+    def _have_started(self, working: Working, traffic: Traffic) -> bool:
+        """Return whether each idle node has shown that it has started, or is no longer awaited."""
+        idle = {node for group, nodes in working.items() for node in group if node not in nodes}
+        return self.has_ready or all(map(traffic.has_started, idle - self.silent))
+
     def _starting(self, traffic: Traffic, working: Collection[str]) -> list[str]:
         """Return the nodes whose start is still awaited. `ready` may be true too early."""
         self.silent = {node for node in self.silent if not traffic.has_started(node)}
@@ -212,31 +275,33 @@ class Background:
         quiet = waited - (jobs.finished_at or 0)
         return f"no job was finished for {quiet:.0f} s, although the system had accepted more"
 
-    def _judge_roles(self, working: dict[Group, set[str]], waited: float) -> str:
+    def _judge_roles(self, working: Working, waited: float) -> str:
+        standbys = self._standbys
         for group, nodes in working.items():
             idle = [node for node in group if node not in nodes]
-            had_no_standby = self._knows_standbys and self._at_work.get(group) == len(group)
-            if idle and had_no_standby and self._do_jobs(group) and not self.has_ready:
+            had_no_standby = standbys.are_counted and standbys.spare.isdisjoint(group)
+            if idle and had_no_standby and self._do_jobs(group):
                 return (
                     f"{join_names(idle, 'and')} finished no job for {waited:.0f} s, although all "
                     "workers shared the jobs before, so a worker may be stuck"
                 )
-            self._at_work[group] = min(len(nodes), self._at_work.get(group, len(group)))
             for node in idle:
                 self.narrow([node], _STOPPED if node in self._workers else _IDLE, _IDLE_REMEDY)
+        standbys.lower(working)
         return ""
 
     def _note_unproven(self, traffic: Traffic, *, has_jobs: bool) -> None:
         callers = self._callers(traffic)
         is_only_worker = has_jobs and len(callers) == 1 and not self._workers
         if not (self.has_ready or is_only_worker):
-            known = self.workers(traffic) if self._workers else ()
+            known = self._job_nodes()
             self.narrow(node for node in callers if node not in known)
 
     def narrow(self, nodes: Iterable[str], reason: str = "", remedy: str = "") -> None:
         """Record that *nodes* went through a gate without showing that they work."""
         for node in nodes:
             self.gaps[node] = Gap(GapCode.WORK_UNSEEN, node, reason, remedy)
+            self._narrowed_in.setdefault(node, self.cluster.traffic_at_start.get(node))
 
 
 async def _pause(waited: float) -> None:

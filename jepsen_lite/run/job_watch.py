@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from math import inf
 from typing import Final
 
@@ -28,6 +28,13 @@ class JobWatch:
         """When any job was last seen to finish."""
         self.workers: set[str] = set()
         """The nodes that have finished a job since the first backlog."""
+        self.finished = 0
+        """How many jobs have been finished since then."""
+
+    @property
+    def by_node(self) -> Mapping[str, int]:
+        """How many jobs each node has finished in the whole run."""
+        return self._latest.by_node if self._latest else {}
 
     @property
     def was_read(self) -> bool:
@@ -45,6 +52,7 @@ class JobWatch:
             self._shrank_at = waited
         if backlog.finished > before.finished:
             self.finished_at = waited
+            self.finished += backlog.finished - before.finished
         counts = backlog.by_node.items()
         self.workers.update(node for node, count in counts if count > before.by_node.get(node, 0))
 

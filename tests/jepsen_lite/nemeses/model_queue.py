@@ -4,6 +4,7 @@ import asyncio
 from collections import Counter, deque
 from dataclasses import dataclass, replace
 from itertools import count
+from math import inf
 from types import SimpleNamespace
 
 from jepsen_lite import Role, Target
@@ -31,17 +32,27 @@ BROKER, WORKERS = "n1", ("n2", "n3")
 class Behavior:
     start: float = 0.0
     """How long a worker takes to connect."""
+    warm_up: float = 0.0
+    """When the last worker takes its first job, although it has connected before."""
+    yields_at: float = inf
+    """When the first worker becomes the standby of the last one."""
     hang: tuple[str, ...] = ()
     """The workers that only send heartbeats after a restart of the broker, until their own."""
     strands: bool = False
     """Whether a restart of the broker hides a job until a worker restarts."""
     standby: bool = False
     """Whether one worker takes all jobs for as long as it runs."""
+    own_roles: bool = False
+    """Whether each worker has a role of its own."""
+    overlap: float = 0.0
+    """For how long a restarted worker takes jobs, before it notices that it is the standby."""
     jobs_per_tick: int = 1
     """Each worker finishes one job per tick."""
     names_workers: bool = True
     has_jobs: bool = True
     has_ready: bool = False
+    admits_hang: bool = True
+    start_seconds: float = 9
     is_called: bool = False
     """Whether the broker dials the workers, which then send nothing but responses."""
     essential: bool = False
@@ -66,10 +77,12 @@ class ModelQueue(FakeCluster):
         self.proxy.counts = {link: Counter() for link in links}
         worker = Role("worker", 2, clients=False, failover=not behavior.essential)
         self.roles = {BROKER: Role("broker", failover=False), **dict.fromkeys(WORKERS, worker)}
+        if behavior.own_roles:
+            self.roles |= {node: Role(f"role{node}", clients=False) for node in WORKERS}
         self.behavior, self.workload = behavior, self
         self.activity = Activity(self.now, lambda *_: True)
         self.queue, self.stranded, self.finished = deque(), [], Counter()
-        self.connected, self.hung = [], set()
+        self.connected, self.hung, self.latest = [], set(), dict.fromkeys(WORKERS, 0)
 
     async def _start_node(self, node):
         self.traffic_at_start[node] = await self.proxy.report()
@@ -107,12 +120,20 @@ class ModelQueue(FakeCluster):
             self.connected.reverse()
         up = [node for node in self.connected if node in self.running()]
         able = [node for node in up if node not in self.hung]
+        if self.now() < self.behavior.warm_up * 1e9:
+            able = [node for node in able if node != WORKERS[-1]]
+        if self.now() >= self.behavior.yields_at * 1e9:
+            able = sorted(able)[-1:]
+        restarted, _ = self.starts[-1]
+        if restarted and self.now() < restarted + self.behavior.overlap * 1e9:
+            able.sort(key=self.latest.get)
         for node in able if self.behavior.is_called else up:
             self.proxy.counts[Link(node, BROKER)]["bytes_passed"] += 1
         for node in able[:1] * 2 if self.behavior.standby else able:
             if self.queue:
                 self.queue.popleft()
                 self.finished[node] += 1
+                self.latest[node] = self.now()
 
     async def backlog(self, call):
         by_node = dict(self.finished) if self.behavior.names_workers else {}
@@ -125,7 +146,8 @@ class ModelQueue(FakeCluster):
         )
 
     async def recovery(self, _within, **_):
-        return "a worker is not ready" if self.behavior.has_ready and self.hung else ""
+        is_unready = self.behavior.has_ready and self.behavior.admits_hang and self.hung
+        return "a worker is not ready" if is_unready else ""
 
 
 def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
@@ -133,7 +155,7 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
 
     async def main():
         system, target = ModelQueue(folder, behavior), Target()
-        target.recovery_seconds = target.start_seconds = 9
+        target.recovery_seconds, target.start_seconds = 9, behavior.start_seconds
         vars(target).update({"ready": None} if behavior.has_ready else {})
         kinds = kinds_named(faults, target)
         if schedule:

@@ -1,5 +1,6 @@
 """The gate between faults, on a model of a job queue."""
 
+from functools import partial
 from itertools import pairwise
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from jepsen_lite.machine.proxy import Link
 from jepsen_lite.nemeses.reach import faults_by_role, missed_roles
 from jepsen_lite.outcome.gaps import GapCode
+from jepsen_lite.run.traffic import Traffic
 from tests.jepsen_lite.nemeses.model_queue import WORKERS, Behavior, run_queue
 
 RESTARTS = "kill broker for=1; recover 0; kill worker.1 for=1; recover 0; kill worker.2 for=1"
@@ -42,8 +44,13 @@ def test_ready_is_asked_between_faults(run):
     assert "is not ready" in result.problem
 
 
-def test_a_worker_that_leaves_all_jobs_to_another_ends_the_faults_but_is_not_accused(run):
-    result = run(hang=("n3",))
+@pytest.mark.parametrize("own_roles", [False, True])
+@pytest.mark.parametrize("has_ready", [False, True])
+def test_a_worker_that_leaves_all_jobs_to_another_ends_the_faults_but_is_not_accused(
+    run, has_ready, own_roles
+):
+    faults = "kill broker for=1; recover 0; kill n3"
+    result = run(faults, hang=("n3",), has_ready=has_ready, admits_hang=False, own_roles=own_roles)
     assert (len(result.faults), result.stuck) == (1, ())
     assert "n3 finished no job" in result.problem
 
@@ -58,6 +65,55 @@ def test_a_standby_narrows_the_pass_and_is_awaited_only_once(run):
     result = run(standby=True)
     assert (result.problem, result.gaps) == ("", BOTH_UNSEEN)
     assert result.seconds < run().seconds + 10
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("overlap", [0, 3])
+@pytest.mark.parametrize("own_roles", [False, True])
+@pytest.mark.parametrize("has_ready", [False, True])
+def test_a_worker_that_becomes_the_standby_is_not_accused(run, has_ready, own_roles, overlap):
+    faults = "kill n2 for=1; recover 9; kill n3 for=1; recover 9"
+    result = run(faults, standby=True, has_ready=has_ready, own_roles=own_roles, overlap=overlap)
+    assert (result.problem, len(result.faults), result.gaps) == ("", 2, BOTH_UNSEEN)
+
+
+@pytest.mark.parametrize(
+    "behavior",
+    [
+        {"standby": True},
+        {"standby": True, "has_ready": True},
+        {"warm_up": 1000, "is_called": True, "has_jobs": False},
+    ],
+)
+def test_a_standby_that_has_started_delays_the_first_fault_by_seconds(run, monkeypatch, behavior):
+    monkeypatch.setattr(Traffic, "_listens", lambda *_: True)
+    result = run("kill broker for=1", start_seconds=120, **behavior)
+    assert result.faults[0].begin_ns < 7e9
+    assert (result.problem, result.gaps) == ("", {(GapCode.WORK_UNSEEN, "n3")})
+
+
+def test_a_standby_that_helps_until_its_primary_has_begun_is_not_accused(run):
+    result = run("kill broker for=1", warm_up=3, yields_at=4, has_ready=True)
+    assert (result.problem, result.gaps) == ("", {(GapCode.WORK_UNSEEN, "n2")})
+
+
+def test_a_worker_that_has_not_started_is_not_taken_for_a_standby(run):
+    result = run("kill broker for=1", start_seconds=120, start=20, warm_up=30)
+    assert result.faults[0].begin_ns > 30e9
+    assert (result.problem, result.gaps) == ("", set())
+
+
+@pytest.mark.parametrize("own_roles", [False, True])
+def test_a_supposed_standby_that_joins_in_must_keep_working(run, own_roles):
+    late = partial(run, "pause broker for=7; recover 0; kill broker for=1")
+    correct = late(warm_up=7, own_roles=own_roles)
+    assert (correct.problem, correct.gaps) == ("", set())
+    assert "n3 finished no job" in late(warm_up=7, own_roles=own_roles, hang=("n3",)).problem
+
+
+def test_a_supposed_standby_that_works_only_after_its_restart_keeps_its_gap(run):
+    result = run("kill n3 for=3", warm_up=7)
+    assert (result.problem, result.gaps) == ("", {(GapCode.WORK_UNSEEN, "n3")})
 
 
 @pytest.mark.parametrize(
