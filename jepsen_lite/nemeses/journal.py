@@ -141,6 +141,8 @@ class Journal(AbstractContextManager["Journal"]):
         self._active: dict[int, FaultRecord] = {}
         self.closed: list[FaultRecord] = []
         self._number = 0
+        self.on_first_fault: Callable[[int], None] = lambda _: None
+        """Called with the time at which the first fault begins."""
 
     @property
     def active(self) -> tuple[FaultRecord, ...]:
@@ -158,6 +160,8 @@ class Journal(AbstractContextManager["Journal"]):
         The record, which says how to undo the fault, is in the file before this method returns.
         """
         self._lines.append(record)
+        if not (self._active or self.closed):
+            self.on_first_fault(record.begin_ns)
         self._active[record.id] = record
         self.members[record.id] = self._get_members()
 

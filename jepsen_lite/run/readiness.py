@@ -12,6 +12,7 @@ from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, o
 from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.power_losses import PORT_IN_USE
+from jepsen_lite.run.ready_wait import ReadyWait
 from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.user_code.hooks import raise_if_loop_is_blocked
@@ -35,9 +36,9 @@ def first_crash(cluster: BaseCluster) -> str:
 
 
 class Readiness:
-    """Each wait takes at most *within* seconds, and returns why the nodes do not serve, or "".
+    """Each wait returns why the nodes do not serve after *within* seconds, or "".
 
-    *exits* describes the nodes that have exited unexpectedly.
+    `ReadyWait` may grant that time twice. *exits* describes the nodes that exited unexpectedly.
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class Readiness:
         self._cluster = cluster
         self._load = load
         self._exits = exits
+        self.ready = ReadyWait(cluster)
         self._open_ports: set[tuple[str, str]] = set()
         self.writers: Callable[[], Collection[str]] = tuple
         """Returns the nodes that have accepted a write since the latest fault."""
@@ -86,19 +88,20 @@ class Readiness:
     ) -> str:
         cluster, load = self._cluster, self._load
         ends = 0 if set_up else len(self._exits() + refusals(cluster))
-        deadline = asyncio.get_running_loop().time() + within
         self.missing = ()
 
         async def wait() -> str:
             try:
-                await cluster.ready(within)
+                left = await self.ready.wait(within)
+            except ClusterNotReady as failure:
+                self.missing = cluster.unready
+                return str(failure)
+            deadline = asyncio.get_running_loop().time() + left
+            try:
                 async with asyncio.timeout_at(deadline):
                     if set_up:
                         await load.set_up()
                     await (self._await_responses() if under_load else load.probe())
-            except ClusterNotReady as failure:
-                self.missing = cluster.unready
-                return str(failure)
             except TimeoutError:
                 # A probe may read all the data. A node that is only slow at that has come back.
                 quiet = load.probing_since.items()

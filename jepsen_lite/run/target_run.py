@@ -323,6 +323,7 @@ class TargetRun(ChaosRun[CommandCluster]):
                 return
         await self._load.count_serving()
         self._readiness.writers = lambda: activity.writers_since(self._undisturbed_ns())
+        self._readiness.ready.clients = self._pausable_clients
         self._readiness.note_ports()
         self._note_blind_spots()
         needs_syncs = cuts_all_power(self.faults, self.plan.nodes)
@@ -331,6 +332,14 @@ class TargetRun(ChaosRun[CommandCluster]):
             self.gaps.append(self._obstacle)
         if self.is_optional and (obstacle := await self._why_pointless()):
             self._obstacle, self.cut_short = obstacle, obstacle.reason
+
+    def _pausable_clients(self) -> Stepper | None:
+        """Return the working clients, if a pause may help `ready` and no fault needs their load."""
+        processes = self._processes.running.values()
+        are_held = not all(one.free.is_set() for one in processes)
+        if are_held or self.journal.active or not defines(self.target, "ready"):
+            return None
+        return Stepper(processes, self.plan.rate, derive_rng(self.seed, "pause"))
 
     def _note_blind_spots(self) -> None:
         """Record what this machine hides of the nodes that are running now."""
@@ -364,6 +373,12 @@ class TargetRun(ChaosRun[CommandCluster]):
         """Return a nemesis that continues until the system has handled enough requests."""
         plan, target, recorder = self.plan, self.target, self.recorder
         goal = recorder.responses + self._responses_min
+
+        def count_from(time_ns: int) -> None:
+            nonlocal goal
+            self.faults_begin_ns, goal = time_ns, recorder.responses + self._responses_min
+
+        self.journal.on_first_fault = count_from
 
         def is_enough() -> bool:
             is_hopeless = recorder.responses == 0 and recorder.total >= RESPONSES_MIN
@@ -527,6 +542,7 @@ class TargetRun(ChaosRun[CommandCluster]):
         """Wait until the nodes are ready and serve requests, and then let the replicas catch up."""
         if self.is_confirmation:
             return
+        self._readiness.ready.clients = lambda: None  # They have stopped.
         self.healed_ns = self.healed_ns or self.cluster.now()
         # A gate has already waited for such workers. They get a second wait only before a finding.
         is_stuck = self._unwritten and self._lacks_only_workers() and not self.plan.thorough

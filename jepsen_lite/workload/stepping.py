@@ -10,7 +10,8 @@ cancelled must therefore `pause` before it lets the processes `resume`.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import AsyncIterator, Callable, Collection, Iterable
+from contextlib import asynccontextmanager
 from random import Random
 from typing import Final
 
@@ -78,6 +79,16 @@ class Stepper:
                     return
 
         await asyncio.gather(*(finish(one) for one in self._processes if one.kinds))
+
+    @asynccontextmanager
+    async def paused(self) -> AsyncIterator[None]:
+        """Let the processes `rest` during the block. No other caller may be holding them."""
+        try:
+            await self.rest()
+            yield
+        finally:
+            await self.pause()
+            self.resume()
 
     async def disconnect(self) -> None:
         """Close the clients of the paused processes. They connect again when they need to."""
