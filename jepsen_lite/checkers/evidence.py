@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import Final, NoReturn
 
 from jepsen_lite.history import EventType, History, MalformedHistory, Operation
+from jepsen_lite.history.models import Cas, Mismatch, Read
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 from jepsen_lite.support.values import show
@@ -42,6 +43,11 @@ def end_of(operation: Operation) -> int:
     """Return the line on which *operation* completed. It must have a completion."""
     assert operation.completed_at is not None
     return operation.completed_at
+
+
+def observed_a_value(operation: Operation) -> bool:
+    """Return whether *operation* completed and revealed something about the register's value."""
+    return operation.definite and isinstance(operation.action(), Read | Cas | Mismatch)
 
 
 def named(history: History, *functions: str) -> list[Operation]:

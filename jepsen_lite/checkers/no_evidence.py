@@ -2,8 +2,7 @@
 
 from dataclasses import replace
 
-from jepsen_lite.checkers.evidence import is_ok
-from jepsen_lite.checkers.linearizability.linearizable import observed_a_value
+from jepsen_lite.checkers.evidence import is_ok, observed_a_value
 from jepsen_lite.history import History
 from jepsen_lite.history.models import MODELS
 from jepsen_lite.outcome.gaps import Gap, GapCode, in_order

@@ -9,12 +9,13 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from jepsen_lite.checkers.evidence import observed_a_value
 from jepsen_lite.checkers.linearizability.calls import Call, calls_by_key
 from jepsen_lite.checkers.linearizability.decide import decide
 from jepsen_lite.checkers.linearizability.search import NODES_MAX, Exhausted, Found, Refuted
 from jepsen_lite.checkers.linearizability.violation import Violation, build_violation
 from jepsen_lite.history import Event, EventType, History, Operation
-from jepsen_lite.history.models import KV, Cas, Mismatch, Model, Read
+from jepsen_lite.history.models import KV, Model
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.values import Key, show
 
@@ -164,11 +165,6 @@ def _caveats(history: History, violation: Violation | None) -> str:
     if history.torn is not None:
         text += f" Line {history.torn} is truncated and was skipped."
     return text
-
-
-def observed_a_value(operation: Operation) -> bool:
-    """Return whether *operation* completed and revealed something about the register's value."""
-    return operation.definite and isinstance(operation.action(), Read | Cas | Mismatch)
 
 
 def _describe_unknown(result: KeyResult) -> str:
