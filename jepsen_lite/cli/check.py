@@ -109,6 +109,10 @@ def check(
         bool,
         typer.Option("--fail-on-gaps", help="Exit with 2 if the check passes only in part."),
     ] = False,
+    verbose: Annotated[
+        bool,
+        typer.Option("--verbose", help="For a run: print the whole summary."),
+    ] = False,
 ) -> int:
     """Check a recorded history or run.
 
@@ -134,7 +138,9 @@ def check(
                 f"{str(path)!a} is a folder, but --model, --budget, --mutants, --seed, "
                 "--consistency, --availability, --option and --report apply only to a history file"
             )
-        return _check_run(path, invariants, as_json=as_json, fail_on_gaps=fail_on_gaps)
+        return _check_run(
+            path, invariants, as_json=as_json, fail_on_gaps=fail_on_gaps, verbose=verbose
+        )
     from jepsen_lite.checkers.memory import out_of_memory  # noqa: PLC0415
 
     with _no_garbage_collection(), suppress(MemoryError):
@@ -379,7 +385,12 @@ def _write_report(history: "History", result: Check, path: Path, report: Path) -
 
 
 def _check_run(
-    folder: Path, invariants: Sequence["Invariant"], *, as_json: bool, fail_on_gaps: bool
+    folder: Path,
+    invariants: Sequence["Invariant"],
+    *,
+    as_json: bool,
+    fail_on_gaps: bool,
+    verbose: bool,
 ) -> int:
     """Check the run in *folder* again, write its report, print the results and return the code."""
     from jepsen_lite.outcome.wording import gap_rows, verdict_line  # noqa: PLC0415
@@ -392,7 +403,7 @@ def _check_run(
         for line in (results.headline, *results.checks, *gap_rows(results.gaps))
     ]
     try:
-        *lines, _verdict = report_run(folder).splitlines()
+        *lines, _verdict = report_run(folder, verbose=verbose).splitlines()
     except (OSError, ValueError) as error:  # The verdict does not depend on the report.
         print(f"warning: cannot write the report: {printable(str(error))}", file=sys.stderr)
     except MemoryError:

@@ -28,7 +28,7 @@ _GROUPS: Final = {
     "Faults": "--faults --replay --network --crash-model --time-limit --keep-going --seed",
     "The campaign": "--for --seeds",
     "In parallel": "--jobs --scheduler",
-    "Results": "--fail-on-gaps --runs --keep --folder",
+    "Results": "--fail-on-gaps --verbose --runs --keep --folder",
     "Only for huffleraft": "--simulated --values --twice --plant --machine --tls --trace",
     "Only for Maelstrom nodes": "--bin --availability",
 }

@@ -107,6 +107,10 @@ def run(
     ] = False,
     runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
     replay: run_options.Replay = None,
+    verbose: Annotated[
+        bool,
+        typer.Option("--verbose", help="Print the whole summary, with every check and gap."),
+    ] = False,
 ) -> int:
     """Run a chaos test and check the result.
 
@@ -144,12 +148,13 @@ def run(
         chosen = create()
         if thorough and replay is None:
             test = partial(_test_thoroughly, create, chosen, runs, console, jobs=jobs, keep=keep)
-            return _print_result(test)
+            return _print_result(test, verbose=verbose)
     except InvalidPlan as error:
         raise UsageError(str(error)) from None
     if not simulated:
         folder = _new_folder(chosen, runs, console)
-        return _test(chosen, folder, _perform_with_status(chosen, folder, console), keep=keep)
+        performing = _perform_with_status(chosen, folder, console)
+        return _test(chosen, folder, performing, keep=keep, verbose=verbose)
 
     from jepsen_lite.cli.simulated import is_reproducible, plan_of, simulate  # noqa: PLC0415
 
@@ -164,7 +169,7 @@ def run(
         await simulate(plan, folder, console)
         is_confirmed = is_confirmed or await is_reproducible(plan, folder, console)
 
-    code = _test(chosen, folder, simulate_and_compare(), keep=keep)
+    code = _test(chosen, folder, simulate_and_compare(), keep=keep, verbose=verbose)
     return code if is_confirmed else Verdict.UNKNOWN.exit_code
 
 
@@ -190,13 +195,20 @@ def _new_folder(chosen: "Run[Any]", runs: Path, console: "Console") -> Path:
 
 
 def _test(
-    chosen: "Run[Any]", folder: Path, performing: Coroutine[Any, Any, None], *, keep: bool
+    chosen: "Run[Any]",
+    folder: Path,
+    performing: Coroutine[Any, Any, None],
+    *,
+    keep: bool,
+    verbose: bool,
 ) -> int:
     """Run *performing* and print the results. Return the exit code."""
     from jepsen_lite.run_checks.record import HISTORY  # noqa: PLC0415
 
     try:
-        return _print_result(partial(_result_of, chosen, folder, performing, keep=keep))
+        return _print_result(
+            partial(_result_of, chosen, folder, performing, keep=keep), verbose=verbose
+        )
     except KeyboardInterrupt:
         if (folder / HISTORY).exists():
             command = shlex.join(["jepsen-lite", "check", str(folder)])
@@ -237,7 +249,7 @@ def _test_thoroughly(
             return test.run()
 
 
-def _print_result(test: "Callable[[], RunResult]") -> int:
+def _print_result(test: "Callable[[], RunResult]", *, verbose: bool) -> int:
     from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted  # noqa: PLC0415
     from jepsen_lite.outcome.verdict import Verdict  # noqa: PLC0415
 
@@ -247,7 +259,7 @@ def _print_result(test: "Callable[[], RunResult]") -> int:
         reason = " ".join(str(failure).split())
         print(f"jepsen-lite: the cluster failed to start: {reason}", file=sys.stderr)
         return Verdict.UNKNOWN.exit_code
-    print(result)
+    print(result.verbose_summary if verbose else result)
     return result.verdict.exit_code
 
 

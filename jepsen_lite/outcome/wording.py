@@ -8,7 +8,7 @@ from typing import Final
 
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.support.values import join_names, printable
+from jepsen_lite.support.values import join_names
 
 LABELS: Final = {
     GapEffect.VOIDS: "inconclusive",
@@ -18,6 +18,10 @@ LABELS: Final = {
 """The word that starts the row of a gap."""
 
 _SUBJECTS_MAX: Final = 4
+
+_FOR_LACK_OF_TIME: Final = frozenset(
+    {GapCode.NOT_REACHED, GapCode.OVER_BUDGET, GapCode.SAMPLED, GapCode.NO_FAILOVER}
+)
 
 
 def headline_of(
@@ -55,19 +59,16 @@ def verdict_line(verdict: Verdict, gaps: Sequence[Gap]) -> str:
     return f"verdict: {verdict.value}, {words}"
 
 
-def closing(verdict: Verdict, gaps: Sequence[Gap]) -> str:
-    """Return the end of a summary: a row for each gap that is worth reading, and the verdict."""
-    lines = (*gap_rows(worth_reading(verdict, gaps)), verdict_line(verdict, gaps))
-    return "\n".join(map(printable, lines))
-
-
 def worth_reading(verdict: Verdict, gaps: Sequence[Gap]) -> list[Gap]:
     """Return *gaps* without those that would mislead.
 
-    A violation stands although the test was incomplete. And if a test was stopped for a reason that
-    has a gap of its own, letting it finish is not the remedy.
+    A violation stands although the test was incomplete. A test that was stopped did not need a
+    higher time limit. And if it was stopped for a reason that has a gap of its own, letting it
+    finish is not the remedy.
     """
     voiding = with_effect(gaps, GapEffect.VOIDS)
+    if any(gap.code is GapCode.STOPPED for gap in voiding):
+        gaps = [gap for gap in gaps if gap.code not in _FOR_LACK_OF_TIME]
     if verdict is Verdict.FALSE:
         return [gap for gap in gaps if gap not in voiding]
     voided = {gap.subject for gap in voiding if gap.code is GapCode.MACHINE_PREVENTS}
@@ -76,11 +77,14 @@ def worth_reading(verdict: Verdict, gaps: Sequence[Gap]) -> list[Gap]:
     return [gap for gap in gaps if not (has_cause and gap.code is GapCode.STOPPED)]
 
 
-def gap_rows(gaps: Iterable[Gap], after_label: str = "") -> Iterator[str]:
-    """Yield the rows for *gaps*. Those that affect the verdict end with their code, to look up."""
+def gap_rows(gaps: Iterable[Gap], after_label: str = "", *, said: str = "") -> Iterator[str]:
+    """Yield the rows for *gaps*. Those that affect the verdict end with their code, to look up.
+
+    A row leaves out a reason that is in *said*.
+    """
     for gap in merged(gaps):
         code = "" if gap.effect is GapEffect.INFORMS else f" [{gap.code}]"
-        yield f"{LABELS[gap.effect]}{after_label}: {describe_gap(gap)}{code}"
+        yield f"{LABELS[gap.effect]}{after_label}: {describe_gap(gap, said)}{code}"
 
 
 def untested_sentences(gaps: Iterable[Gap]) -> tuple[str, ...]:
@@ -103,11 +107,18 @@ def merged(gaps: Iterable[Gap]) -> Iterator[Gap]:
         yield replace(gap, subject=join_names(names, "and"))
 
 
-def describe_gap(gap: Gap) -> str:
-    """Return the subject, the reason and the remedy of *gap*, in one line."""
+def describe_gap(gap: Gap, said: str = "") -> str:
+    """Return the subject of *gap*, its reason unless that is in *said*, and its remedy."""
     remedy = gap.remedy and f" {sentence(gap.remedy[0].upper() + gap.remedy[1:])}"
     reason = gap.reason.partition("\n")[0]  # Lines of a log may follow.
+    if remedy and is_said(reason, said):
+        return sentence(f"{gap.subject}: {gap.remedy}")
     return sentence(f"{gap.subject}: {reason}") + remedy
+
+
+def is_said(text: str, said: str) -> bool:
+    """Return whether *said* contains *text*, apart from case, spacing and the final period."""
+    return sentence(text)[:-1].lower() in sentence(said).lower()
 
 
 def sentence(text: str) -> str:

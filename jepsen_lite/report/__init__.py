@@ -8,8 +8,8 @@ time. The page embeds its styles and SVG charts, has no scripts, makes no networ
 light and dark themes.
 
 It starts with the worst finding and the operations that prove it. Charts on a shared time axis then
-show the faults, the nodes, throughput, latency and each client's operations. `summary` builds the
-text that ends a run in the terminal from the same data.
+show the faults, the nodes, throughput, latency and each client's operations. `summary` and
+`disk_summary` build the text that ends a run in the terminal from the same data.
 
 Suggested reading order: `results`, `data` and `folder` (the input), `markup`, `labels` and `axis`
 (drawing helpers), `lanes`, `clients` and `performance` (the charts), `close_up`, `cycle`,

@@ -113,10 +113,8 @@ def _other_problems(results: RunResults) -> Iterator[Element]:
         yield el(
             "li", f"The report omits {count(len(results.findings) - FINDINGS_MAX, 'more finding')}."
         )
-    for name, check in results.checks.items():
-        is_stated = check.message.rstrip(".").lower() in results.headline.lower()
-        if check.verdict is Verdict.UNKNOWN and not is_stated:
-            yield el("li", f"The check {name} is inconclusive: {check.message}")
+    for name, message in results.doubts():
+        yield el("li", f"The check {name} is inconclusive: {message}")
 
 
 def _has_proof(finding: Finding) -> bool:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
 import msgspec
 
-from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, with_effect
 from jepsen_lite.outcome.verdict import Finding, Verdict
+from jepsen_lite.outcome.wording import is_said
 from jepsen_lite.run_checks.old_endings import gap_of_sentence
 
 _MISSING: Final = "The run has not been checked."
@@ -30,11 +31,18 @@ class CheckResult(msgspec.Struct, frozen=True):
     """The nodes that are to blame, if the check knows them."""
     fault: object = None
     """The ID of the fault from which the system did not recover, if the check failed for that."""
+    gaps: tuple[Gap, ...] = ()
 
     @property
     def verdict(self) -> Verdict:
         """The verdict of the check."""
         return Verdict(str(self.valid).lower())
+
+    @property
+    def was_only_stopped(self) -> bool:
+        """Whether the check is unknown for no other reason than that the run stopped early."""
+        causes = {gap.code for gap in with_effect(self.gaps, GapEffect.VOIDS)}
+        return self.verdict is Verdict.UNKNOWN and causes == {GapCode.STOPPED}
 
 
 class _Stored(msgspec.Struct, frozen=True):
@@ -62,6 +70,26 @@ class RunResults:
     def is_in_headline(self, finding: Finding) -> bool:
         """Return whether the headline states *finding*."""
         return finding.message == (self.findings[0].message if self.names_cause else self.headline)
+
+    def relevant_checks(self) -> dict[str, CheckResult]:
+        """Return the checks, without those that a violation has only cut short."""
+        return {
+            name: check
+            for name, check in self.checks.items()
+            if not (self.verdict is Verdict.FALSE and check.was_only_stopped)
+        }
+
+    def doubts(self, reasons: Sequence[str] = ()) -> Iterator[tuple[str, str]]:
+        """Yield the name of each unknown check, with what it adds to the findings and *reasons*."""
+        said = " ".join((self.headline, *(one.message for one in self.findings), *reasons))
+        for name, check in self.checks.items():
+            if check.verdict is Verdict.UNKNOWN and not check.was_only_stopped:
+                message = check.message
+                for reason in reasons:  # A message starts with the reasons of its gaps.
+                    message = message.removeprefix(reason).removeprefix(", so").lstrip(",;. ")
+                if not is_said(message, said):
+                    said += f" {message}"
+                    yield name, message
 
     @classmethod
     def from_json(cls, contents: object) -> RunResults:

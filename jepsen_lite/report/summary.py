@@ -3,192 +3,171 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
 from pathlib import Path
-from typing import Final
 
-from jepsen_lite.machine.disks.values import Losses
-from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.checkers.evidence import as_sentences
 from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.outcome.gaps import GapEffect, with_effect
+from jepsen_lite.outcome.summary import Line, Summary, Topic, about
 from jepsen_lite.outcome.verdict import Finding, Verdict
-from jepsen_lite.outcome.wording import closing
-from jepsen_lite.report.calls import call_lines, fewer_calls
+from jepsen_lite.outcome.wording import worth_reading
 from jepsen_lite.report.close_up import nearby_faults
 from jepsen_lite.report.coincidence import describe_coincidence
-from jepsen_lite.report.data import FINDINGS_MAX, ReportData, node_of, off_ns
+from jepsen_lite.report.data import FINDINGS_MAX, ReportData, node_of
+from jepsen_lite.report.disk_summary import flipped_bits, power_losses
 from jepsen_lite.report.disk_wording import (
-    caveats,
-    describe_node,
-    describe_outage,
     describe_power_losses,
-    list_losses,
-    losses_by_node,
 )
 from jepsen_lite.report.folder import read_run
 from jepsen_lite.report.message_section import describe_culprit
-from jepsen_lite.report.outages import Outages, outages_of
 from jepsen_lite.report.page import FILE, write_page
+from jepsen_lite.report.results import CheckResult
 from jepsen_lite.report.wording import (
     clip,
     count,
     describe_fault,
+    describe_faults,
     describe_request,
     describe_result,
     describe_subject,
     figure,
-    file_name,
     seconds,
 )
-from jepsen_lite.support.values import printable
-
-_NODES_MAX: Final = 3
-_FILES_MAX: Final = 4
-_CALLS_MAX: Final = 5
-_LATER_OUTAGES_MAX: Final = 2
 
 
-def report_run(folder: Path) -> str:
+def report_run(folder: Path, *, verbose: bool = False) -> str:
     """Write the report of the checked run in *folder*, and return a summary that links to it.
 
     Raise ValueError if the run's files are invalid.
     """
-    return summarize_run(folder)
+    return summarize_run(folder).text(verbose=verbose)
 
 
-def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> str:
+def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> Summary:
     """Return the summary of `report_run`, with *warnings* added."""
     data = read_run(folder)
-    page = write_page(data, folder / FILE)
-    lines = (*_summary(data, folder, warnings), f"report: {page.absolute().as_uri()}", "")
-    return "\n".join((*map(printable, lines), closing(data.results.verdict, data.results.gaps)))
+    page, results = write_page(data, folder / FILE), data.results
+    body = (
+        *about(Topic.ESSENTIAL, describe_culprit(data), 2),
+        *(_findings(data, folder) if results.findings else _survived(data)),
+        Line(),
+        *_checks(data),
+        *_subject(data),
+        *(Line(f"warning: {sentence}") for sentence in warnings),
+        *_repetition(data, folder),
+        Line(f"report: {page.absolute().as_uri()}"),
+    )
+    return Summary(results.headline, body, results.gaps, results.verdict)
 
 
-def _summary(data: ReportData, folder: Path, warnings: Sequence[str]) -> Iterator[str]:
+def _survived(data: ReportData) -> Iterator[Line]:
+    """Yield what the model saw and which faults were injected, if all checks passed."""
+    checks = list(data.results.checks.values())
+    if checks and all(check.verdict is Verdict.TRUE for check in checks):
+        seen = " ".join(checks[0].message.split())
+        for repeated in as_sentences(with_effect(checks[0].gaps, GapEffect.NARROWS)):
+            seen = seen.replace(f" {repeated}", "")
+        yield from about(Topic.BRIEF, (seen, describe_faults(data)), 2)
+        for check in checks:
+            yield from about(Topic.BRIEF, _figures(check), 2)
+
+
+def _findings(data: ReportData, folder: Path) -> Iterator[Line]:
     results = data.results
-    yield results.headline
-    yield from (f"  {sentence}" for sentence in describe_culprit(data))
-    proven = [one for one in results.findings[:FINDINGS_MAX] if one.operations or one.explanation]
-    for finding in proven:
-        if not results.is_in_headline(finding):
-            yield from ("", f"Also: {finding.message}")
-        if finding is proven[0] or not finding.operations:
-            yield from _proof(data, finding)
-    if results.findings:
-        yield from _flipped_bits(data)
-    yield from _power_losses(data, folder)
-    yield ""
-    for name, check in results.checks.items():
-        yield f"  {name:13} {check.verdict.value:8} {' '.join(check.message.split())}"
-        yield from (f"{'':25}{label}: {figure(value)}" for label, value in check.figures.items())
-    yield ""
-    yield f"tested: {', '.join(describe_subject(data))}"
-    if legend := data.labels.legend():
-        yield f"in the run's files: {legend}"
-    yield from _disks(data)
-    yield from (f"warning: {sentence}" for sentence in warnings)
-    if data.repeat:
-        yield f"repeat: {data.repeat}"
-    if results.verdict is not Verdict.TRUE and data.faults and (folder / SCHEDULE).exists():
-        yield f"faults to edit and --replay: {folder / SCHEDULE}"
+    findings = results.findings[:FINDINGS_MAX]
+    proven = next((one for one in findings if one.operations or one.explanation), findings[0])
+    if not results.is_in_headline(proven):
+        yield from (Line(), Line(f"Also: {proven.message}"))
+    yield from _proof(data, proven)
+    others = [one for one in findings if not (one is proven or results.is_in_headline(one))]
+    yield from _other_findings(data, others, set(proven.explanation))
+    yield from flipped_bits(data)
+    yield from power_losses(data, folder)
 
 
-def _proof(data: ReportData, finding: Finding) -> Iterator[str]:
+def _other_findings(
+    data: ReportData, findings: Sequence[Finding], said: set[str]
+) -> Iterator[Line]:
+    """Yield the messages of *findings*, and any reservation about them that was not yet *said*.
+
+    A reservation ends both the explanation of a finding and the message of its check.
+    """
+    if not findings:
+        return
+    topic, checks = Topic.MORE_FINDINGS, data.results.checks.values()
+    kinds = ", ".join(dict.fromkeys(one.kind for one in findings))
+    yield Line()
+    yield Line(f"The report has more findings: {kinds}.", topic, is_fallback=True)
+    for finding in findings:
+        yield Line(f"Also: {finding.message}", topic)
+        if not finding.operations:
+            yield from about(Topic.VERBOSE, finding.explanation, 2)
+            continue
+        for note in set(finding.explanation[-1:]) - said:
+            if any(check.message.endswith(note) for check in checks):
+                said.add(note)
+                yield Line(f"  {note}", topic)
+
+
+def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
     """Yield the explanation of *finding*, and then its operations and faults in order of time."""
-    sentences = (*finding.explanation, describe_coincidence(data, finding))
-    yield from (f"  {sentence}" for sentence in sentences if sentence)
+    yield from about(Topic.ESSENTIAL, finding.explanation, 2)
+    yield from about(Topic.COINCIDENCE, [describe_coincidence(data, finding)], 2)
     proof = data.proof(finding)
     if not proof:
         return
+    topic = Topic.OPERATIONS if finding.explanation else Topic.ESSENTIAL
     faults, omitted = nearby_faults(data, proof)
-    events = [(fault.begin_ns, f"fault: {describe_fault(fault)}") for fault in faults]
+    events = [
+        (one.begin_ns, f"fault: {describe_fault(one)}", Topic.NEARBY_FAULTS) for one in faults
+    ]
     for one in proof:
         who = f"process {one.process}" + (f" at {node_of(one)}" if node_of(one) else "")
         what = f"{clip(describe_request(one), 100)}: {clip(describe_result(one), 100)}"
-        events.append((one.invoke.time, f"{who}: {what} (line {one.invoked_at})"))
-    yield ""
-    for time, text in sorted(events, key=lambda event: event[0]):
-        yield f"  {seconds(time, 3):>10}  {text}"
+        events.append((one.invoke.time, f"{who}: {what} (line {one.invoked_at})", topic))
+    yield from (Line("", its_topic) for *_, its_topic in events)
+    for time, text, its_topic in sorted(events, key=lambda event: event[0]):
+        yield Line(f"  {seconds(time, 3):>10}  {text}", its_topic)
     if omitted:
-        yield f"  {'':10}  and {count(omitted, 'more fault')} in this period"
+        yield Line(
+            f"  {'':10}  and {count(omitted, 'more fault')} in this period", Topic.NEARBY_FAULTS
+        )
 
 
-def _disks(data: ReportData) -> Iterator[str]:
+def _checks(data: ReportData) -> Iterator[Line]:
+    """Yield the table of checks. In brief, name those that did not pass, and add what is new."""
+    results = data.results
+    for name, check in results.checks.items():
+        row = f"  {name:13} {check.verdict.value:8} {' '.join(check.message.split())}"
+        yield Line(row, Topic.VERBOSE)
+        yield from about(Topic.VERBOSE, _figures(check), 25)
+    yield Line("", Topic.VERBOSE)
+    gaps = with_effect(worth_reading(results.verdict, results.gaps), GapEffect.VOIDS)
+    doubts = dict(results.doubts([gap.reason for gap in gaps]))
+    others = {name: one for name, one in results.relevant_checks().items() if name not in doubts}
+    for label, verdict in (("failed", Verdict.FALSE), ("inconclusive", Verdict.UNKNOWN)):
+        if names := [name for name, check in others.items() if check.verdict is verdict]:
+            yield Line(f"{label} checks: {', '.join(names)}", Topic.BRIEF)
+    for name, message in doubts.items():
+        first_line = message.partition("\n")[0]  # Lines of a log may follow.
+        yield Line(f"inconclusive check {name}: {first_line}", Topic.BRIEF)
+
+
+def _figures(check: CheckResult) -> Iterator[str]:
+    return (f"{label}: {figure(value)}" for label, value in check.figures.items())
+
+
+def _subject(data: ReportData) -> Iterator[Line]:
+    has_passed = data.results.verdict is Verdict.TRUE
+    yield Line(f"tested: {', '.join(describe_subject(data))}", Topic.SUBJECT)
+    if legend := data.labels.legend():
+        yield Line(f"in the run's files: {legend}", Topic.VERBOSE if has_passed else Topic.SUBJECT)
     if sentence := describe_power_losses(data):
-        yield f"disks: {sentence}"
+        yield Line(f"disks: {sentence}", Topic.SUBJECT if has_passed else Topic.VERBOSE)
 
 
-def _power_losses(data: ReportData, folder: Path) -> Iterator[str]:
-    """Yield what the power losses took, for the worst finding that one of them may explain.
-
-    A failure to recover is explained as well, because its power loss is usually a later one.
-    """
-    related = [(one, outages_of(data, one)) for one in data.results.findings[:FINDINGS_MAX]]
-    is_explained = False
-    for finding, outages in related:
-        is_worst = finding is related[0][0]
-        is_due = outages.found and not (is_explained and finding.operations)
-        if is_due or (is_worst and outages.remark):
-            yield ""
-            if len(related) > 1:
-                yield f"About the {'first ' if is_worst else ''}finding ({finding.kind}):"
-            in_full = 1 if finding.operations else len(outages.found)
-            yield from (f"  {line}" for line in _outages(data, folder, outages, in_full))
-            is_explained |= bool(outages.found)
-    if faults := [one.fault for _, outages in related for one in outages.found]:
-        yield from (f"  {sentence}" for sentence in caveats(data, faults))
-
-
-def _flipped_bits(data: ReportData) -> Iterator[str]:
-    flips = [(one, one.bit.flipped) for one in data.faults if one.bit.flipped]
-    if not flips:
-        return
-    yield ""
-    for fault, bit in flips[:_FILES_MAX]:
-        place = f"byte {bit.offset:,} of {file_name(bit.path)} on {', '.join(fault.nodes)}"
-        yield f"  At {seconds(fault.begin_ns, 3)}, a bit was flipped in {place}."
-    if omitted := len(flips[_FILES_MAX:]):
-        yield f"  The report lists {count(omitted, 'more flipped bit')}."
-    yield "  A system without checksums returns such damage, and many do not promise otherwise."
-
-
-def _outages(data: ReportData, folder: Path, outages: Outages, in_full: int) -> Iterator[str]:
-    """Yield the first *in_full* of *outages* with their losses, and a line for the next few."""
-    for one in outages.found[:in_full]:
-        yield describe_outage(one.fault)
-        yield from one.sentences
-        yield from _nodes(data, folder, one.fault)
-    later = outages.found[in_full:]
-    for one in later[:_LATER_OUTAGES_MAX]:
-        yield " ".join((describe_outage(one.fault), *one.sentences[:1]))
-    if omitted := len(later[_LATER_OUTAGES_MAX:]):
-        yield f"The same happened in {count(omitted, 'more power loss')}."
-    images = (
-        (one.fault, losses, image)
-        for one in outages.found
-        for node, losses in losses_by_node(one.fault)
-        if (image := data.image(node, one.fault))
-    )
-    for fault, losses, image in islice(images, 1):  # Most images of a long run are not kept.
-        if losses.is_empty or any(fault is one.fault for one in later):
-            yield f"disk image of {seconds(off_ns(fault), 3)}: {folder.absolute() / image}"
-    if outages.remark:
-        yield outages.remark
-
-
-def _nodes(data: ReportData, folder: Path, fault: FaultRecord) -> Iterator[str]:
-    harmed = [(node, losses) for node, losses in losses_by_node(fault) if not losses.is_empty]
-    for node, losses in harmed[:_NODES_MAX]:
-        files, rest = list_losses(losses, _FILES_MAX)
-        yield f"{describe_node(node, losses)}:"
-        yield from (f"  {name}: {what}" for name, what in files)
-        if rest:
-            yield f"  {rest}"
-        if image := data.image(node, fault):
-            yield f"  disk image: {folder.absolute() / image}"
-    yield from (f"{describe_node(node, losses)}." for node, losses in harmed[_NODES_MAX:])
-    if unharmed := [node for node, _ in losses_by_node(fault)[len(harmed) :]]:
-        yield f"{describe_node(', '.join(unharmed), Losses())}."
-    for node, losses in losses_by_node(fault)[:1]:
-        if losses.calls:
-            yield f"The last calls of {node}:"
-            yield from (f"  {line}" for line in call_lines(fewer_calls(losses.calls, _CALLS_MAX)))
+def _repetition(data: ReportData, folder: Path) -> Iterator[Line]:
+    if data.repeat:
+        yield Line(f"repeat: {data.repeat}")
+    if data.results.verdict is not Verdict.TRUE and data.faults and (folder / SCHEDULE).exists():
+        yield Line(f"faults to edit and --replay: {folder / SCHEDULE}", Topic.SCHEDULE)

@@ -23,8 +23,8 @@ _FAULTS_UNFOLDED: Final = 60
 
 
 def check_table(data: ReportData) -> Element:
-    """List every check with its verdict, the worst first."""
-    checks = sorted(data.results.checks.items(), key=lambda one: -one[1].verdict.gravity)
+    """List the checks with their verdicts, the worst first."""
+    checks = sorted(data.results.relevant_checks().items(), key=lambda one: -one[1].verdict.gravity)
     rows: list[list[Child]] = [
         [
             el("code", name),

@@ -21,10 +21,8 @@ from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean, 
 from jepsen_lite.machine.networks import NETWORKS
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.outcome.summary import Line, Summary
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.outcome.wording import (
-    closing,
-)
 from jepsen_lite.plan import (
     REPLAY,
     InvalidPlan,
@@ -394,8 +392,8 @@ def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
         if not isinstance(run, TargetRun):
             raise
         raise TargetError(f"the workload's history does not fit its model: {error}") from None
-    last_lines = closing(results.valid, results.gaps)
-    summary = f"{results.headline}\nNo report: out of memory.\n{last_lines}"
+    no_report = (Line("No report: out of memory."),)
+    summary = Summary(results.headline, no_report, results.gaps, results.valid)
     with suppress(MemoryError):
         summary = summarize_run(folder, run.warnings)
     if results.valid is Verdict.TRUE and not keep:
@@ -408,7 +406,8 @@ def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
         seed=run.seed,
         folder=folder,
         repeat=read_settings(folder)["repeat"],
-        summary=summary,
+        summary=summary.text(),
+        outline=summary,
         untested=results.untested,
         gaps=results.gaps,
         warnings=tuple(run.warnings),

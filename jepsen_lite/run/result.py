@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.outcome.summary import Summary
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 
 
@@ -31,6 +32,13 @@ class RunResult:
     """Sentences on probable mistakes in the target, such as a misspelled setting."""
     parts: tuple[RunResult, ...] = ()
     """The runs of a thorough test. Its `checks`, `folder` and `repeat` are those of the worst."""
+    outline: Summary | None = None
+    """The lines from which `summary` was chosen. Their structure is not a public interface."""
+
+    @property
+    def verbose_summary(self) -> str:
+        """The text that `jepsen-lite run --verbose` ends with."""
+        return self.outline.text(verbose=True) if self.outline else self.summary
 
     @property
     def passed(self) -> bool:

@@ -11,15 +11,15 @@ from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.node_labels import NodeLabels
+from jepsen_lite.outcome.summary import Summary
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.outcome.wording import closing, headline_of, untested_sentences
+from jepsen_lite.outcome.wording import headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan
-from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.thorough.execution import Ending
 from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.run.thorough.summary import advice_on_fatal, evidence, list_parts
 from jepsen_lite.support import folders
-from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.roles import node_roles
 
@@ -82,16 +82,16 @@ class Tally:
         verdict = worst.verdict.with_gaps(gaps, fail_on_gaps=self._fail_on_gaps)
         headline = worst.headline
         labels = NodeLabels([role.name for role in node_roles(self._target)])
-        own_closing = closing(worst.verdict, labels.in_gaps(worst.gaps))
-        details = [worst.summary.removesuffix(own_closing).rstrip()]
+        own = worst.outline or Summary(headline, (), worst.gaps, worst.verdict)
+        first, body = own.headline, list(own.body)
         if worst.passed:
             headline = headline_of(verdict, gaps, passed="Every part passed.", test="The test")
-            details = list(map(labels.in_text, (printable(headline), *_evidence(results))))
-        details += (
-            f"If the system need not survive {fault}, remove it from the target's thorough_faults."
-            for fault in sorted(self.fatal_faults())
-        )
-        rows = self._rows([part for part in order if part in self.outcomes])
+            first = labels.in_text(headline)
+            body = [one._replace(text=labels.in_text(one.text)) for one in evidence(results)]
+        body += map(advice_on_fatal, sorted(self.fatal_faults()))
+        outcomes = {part: self.outcomes[part] for part in order if part in self.outcomes}
+        body += list_parts(outcomes, results, worst)
+        summary = Summary(first, tuple(body), labels.in_gaps(gaps), verdict)
         return replace(
             worst,
             verdict=verdict,
@@ -99,17 +99,10 @@ class Tally:
             findings=tuple(finding for one in results.values() for finding in one.findings),
             gaps=gaps,
             untested=untested_sentences(gaps),
-            summary="\n".join(
-                (*details, "", "parts:", *rows, "", closing(verdict, labels.in_gaps(gaps)))
-            ),
+            summary=summary.text(),
+            outline=summary,
             parts=tuple(results.values()),
         )
-
-    def _rows(self, parts: Sequence[Part]) -> Iterator[str]:
-        width = max(len(part.name) for part in parts)
-        for part in parts:
-            report = self._results[part].folder / FILE if part in self._results else ""
-            yield printable(f"  {part.name:{width}}  {self.outcomes[part]:8} {report}").rstrip()
 
     def _why_refused(self, fault: str, error: Exception) -> Gap:
         """Return the gap for an added *fault* with which a part could not even start."""
@@ -147,13 +140,6 @@ class Tally:
         for part, gap in self._left_out.items():
             only = f" with {part.workload_name}" if part.added_fault in tested else ""
             yield replace(gap, subject=gap.subject + only)
-
-
-def _evidence(results: dict[Part, RunResult]) -> Iterator[str]:
-    for part, result in results.items():
-        yield from ("", printable(f"{part.name}:"))
-        shown = (result.checks[0], *(one for one in result.checks if one.name == "sensitivity"))
-        yield from (printable(f"  {one}") for one in shown)
 
 
 def _of_sweep(gap: Gap, part: Part) -> Gap:

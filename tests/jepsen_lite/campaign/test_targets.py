@@ -273,7 +273,8 @@ def test_a_campaign_has_every_option_of_a_run_that_applies():
     commands = get_command(app).commands
     run, campaign = ({one.name for one in commands[name].params} for name in ("run", "campaign"))
 
-    assert run - campaign == {"keep", "twice", "runs", "thorough"}  # A seed is a single run.
+    # A seed is a single run, and a campaign has its own summary.
+    assert run - campaign == {"keep", "twice", "runs", "thorough", "verbose"}
 
 
 def test_a_large_folder_keeps_its_history_and_names_what_is_left_out(tmp_path, monkeypatch):

@@ -29,7 +29,7 @@ def test_a_run_is_judged_again_by_each_of_its_checks(
     first = judged(tmp_path / "run", SOUND)
     (tmp_path / "run" / "results.json").unlink()
 
-    code, out, err = told(capsys, str(tmp_path / "run"))
+    code, out, err = told(capsys, "--verbose", str(tmp_path / "run"))
 
     assert (code, err) == (0, "")
     headline, *lines, last = out.splitlines()
@@ -37,6 +37,7 @@ def test_a_run_is_judged_again_by_each_of_its_checks(
     assert [line[2:] for line in lines if line.startswith("  ")] == [*map(str, first.checks)]
     assert f"report: {(tmp_path / 'run' / 'report.html').as_uri()}" in lines
     assert first.headline in (tmp_path / "run" / "report.html").read_text()
+    assert str(first.checks[-1]) not in told(capsys, str(tmp_path / "run"))[1]
     written = json.loads((tmp_path / "run" / "results.json").read_text())
     assert written == first.to_json()
 

@@ -52,3 +52,8 @@ def extent(rectangle: Element) -> tuple[float, float]:
     """Return the left and right end of an SVG rectangle."""
     left = float(rectangle.attrib["x"])
     return left, left + float(rectangle.attrib["width"])
+
+
+def fits_a_screen(summary):
+    """Return whether *summary* and the next prompt fit a terminal of 100 by 24, which wraps."""
+    return sum(len(range(0, len(line), 100)) or 1 for line in summary.splitlines()) < 24

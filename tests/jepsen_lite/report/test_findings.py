@@ -97,13 +97,10 @@ def test_the_terminal_leads_with_the_same_finding_and_lists_its_proof_in_order(t
         "",
         "Also: 1 read was stale.",
         "",
-        "  set           false    The set is wrong.",
-        "",
+        "failed checks: set",
         "tested: redis 7.0.15, set workload, 3 nodes, seed 7",
         "repeat: jepsen-lite run --target redis --seed 7",
         f"report: {(tmp_path / 'report.html').as_uri()}",
-        "",
-        "not tested: part of the plan: Members were not changed.",
         "verdict: false, FAILED: a violation was found",
     ]
     assert (tmp_path / "report.html").exists()
@@ -282,7 +279,7 @@ def test_text_from_a_run_never_becomes_markup_or_a_terminal_command(tmp_path):
     finding = Finding(odd, odd + "\ud800", (line,), (odd,), ((line, line, odd),))
     check = Check(odd, Verdict.FALSE, odd, {"figures": {odd: odd}}, (finding,))
 
-    summary = report_run(run.write(tmp_path, check, untested=[odd]))
+    summary = report_run(run.write(tmp_path, check, untested=[odd]), verbose=True)
 
     assert summary.startswith(r"</title></style><script>\x1b[2J\ud800")
     assert summary.replace("\n", "").isprintable()

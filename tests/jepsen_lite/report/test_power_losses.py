@@ -18,11 +18,11 @@ LOG = Losses((FileLoss("log", 7, ((0, 7),)),))
 
 
 def lose(run, folder, *writes):
-    """Write *run* with the finding that *writes* were lost, and return its summary."""
+    """Write *run* with the finding that *writes* were lost, and return its whole summary."""
     final = run.operation(1, "read", None, 20, result=[], final=True)
     *lines, read = run.lines(*writes, final)
     finding = Finding("lost", "Lost.", (lines[0], read), instances=tuple(lines))
-    return report_run(run.write(folder, failed(finding)))
+    return report_run(run.write(folder, failed(finding)), verbose=True)
 
 
 @pytest.mark.parametrize("seed", [0, 1, 5])

@@ -29,7 +29,7 @@ def test_only_the_legend_and_a_value_have_the_stored_names(tmp_path):
     folder = make_run(tmp_path, stale_read(seen="n2"))
     (folder / "run.toml").write_text('target = "shop"\nroles = ["db", "app", "app"]\n')
 
-    summary = report_run(folder)
+    summary = report_run(folder, verbose=True)
 
     assert "process 2 at db" in summary
     for text in (summary, (folder / "report.html").read_text("utf-8")):

@@ -17,6 +17,7 @@ from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
 from jepsen_lite.workload.catalogue import Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
+from tests.jepsen_lite.report.reading import fits_a_screen
 from tests.jepsen_lite.run.toy.targets import Toy
 
 
@@ -116,6 +117,24 @@ def test_the_worst_part_decides_and_a_false_one_is_the_last(thorough):
         assert result.verdict.value == min(endings, key=order.index)
         ends_early = "false" in endings and not keep_going
         assert len(result.parts) == (endings.index("false") + 1 if ends_early else 3)
+
+
+def test_a_pass_of_many_parts_fits_a_screen_and_verbose_lists_them(thorough):
+    result = thorough(["true"] * 15, ["set", "bank", "queue", "lock"])
+
+    assert fits_a_screen(result.summary), result
+    assert 'bank passed "main faults", "power-loss" and "clock-jump".' in result.summary
+    assert "--seed 1.\nreport: file://" in result.summary
+    assert all(f" {part.folder}/report.html" in result.verbose_summary for part in result.parts)
+
+
+def test_the_summary_names_each_part_that_did_not_pass(thorough):
+    result = thorough(["true", "unknown", "false"])
+
+    assert result.summary.splitlines()[1:-1] == [
+        f'part "register, power-loss": unknown, see {result.parts[1].folder}/report.html',
+        'part "register, clock-jump": false, as shown above',
+    ]
 
 
 def test_further_workloads_get_the_main_faults_of_each_group(thorough):

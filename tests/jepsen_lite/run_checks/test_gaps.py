@@ -53,7 +53,7 @@ def test_a_partial_pass_shows_in_the_summary_the_page_and_the_json(tmp_path):
     assert "passed in part" in first
     assert "power-loss" in first
     assert gap.startswith("gap: power-loss: ")
-    assert information.startswith("not tested: disk: ")
+    assert information.startswith("not tested: 1 fault or case. ")
     assert last.startswith("verdict: true, passed in part")
     page = (tmp_path / "report.html").read_text()
     assert ">Passed in part<" in page
@@ -72,7 +72,7 @@ def test_a_users_own_model_gets_a_plain_pass_and_a_note_on_its_sensitivity(tmp_p
     write_settings(tmp_path, {"model": f"{__name__}:any_step"})
     check_run(tmp_path, fail_on_gaps=True)
 
-    *_, row, last = report_run(tmp_path).splitlines()
+    *_, row, last = report_run(tmp_path, verbose=True).splitlines()
 
     assert row.startswith("not tested: sensitivity: ")
     assert last == "verdict: true, passed: no violation was found"

@@ -11,7 +11,7 @@ import pytest
 @pytest.mark.long
 def test_a_stored_finding_still_names_its_message(tmp_path):
     shutil.unpack_archive(Path(__file__).with_name("run-0.6.0.zip"), tmp_path)
-    command = [sys.executable, "-m", "jepsen_lite", "check", tmp_path]
+    command = [sys.executable, "-m", "jepsen_lite", "check", "--verbose", tmp_path]
 
     done = subprocess.run(command, capture_output=True, text=True, check=False)
 

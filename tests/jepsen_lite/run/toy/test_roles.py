@@ -62,7 +62,7 @@ def test_a_stack_gets_graceful_restarts_instead_of_elections(tmp_path, monkeypat
         ("graceful-restart", node) for node in ("n1", "n2", "n3")
     }
     assert ("not-applicable", "freeze") in {(gap.code, gap.subject) for gap in result.gaps}
-    assert "succeeded at app.1, app.2" in result.summary
+    assert "succeeded at app.1, app.2" in result.verbose_summary
 
 
 @pytest.mark.deep

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shlex
 import shutil
 import signal
@@ -260,7 +261,7 @@ def test_one_interrupt_stops_the_faults_and_checks_the_history(tmp_path):
 
     assert process.returncode == 2, output
     assert "the run was stopped" in output
-    assert "the faults were stopped early" in output
+    assert re.search("^inconclusive checks: .*load, faults", output, re.MULTILINE)
 
 
 def test_a_long_first_round_is_announced(tmp_path):

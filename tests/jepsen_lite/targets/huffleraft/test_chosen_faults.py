@@ -176,7 +176,7 @@ SMALL = "run --simulated --values --seed 1 --nodes 3 --rate 20"
     "faults", ["bridge,transfer-leader", "replace-member", "kill-all-together", "fall-behind"]
 )
 def test_a_run_injects_only_the_chosen_faults_and_has_all_checks(cli, tmp_path, faults):
-    code, output = cli(f"{SMALL} --time-limit 12 --workload mixed --faults {faults}")
+    code, output = cli(f"{SMALL} --time-limit 12 --workload mixed --faults {faults} --verbose")
 
     assert code == 0, output
     assert "All 12 checks passed" in output

@@ -140,7 +140,7 @@ def test_what_was_recorded_before_the_harness_failed_is_judged(tmp_path: Path) -
     """Its proxy is killed, which nothing but a fault of the harness does."""
     command = [sys.executable, "-m", "jepsen_lite", "run", "--nodes", "1", "--runs", str(tmp_path)]
     folder = tmp_path / "latest"
-    with subprocess.Popen(command, stdout=PIPE, stderr=PIPE, text=True) as running:
+    with subprocess.Popen([*command, "--verbose"], stdout=PIPE, stderr=PIPE, text=True) as running:
         wait_until((folder / "ending.json").exists, running)
         *_, proxy = read_lines(folder / "harness.jsonl", ProcessEvent)
         os.kill(proxy.pid, signal.SIGKILL)

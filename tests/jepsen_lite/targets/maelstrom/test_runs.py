@@ -28,8 +28,8 @@ def test_raft_has_no_violation_under_network_faults_and_kills(run):
     assert result.verdict is not Verdict.FALSE, result
     assert kinds & {"halves", "bridge", "isolate-one"}
     assert "kill-one" in kinds
-    assert "not tested: faults aimed at a leader" in str(result)
-    assert "Add isolate to the faults" in str(result)
+    assert "not tested: faults aimed at a leader" in result.verbose_summary
+    assert "Add isolate to the faults" in result.verbose_summary
 
 
 def test_the_kafka_example_has_no_violation_under_kills(run):
@@ -47,9 +47,9 @@ def test_nodes_that_never_talk_to_each_other_are_not_tested_under_partitions(run
 
     assert result.verdict is not Verdict.FALSE, result
     assert result.check("faults").valid is Verdict.TRUE
-    assert "not tested: partition: no node sent a message to another node" in str(result)
-    assert "messages between servers per operation: " in str(result)
-    assert "aimed at a leader" not in str(result)
+    assert "not tested: partition: no node sent a message to another node" in result.verbose_summary
+    assert "messages between servers per operation: " in result.verbose_summary
+    assert "aimed at a leader" not in result.verbose_summary
 
 
 @pytest.mark.parametrize(

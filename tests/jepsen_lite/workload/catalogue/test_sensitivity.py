@@ -116,7 +116,7 @@ def test_the_share_is_in_the_summary_the_results_and_the_page(tmp_path):
 
     assert results.valid is Verdict.TRUE
     assert results.to_json()["checks"]["sensitivity"]["share"] == 1
-    assert "100% of the damage" in report_run(tmp_path)
+    assert "100% of the damage" in report_run(tmp_path, verbose=True)
     assert "100% of the damage" in (tmp_path / "report.html").read_text("utf-8")
 
 

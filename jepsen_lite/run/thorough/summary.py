@@ -1,0 +1,51 @@
+"""The lines that a thorough test adds to a summary."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+
+from jepsen_lite.outcome.summary import Line, Topic, about
+from jepsen_lite.report.page import FILE
+from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.support.values import join_names
+
+
+def evidence(results: Mapping[Part, RunResult]) -> Iterator[Line]:
+    """Yield what the parts survived, if all of *results* have passed."""
+    survived: defaultdict[str, list[str]] = defaultdict(list)
+    for part, result in results.items():
+        survived[part.workload_name].append(f'"{part.label}"')
+        yield from (Line("", Topic.VERBOSE), Line(f"{part.name}:", Topic.VERBOSE))
+        yield from about(Topic.VERBOSE, map(str, result.checks), 2)
+    for workload, labels in survived.items():
+        yield Line(f"  The workload {workload} passed {join_names(labels, 'and')}.", Topic.BRIEF)
+    main = results[min(results, key=lambda part: bool(part.added_fault or part.kinds))]
+    yield Line()
+    yield Line(f"To repeat the test, run the same command with --seed {main.seed}.")
+    yield Line(f"report: {(main.folder / FILE).absolute().as_uri()}")
+    if len(results) > 1:
+        yield Line(f"the reports of the other parts: {main.folder.parent}/*/{FILE}", Topic.BRIEF)
+
+
+def advice_on_fatal(fault: str) -> Line:
+    """Return the advice for an added *fault* after which the system did not come back."""
+    return Line(
+        f"If the system need not survive {fault}, remove it from the target's thorough_faults."
+    )
+
+
+def list_parts(
+    outcomes: Mapping[Part, str], results: Mapping[Part, RunResult], worst: RunResult
+) -> Iterator[Line]:
+    """Yield the table of parts. In brief, name only those that did not pass."""
+    yield from (Line("", Topic.VERBOSE), Line("parts:", Topic.VERBOSE))
+    width = max(len(part.name) for part in outcomes)
+    for part, outcome in outcomes.items():
+        result = results.get(part)
+        report = "" if result is None else result.folder / FILE
+        yield Line(f"  {part.name:{width}}  {outcome:8} {report}".rstrip(), Topic.VERBOSE)
+        if result is not None and not result.passed:
+            where = "as shown above" if result is worst else f"see {report}"
+            yield Line(f'part "{part.name}": {outcome}, {where}', Topic.BRIEF)
