@@ -32,6 +32,7 @@ class Topic(Enum):
     OPERATIONS = auto()
     MORE_FINDINGS = auto()
     NEARBY_FAULTS = auto()
+    DOUBTS = auto()
     MORE_LOSSES = auto()
     COINCIDENCE = auto()
     SUBJECT = auto()

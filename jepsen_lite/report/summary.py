@@ -137,20 +137,19 @@ def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
 def _checks(data: ReportData) -> Iterator[Line]:
     """Yield the table of checks. In brief, name those that did not pass, and add what is new."""
     results = data.results
-    for name, check in results.checks.items():
-        row = f"  {name:13} {check.verdict.value:8} {' '.join(check.message.split())}"
-        yield Line(row, Topic.VERBOSE)
-        yield from about(Topic.VERBOSE, _figures(check), 25)
-    yield Line("", Topic.VERBOSE)
     gaps = with_effect(worth_reading(results.verdict, results.gaps), GapEffect.VOIDS)
     doubts = dict(results.doubts([gap.reason for gap in gaps]))
-    others = {name: one for name, one in results.relevant_checks().items() if name not in doubts}
+    checks = results.relevant_checks()
     for label, verdict in (("failed", Verdict.FALSE), ("inconclusive", Verdict.UNKNOWN)):
-        if names := [name for name, check in others.items() if check.verdict is verdict]:
+        if names := [name for name, check in checks.items() if check.verdict is verdict]:
             yield Line(f"{label} checks: {', '.join(names)}", Topic.BRIEF)
-    for name, message in doubts.items():
-        first_line = message.partition("\n")[0]  # Lines of a log may follow.
-        yield Line(f"inconclusive check {name}: {first_line}", Topic.BRIEF)
+    for name, check in results.checks.items():
+        row = f"  {name:13} {check.verdict.value:8} {' '.join(check.message.split())}"
+        yield Line(row, Topic.DOUBTS if name in doubts and results.findings else Topic.VERBOSE)
+        yield from about(Topic.VERBOSE, _figures(check), 25)
+        if name in doubts and not results.findings:
+            yield Line(f"  {name}: {' '.join(doubts[name].split())}", Topic.BRIEF)
+    yield Line("", Topic.VERBOSE)
 
 
 def _figures(check: CheckResult) -> Iterator[str]:

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
+from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.summary import Line, Topic, about
+from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.thorough.parts import Part
 from jepsen_lite.support.values import join_names
 
 
-def evidence(results: Mapping[Part, RunResult]) -> Iterator[Line]:
-    """Yield what the parts survived, if all of *results* have passed."""
+def evidence(results: Mapping[Part, RunResult], own_gaps: Iterable[Gap]) -> Iterator[Line]:
+    """Yield what the parts survived, if all of *results* have passed.
+
+    *own_gaps* belong to no part, so no report has them, and a count would not be enough.
+    """
     survived: defaultdict[str, list[str]] = defaultdict(list)
     for part, result in results.items():
         survived[part.workload_name].append(f'"{part.label}"')
@@ -21,6 +26,7 @@ def evidence(results: Mapping[Part, RunResult]) -> Iterator[Line]:
         yield from about(Topic.VERBOSE, map(str, result.checks), 2)
     for workload, labels in survived.items():
         yield Line(f"  The workload {workload} passed {join_names(labels, 'and')}.", Topic.BRIEF)
+    yield from about(Topic.BRIEF, gap_rows(with_effect(own_gaps, GapEffect.INFORMS)), 2)
     main = results[min(results, key=lambda part: bool(part.added_fault or part.kinds))]
     yield Line()
     yield Line(f"To repeat the test, run the same command with --seed {main.seed}.")

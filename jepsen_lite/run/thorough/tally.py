@@ -70,7 +70,7 @@ class Tally:
         """
         return {part.added_fault for part, one in self._results.items() if _is_fatal(part, one)}
 
-    def combined(self, order: Sequence[Part], more_gaps: Iterable[Gap]) -> RunResult | None:
+    def combined(self, order: Sequence[Part], more_gaps: Sequence[Gap]) -> RunResult | None:
         """Return the worst result with a joint summary, or None if there are no results."""
         results = {part: self._results[part] for part in order if part in self._results}
         if not results:
@@ -87,7 +87,9 @@ class Tally:
         if worst.passed:
             headline = headline_of(verdict, gaps, passed="Every part passed.", test="The test")
             first = labels.in_text(headline)
-            body = [one._replace(text=labels.in_text(one.text)) for one in evidence(results)]
+            body = [
+                one._replace(text=labels.in_text(one.text)) for one in evidence(results, more_gaps)
+            ]
         body += map(advice_on_fatal, sorted(self.fatal_faults()))
         outcomes = {part: self.outcomes[part] for part in order if part in self.outcomes}
         body += list_parts(outcomes, results, worst)

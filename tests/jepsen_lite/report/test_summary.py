@@ -94,7 +94,7 @@ def test_a_doubtful_finding_is_still_shown(run):
     summary = summarize(run, doubted(failed(lost(run)), STUCK))
 
     assert summary.count(STUCK.reason) == 1
-    assert "check set: this finding is not certain: The set is wrong.\n" in summary
+    assert "\n  set: this finding is not certain: The set is wrong.\n" in summary
 
 
 def test_a_violation_omits_what_follows_from_stopping_but_not_another_problem(run):

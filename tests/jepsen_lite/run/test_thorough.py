@@ -124,6 +124,7 @@ def test_a_pass_of_many_parts_fits_a_screen_and_verbose_lists_them(thorough):
 
     assert fits_a_screen(result.summary), result
     assert 'bank passed "main faults", "power-loss" and "clock-jump".' in result.summary
+    assert "the time limit is too short" in result.summary
     assert "--seed 1.\nreport: file://" in result.summary
     assert all(f" {part.folder}/report.html" in result.verbose_summary for part in result.parts)
 
