@@ -19,9 +19,7 @@ LABELS: Final = {
 
 _SUBJECTS_MAX: Final = 4
 
-_FOR_LACK_OF_TIME: Final = frozenset(
-    {GapCode.NOT_REACHED, GapCode.OVER_BUDGET, GapCode.SAMPLED, GapCode.NO_FAILOVER}
-)
+_FOR_LACK_OF_TIME: Final = frozenset({GapCode.NOT_REACHED, GapCode.OVER_BUDGET, GapCode.SAMPLED})
 
 
 def headline_of(

@@ -10,7 +10,7 @@ from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.outcome.summary import Line, Summary, Topic, about
 from jepsen_lite.outcome.verdict import Finding, Verdict
-from jepsen_lite.outcome.wording import worth_reading
+from jepsen_lite.outcome.wording import is_said, worth_reading
 from jepsen_lite.report.close_up import nearby_faults
 from jepsen_lite.report.coincidence import describe_coincidence
 from jepsen_lite.report.data import FINDINGS_MAX, ReportData, node_of
@@ -140,6 +140,9 @@ def _checks(data: ReportData) -> Iterator[Line]:
     gaps = with_effect(worth_reading(results.verdict, results.gaps), GapEffect.VOIDS)
     doubts = dict(results.doubts([gap.reason for gap in gaps]))
     checks = results.relevant_checks()
+    own = checks.get("invariants")  # Only its message shows whether the user's code was run again.
+    if own and own.verdict is not Verdict.UNKNOWN and not is_said(own.message, results.headline):
+        yield Line(f"invariants: {own.message}", Topic.BRIEF)
     for label, verdict in (("failed", Verdict.FALSE), ("inconclusive", Verdict.UNKNOWN)):
         if names := [name for name, check in checks.items() if check.verdict is verdict]:
             yield Line(f"{label} checks: {', '.join(names)}", Topic.BRIEF)
