@@ -79,11 +79,15 @@ class Gate:
         await self._check(_after(kind))
         return True
 
+    async def recheck(self, when: str) -> None:
+        """Check the nodes even if they have passed since the latest fault."""
+        self._passed_after = None
+        await self._check(when)
+
     async def at_end(self) -> str:
         """Check the nodes once more, because one may fail late. Return the problem, or ""."""
-        self._passed_after = None
         try:
-            await self._check("at the end")
+            await self.recheck("at the end")
         except ClusterNotReady as failure:
             return str(failure)
         return ""

@@ -75,6 +75,7 @@ from jepsen_lite.run.readiness import Readiness, first_crash, refusals
 from jepsen_lite.run.stages import unless_stopped
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
 from jepsen_lite.run.sweep.confirmation import confirm
+from jepsen_lite.run.sweep.control import discard
 from jepsen_lite.run.sweep.sweep import Sweep, SweepStopped
 from jepsen_lite.run_checks.evidence import under_faults_ns
 from jepsen_lite.run_checks.record import HISTORY, STOPPED, NoRecovery, TargetEnd
@@ -179,9 +180,24 @@ class TargetRun(ChaosRun[CommandCluster]):
             if self._jumps_clocks:
                 trying = tried_clocks(self.plan, self._new_trial, folder, progress)
                 self.clocks = await stack.enter_async_context(trying)
-            await super().perform(folder, progress)
+            await self._perform_stages(folder, progress)
         if self.sweep and not self.replay:
             await confirm(self.sweep, self.with_plan, self.replay_command("FILE"))
+
+    async def _perform_stages(self, folder: Path, progress: Progress) -> None:
+        """Go through the stages, and start again if the control trial of `sweep` fails."""
+        kept, gaps, warnings = set(folder.glob("*")), [*self.gaps], [*self.warnings]  # noqa: ASYNC240
+        try:
+            await super().perform(folder, progress)
+        except Exception as error:
+            if not (self.sweep and self.sweep.is_active and self.sweep.suspects_final):
+                raise
+            gaps.append(discard(folder, kept, error))
+        else:
+            return
+        progress.say("a trial without a fault has failed; starting again on a new cluster")
+        self.gaps, self.warnings, self.cut_short, self.healed_ns = gaps, warnings, "", None
+        await super().perform(folder, progress)
 
     def names(self) -> Names:
         """Return the names that a schedule has for the nodes."""
@@ -425,11 +441,18 @@ class TargetRun(ChaosRun[CommandCluster]):
             self.model_options,
             self.invariants,
             self.target.recovery_seconds,
+            sends_final=self.sweep is None,  # Otherwise, they have broken the first cluster.
         )
         rng = derive_rng(self.seed, SWEEP.name)
         clients = Stepper(self._processes.running.values(), self.plan.rate, rng)
         self.sweep = Sweep(
-            self.plan, self.cluster, clients, self._activity, checkpoints, self.progress
+            self.plan,
+            self.cluster,
+            clients,
+            self._activity,
+            checkpoints,
+            self.journal,
+            self.progress,
         )
         if self.replay:
             self.replay.play_trial = self.sweep.play
@@ -449,6 +472,8 @@ class TargetRun(ChaosRun[CommandCluster]):
     async def inject(self, nemesis: Nemesis) -> NemesisOutcome | None:
         """Run *nemesis*. Return None if it was stopped because the run cannot pass."""
         try:
+            if self.sweep and any(self.replay or one.name == SWEEP.name for one in nemesis.kinds):
+                await self.sweep.begin(nemesis.gate)
             return await self._inject_unless_bypassed(nemesis)
         except SweepStopped as stop:
             self.cut_short, self._after.earlier_wait = STOPPED_AFTER.format(stop), stop.catch_up

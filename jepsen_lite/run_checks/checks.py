@@ -27,7 +27,7 @@ from jepsen_lite.history import MalformedHistory, read_history
 from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.nemeses.messages.record import read_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
+from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, doubted
 from jepsen_lite.plan import read_settings
 from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.clocks import doubt_after_jumps
@@ -55,6 +55,9 @@ _UNMEASURED: Final = Gap(
     "sensitivity",
     "the run did not measure whether its model would notice a lost or repeated write",
     "try the workload on a system with a known bug",
+)
+_AFTER_FINAL: Final = Gap(
+    GapCode.STOPPED, "run", "the run ended before it had shown that final() can be repeated"
 )
 
 
@@ -126,7 +129,7 @@ def _check_target_run(
         if score is None:
             first = replace(first, gaps=(*first.gaps, _UNMEASURED))
     share = ending.availability
-    checks = (
+    checks: tuple[Check, ...] = (
         first,
         *check_invariants(folder, lambda: history, invariants),
         *(() if share is None else (check_availability(history.operations, share),)),
@@ -137,4 +140,8 @@ def _check_target_run(
         evidence.check_final(history.operations, ending),
         *([score.as_check()] if score else ()),
     )
+    if (sweep := read_sweep(folder)) and sweep.is_final_suspect:
+        checks = tuple(
+            doubted(one, _AFTER_FINAL) if one.valid is Verdict.FALSE else one for one in checks
+        )
     return results_of(doubt_if_syncs_unseen(checks, ending, faults), ending)

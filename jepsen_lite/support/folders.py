@@ -34,6 +34,9 @@ CLOCK_TRIAL: Final = "clock-trial"
 CONFIRMATION: Final = "confirmation"
 """The subfolder for the short run that repeats a finding at a message."""
 
+DISCARDED: Final = "discarded"
+"""The subfolder for a cluster on which the workload did not work after its final requests."""
+
 IMAGES: Final = "images"
 """The subfolder of a node's folder that holds its disk as it was after each power loss."""
 

@@ -71,6 +71,8 @@ class TargetWorkload:
         self._results: set[int] = set()
         """A hash of each result in the latest round of final reads."""
         self._rounds = 0
+        self.final_requests: Sequence[Request] = ()
+        """If there are any, `read_finally` sends these, and does not call `final` again."""
 
     def client(self, node: str, timeout_factor: float = 1) -> TargetClient:
         """Return a new client of *node*."""
@@ -138,6 +140,12 @@ class TargetWorkload:
         """Find out how many nodes serve requests at once. As many must do so at the end."""
         if self._serves_everywhere:
             return
+        # During a change of leader, two nodes could serve one after the other in a single round.
+        counts = [await self.probe_once() for _ in range(2)]
+        self.serving = max(1, min(counts))
+
+    async def probe_once(self) -> int:
+        """Send one probe to each node, and return how many nodes served it."""
 
         async def serves(node: str) -> bool:
             client = self.client(node)
@@ -146,9 +154,7 @@ class TargetWorkload:
             finally:
                 await client.close()
 
-        # During a change of leader, two nodes could serve one after the other in a single round.
-        counts = [sum(await asyncio.gather(*map(serves, self._members))) for _ in range(2)]
-        self.serving = max(1, min(counts))
+        return sum(await asyncio.gather(*map(serves, self._members)))
 
     async def probe(self) -> None:
         """Wait until as many nodes as `serving` have each served a request."""
@@ -263,7 +269,8 @@ class TargetWorkload:
         return recorder.unused + self._rounds * recorder.processes
 
     async def _read_every_node(self, recorder: Recorder, within: float) -> tuple[str, ...]:
-        requests, first = tuple(self.workload.final()), self._unused_process(recorder)
+        requests = self.final_requests or tuple(self.workload.final())
+        first = self._unused_process(recorder)
         return await self._send_to_every_node(recorder, within, requests, first, {FINAL: True})
 
     async def _send_to_every_node(

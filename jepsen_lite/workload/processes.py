@@ -72,6 +72,9 @@ class Process:
         self._next: Request | None = None
         self.kinds: Counter[str] = Counter()
         """How many requests of each kind the generator has made, in order of first use."""
+        self.successions: set[tuple[str, str]] = set()
+        """Each pair of kinds whose second has come right after a success of the first."""
+        self._succeeded: str | None = None
         self.free = asyncio.Event()
         """While this is cleared, `ClientProcesses` leaves the process to another caller."""
         self.free.set()
@@ -87,7 +90,11 @@ class Process:
         """Perform and record the generator's next operation, and return its outcome."""
         request, self._next = self.peek(), None
         self.kinds[request.f] += 1
-        return await self.ask(request)
+        if self._succeeded is not None:
+            self.successions.add((self._succeeded, request.f))
+        outcome = await self.ask(request)
+        self._succeeded = request.f if outcome.type is EventType.OK else None
+        return outcome
 
     @former_arguments(wish="request")
     async def ask(self, request: Request) -> Outcome:

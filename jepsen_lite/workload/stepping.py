@@ -68,10 +68,13 @@ class Stepper:
     async def rest(self) -> None:
         """Pause, but not between two requests that belong together, such as acquire and release.
 
-        A request is taken to be a follow-up if no process began with one of its kind.
+        A request is taken to be a follow-up if no process began with one of its kind. A kind
+        that can both follow itself and end a sequence is not one. It would only be new load.
         """
         await self.pause()
         openers = {next(iter(one.kinds)) for one in self._processes if one.kinds}
+        pairs = {pair for one in self._processes for pair in one.successions}
+        openers |= {kind for kind, after in pairs if after in openers and (kind, kind) in pairs}
 
         async def finish(process: Process) -> None:
             for _ in range(FOLLOW_UPS_MAX):

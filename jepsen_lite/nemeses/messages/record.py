@@ -100,6 +100,8 @@ class SweepRecord(msgspec.Struct, kw_only=True):
     """The first trial after which a check failed, or the system did not recover."""
     confirmed: bool | None = None
     """Whether that trial alone also broke a new cluster, or None if that was not tried."""
+    is_final_suspect: bool = False
+    """Whether the workload's own final requests may have caused whatever went wrong."""
 
 
 def write_sweep(folder: Path, record: SweepRecord) -> None:

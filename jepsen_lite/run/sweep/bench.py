@@ -14,6 +14,7 @@ from jepsen_lite.user_code.added_names import added
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue.base import Workload, ok
 from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.on_target import TargetWorkload
 from jepsen_lite.workload.stepping import Stepper
 
 QUIET_SECONDS: Final = 0.04
@@ -24,16 +25,21 @@ WAITS_IN_VAIN_MAX: Final = 2
 
 @dataclass
 class Bench:
-    """The *cluster*, its *clients* and their *workload*, during the turn of *series*."""
+    """The *cluster*, its *clients* and their *load*, during the turn of *series*."""
 
     cluster: CommandCluster
     clients: Stepper
     activity: Activity
-    workload: Workload
+    load: TargetWorkload
     series: Series
     tail: float = 0.0
     """For how many seconds an operation may continue after its response."""
     _waits_in_vain: int = 0
+
+    @property
+    def workload(self) -> Workload:
+        """The workload of `load`."""
+        return self.load.workload
 
     async def parts(self) -> dict[str, str]:
         """Return the part that each node has now."""
@@ -49,6 +55,26 @@ class Bench:
         """Read what *requests* write at every node. This also fills the nodes' caches."""
         reads = filter(None, map(added(self.workload).read_back, requests))
         await self.clients.ask_everywhere(reads)
+
+    async def read_before(self, request: Request) -> float:
+        """Fill the caches that *request* must invalidate. Return the result of `fall_quiet`."""
+        await self.read_back(request)
+        took = await self.fall_quiet()
+        is_unread = self.is_write(request) and not added(self.workload).read_back(request)
+        if is_unread and not self.is_write(self.workload.probe()):
+            await self.load.probe_once()
+            await asyncio.sleep(QUIET_SECONDS)
+        return took
+
+    async def await_nodes(self, *, was_kill: bool) -> None:
+        """Wait until the nodes serve requests without any load, or raise `ClusterNotReady`.
+
+        A probe that writes is load too, so it is sent only to see that a killed node is back.
+        """
+        if self.is_write(self.workload.probe()) and not was_kill:
+            await self.cluster.ready(self.cluster.target.recovery_seconds)
+        elif problem := await self.series.gate.readiness(restart=False):
+            raise ClusterNotReady(problem)
 
     async def await_write(self, since_ns: int, within: float) -> None:
         """Wait for a write since *since_ns*, because a lease or a timeout may be blocking them all.

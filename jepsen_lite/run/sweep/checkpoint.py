@@ -15,6 +15,7 @@ from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
+from jepsen_lite.run_checks.early import has_certain_violation
 from jepsen_lite.run_checks.invariants import without_interim_reads
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload import Recorder
@@ -37,10 +38,22 @@ class Checkpoints:
     options: Mapping[str, object]
     invariants: Sequence[Invariant]
     within: float
+    sends_final: bool = True
+    """If this is false, a checkpoint sees only what the clients have observed by themselves."""
     catch_up: CatchUp | None = None
     """What a wait for missing writes has shown, if they never arrived."""
+    requests: Sequence[Request] = ()
+    """What `final` returned for the latest checkpoint."""
+    undecided: str = ""
+    """Why the latest checkpoint passed without a verdict, or "" if it had one."""
+    _overdue: int = 0
+    """How many writes are missing that neither arrived in time nor can be shown to be lost."""
     _number: int = 0
     _keys: set[object] = field(default_factory=set)
+
+    async def has_violation(self) -> bool:
+        """Return whether the history proves a bug even without the final requests."""
+        return await asyncio.to_thread(has_certain_violation, self.path.parent)
 
     async def passes(self, disconnect: Callable[[], Awaitable[None]]) -> bool:
         """Send the final requests, and return whether a run that ended here could pass.
@@ -48,6 +61,8 @@ class Checkpoints:
         The clients must be paused. One may hold on to a missing value, so they *disconnect* before
         it counts as lost. Raise `ClusterNotReady` if a node cannot be read, or keeps lagging.
         """
+        if not self.sends_final:
+            return not await self.has_violation()
         self._number += 1
         model, now = resolve_model(self.model, self.options), asyncio.get_running_loop().time
         begin, pause, requests = now(), RETRY_SECONDS, self._new_requests()
@@ -65,7 +80,12 @@ class Checkpoints:
                 checked = results
             if is_certain_violation(check, model):
                 return False
-            if check.valid is not Verdict.FALSE and holds:
+            is_unknown = check.valid is Verdict.UNKNOWN
+            is_pending = is_unknown and check.missing > self._overdue and waited < self.within
+            if check.valid is not Verdict.FALSE and holds and not is_pending:
+                self.undecided, self._overdue = (
+                    (check.message, check.missing) if is_unknown else ("", 0)
+                )
                 return True
             await watch.is_behind(waited, results)
             if waited >= self.within:
@@ -80,7 +100,7 @@ class Checkpoints:
 
     def _new_requests(self) -> Sequence[Request]:
         """Return the final requests, without most of those for keys that have been read before."""
-        requests = tuple(self.load.workload.final())
+        requests = self.requests = tuple(self.load.workload.final())
         middle = {one.key for one in requests[KEYS_REREAD:-KEYS_REREAD]} - {None}
         skipped, self._keys = middle & self._keys, {one.key for one in requests}
         return [one for one in requests if one.key not in skipped]

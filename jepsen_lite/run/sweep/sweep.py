@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -11,17 +12,27 @@ from typing import Final
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.machine.proxy.links import CLIENTS
-from jepsen_lite.nemeses.gate import WorkUnfinished
+from jepsen_lite.nemeses.gate import Gate, WorkUnfinished
+from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.messages.agenda import Agenda
-from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim, Point, SweepRecord, write_sweep
+from jepsen_lite.nemeses.messages.record import (
+    EVERY_MESSAGE,
+    VICTIMS,
+    Action,
+    Aim,
+    Point,
+    SweepRecord,
+    write_sweep,
+)
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.chaos_run import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.sweep.bench import Bench
+from jepsen_lite.run.sweep.bench import WAITS_IN_VAIN_MAX, Bench
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
-from jepsen_lite.run.sweep.tracing import Tracing
+from jepsen_lite.run.sweep.control import ROUNDS, ControlFailed, await_service, has_own_final
+from jepsen_lite.run.sweep.tracing import TAIL_SECONDS, Tracing
 from jepsen_lite.run.sweep.trial import TrialRunner
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.user_code.added_names import added
@@ -39,6 +50,8 @@ _UNTRACED: Final = Gap(
     "a fault at each message of a handshake, an election or a recovery",
     "only operations are traced, without the messages that look like idle traffic",
 )
+
+_VIOLATION: Final = "the first violation"
 
 
 class SweepStopped(Exception):  # noqa: N818  # our style omits the Error suffix
@@ -58,6 +71,7 @@ class Sweep:
     clients: Stepper
     activity: Activity
     checkpoints: Checkpoints
+    journal: Journal
     progress: Progress
     record: SweepRecord = field(default_factory=SweepRecord)
     culprit: Aim | None = None
@@ -68,8 +82,27 @@ class Sweep:
     _tracing: Tracing = field(init=False)
     _agenda: Agenda | None = None
     _unreached: list[Aim] = field(default_factory=list)
+    _gate: Gate = field(init=False)
+    _limit_ns: float = field(init=False)
+    _has_sent_own_final: bool = False
+    _unchecked: list[str] = field(default_factory=list)
+    """For each trial that had no verdict before the clients resumed, the reason."""
+    _waits_in_vain: Counter[Action] = field(default_factory=Counter)
 
-    def __post_init__(self) -> None:
+    @property
+    def suspects_final(self) -> bool:
+        """Whether a user's final requests may be the cause of a failure, and no fault can be."""
+        return self._has_sent_own_final and not (self.journal.closed or self.journal.active)
+
+    async def begin(self, gate: Gate) -> None:
+        """Perform the control trial. This must come before the run's first fault of any kind."""
+        self._gate = gate
+        if self.checkpoints.sends_final:
+            await gate.before_fault()
+            async with self._in_charge():
+                self.progress.phase = "a trial without a fault"
+                await self._check_first()
+                await self._repeat_final()
         self._limit_ns = self.cluster.now() + self.plan.time_limit * 1e9
 
     async def take_turn(self, series: Series) -> None:
@@ -119,6 +152,11 @@ class Sweep:
         if self.symptom:  # The run has kept going, and a later trial may have hidden the damage.
             reason = f"the trials after {self.symptom} were not checked one by one"
             yield Gap(GapCode.PARTLY_CHECKED, EVERY_MESSAGE, reason, "leave out --keep-going")
+        for why in self._unchecked[:1]:
+            count = f"{len(self._unchecked)} of {len(self.record.trials)} trials"
+            reason = f"{count} could not be checked before the clients resumed ({why})"
+            remedy = "make the system and the final requests work without other load"
+            yield Gap(GapCode.PARTLY_CHECKED, EVERY_MESSAGE, reason, remedy)
         for aim in self._unreached[:1]:
             reason = f"the message {aim.point.key} did not come during {aim.point.operation}"
             remedy = f"find the present messages with --faults {EVERY_MESSAGE}"
@@ -137,20 +175,69 @@ class Sweep:
                 return gap
         return None
 
+    async def _check_first(self) -> None:
+        """Check the history as a run that ended here would, so a violation is the system's."""
+        checkpoints, load = self.checkpoints, self.checkpoints.load
+        await self.clients.rest()
+        if await checkpoints.has_violation():
+            self._stop(None, _VIOLATION)
+            return
+        await self._drain()
+        await asyncio.sleep(max(TAIL_SECONDS, self.cluster.target.settle_seconds))
+        if self._has_crashed():
+            self._stop(None, "a crash")
+            return
+        self._has_sent_own_final = has_own_final(load.workload)
+        self._save()
+        if not await checkpoints.passes(self.clients.disconnect):
+            if self._has_sent_own_final:  # An error in a second call must not replace the finding.
+                self._has_sent_own_final, load.final_requests = False, checkpoints.requests
+            self._stop(None, _VIOLATION)
+
+    async def _repeat_final(self) -> None:
+        """Do what a trial does after its fault, and require the same results as before."""
+        checkpoints = self.checkpoints
+        had_requests, had_verdict = bool(checkpoints.requests), not checkpoints.undecided
+        for _ in range(ROUNDS):
+            self.clients.resume()
+            await await_service(
+                self.cluster,
+                self._gate,
+                self.activity,
+                checkpoints.recorder,
+                every_kind=self.suspects_final,
+            )
+            await self._check(None)
+        if self.suspects_final and had_requests and not checkpoints.requests:
+            raise ControlFailed("final() returned no requests when it was called again")
+        if self.suspects_final and had_verdict and checkpoints.undecided:
+            raise ControlFailed(checkpoints.undecided.rstrip("."))
+
     @asynccontextmanager
     async def _quiet(self, series: Series) -> AsyncIterator[None]:
-        """Hold the clients during the block. If it raises, they stay held until the run's end."""
-        self.is_active = True
-        try:
+        """Prepare the quiet cluster for the trials in the block."""
+        async with self._in_charge():
             if not hasattr(self, "_bench"):
-                workload = self.checkpoints.load.workload
-                self._bench = Bench(self.cluster, self.clients, self.activity, workload, series)
+                load = self.checkpoints.load
+                self._bench = Bench(self.cluster, self.clients, self.activity, load, series)
                 self._tracing = Tracing(self._bench, is_brief=self.plan.replay is not None)
                 self.progress.phase = "watching the idle cluster"
                 await self._tracing.watch_idle()
             self._bench.series = series
             await self._check(None)
             yield
+
+    @asynccontextmanager
+    async def _in_charge(self) -> AsyncIterator[None]:
+        """Let the block hold the clients. If it raises, they stay held until the run's end."""
+        self.is_active = True
+        try:
+            yield
+            self.is_active = False
+        except ClusterNotReady as failure:
+            if self.suspects_final:
+                raise ControlFailed(str(failure)) from None
+            raise
         except asyncio.CancelledError:
             await self.clients.pause()  # Each request in flight gets its outcome.
             self.clients.resume()
@@ -158,7 +245,7 @@ class Sweep:
         finally:
             self._save()
             await self.cluster.proxy.end_trace()
-        self.progress.phase, self.is_active = "faults", False
+        self.progress.phase = "faults"
         self.clients.resume()
 
     def _save(self) -> None:
@@ -166,6 +253,7 @@ class Sweep:
             left = [aim for aim in agenda.aims() if aim not in agenda.done]
             self.record.missed = [one for one in left if one.point in agenda.missed]
             self.record.untried = [one for one in left if one.point not in agenda.missed]
+        self.record.is_final_suspect = self.is_active and self.suspects_final
         write_sweep(self.cluster.run_folder, self.record)
 
     async def _trace(self, kinds: list[str]) -> None:
@@ -176,34 +264,70 @@ class Sweep:
 
     async def _try(self, aim: Aim) -> bool:
         """Perform a trial and check its result. Return whether its message came."""
-        cluster, ends = self.cluster, len(self.cluster.unexpected_ends)
+        ends = len(self.cluster.unexpected_ends)
         if (trial := await TrialRunner(self._bench, self._tracing, aim).perform()) is None:
             await self._check(None)
             return False
         self.record.trials.append(trial)
         if self._agenda is not None:
             self._agenda.done.add(aim)
-        self.clients.resume()
         try:
+            if why := await self._check_before_load(aim, ends):
+                self._unchecked.append(why.splitlines()[0].rstrip("."))
+            self.clients.resume()
             await self._bench.series.recovery()
-            await self._check(aim)
+            if not self._has_crashed(ends):
+                await self._check(aim)  # Some damage shows only in later operations.
         except ClusterNotReady as failure:
             is_work = isinstance(failure, WorkUnfinished)
             self._blame(aim, "unfinished work" if is_work else "a failure to recover")
             raise
-        if (
-            cluster.unexpected_ends[ends:]
-            and "crash" not in added(cluster.target).expected_failures
-        ):
+        if self._has_crashed(ends):
             self._stop(aim, "a crash")
         return True
 
+    async def _check_before_load(self, aim: Aim, ends: int) -> str:
+        """Check a trial before new writes can repair its damage. Return why that failed, or "".
+
+        A correct system may serve reads only after a write, so the gate decides about one that
+        cannot be read now.
+        """
+        if self._waits_in_vain[aim.action] >= WAITS_IN_VAIN_MAX:
+            return "the system did not recover without load"
+        try:
+            await self._bench.await_nodes(was_kill=aim.action in VICTIMS)
+            await self._check(aim)
+        except ClusterNotReady as failure:
+            if isinstance(failure, WorkUnfinished) and not self._has_crashed(ends):
+                raise
+            self._waits_in_vain[aim.action] += 1
+            return str(failure)
+        return self.checkpoints.undecided
+
     async def _check(self, suspect: Aim | None) -> None:
         await self.clients.rest()
-        if not (self.symptom or await self.checkpoints.passes(self.clients.disconnect)):
-            self._stop(suspect, "the first violation")
+        if self.symptom:
+            return
+        await self._drain()
+        if not await self.checkpoints.passes(self.clients.disconnect):
+            # Without the final requests, the damage of any earlier fault may show only now.
+            self._stop(suspect if self.checkpoints.sends_final else None, _VIOLATION)
+        if self.suspects_final and self._has_crashed():
+            raise ControlFailed("a node exited")
+
+    async def _drain(self) -> None:
+        within = self.cluster.target.recovery_seconds
+        if problem := await self.cluster.operator.attend(lambda _: self._gate.drain(), within):
+            raise WorkUnfinished(f"while the clients were paused, {problem}")
+
+    def _has_crashed(self, ends: int = 0) -> bool:
+        """Return whether there are more than *ends* exits that the target does not expect."""
+        is_expected = "crash" in added(self.cluster.target).expected_failures
+        return len(self.cluster.unexpected_ends) > ends and not is_expected
 
     def _stop(self, suspect: Aim | None, symptom: str) -> None:
+        if self.suspects_final:
+            raise ControlFailed("the check of the history failed")
         self._blame(suspect, symptom)
         if not self.plan.keep_going:
             # A node that has crashed may deliver the missing writes after its restart.

@@ -121,8 +121,7 @@ class Tracing:
         if (process := await bench.clients.prepare(kind, node)) is None:
             return None
         request = process.peek()
-        await bench.read_back(request)
-        job_seconds = await bench.fall_quiet()
+        job_seconds = await bench.read_before(request)
         # Work that a poll starts may come at once by chance, so a short tail is measured twice.
         is_measured = len(tails) > 1 or tails == [0]
         may_go_on = not is_measured or median_high(tails) > LATE_SECONDS

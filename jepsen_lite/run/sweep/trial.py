@@ -82,8 +82,7 @@ class TrialRunner:
         if process is None:
             return None
         requests = [one.peek() for one in (process, rival) if one]
-        await bench.read_back(requests[0])
-        await bench.fall_quiet()
+        await bench.read_before(requests[0])
         sending: dict[Process, asyncio.Task[Outcome]] = {}
         try:
             async with bench.cluster.unpolled():

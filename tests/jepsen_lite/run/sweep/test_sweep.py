@@ -109,7 +109,8 @@ def test_an_invariant_is_checked_after_each_trial_and_sees_no_interim_reads(tmp_
 def test_a_message_that_does_not_come_again_narrows_the_pass(tmp_path):
     run = sweep(tmp_path, model.StopsNotifying, "unique-ids")
     assert (run.verdict, run.gaps) == ("true", {"not-reached"})
-    assert {aim.point.key.label for aim in run.record.missed} == {"notify"}
+    # The slow heartbeat becomes a doubtful point if it happens to fall within an operation.
+    assert {aim.point.key.label for aim in run.record.missed} - {"probe"} == {"notify"}
 
 
 def test_a_budget_that_runs_out_narrows_the_pass(tmp_path):
