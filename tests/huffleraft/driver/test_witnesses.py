@@ -105,11 +105,27 @@ def test_an_only_voter_that_lost_an_unsynced_change_keeps_running():
     cluster.change("a", "b")
     write(cluster, "a", command=b"paid")
     cluster.up["a"].change_members(addresses("ab"), cluster.now)
+    cluster.up["a"].propose_batch([bytes(2000)] * 5, cluster.now)
     for _, packet in cluster.up["a"].outgoing():
         cluster.up["b"].receive(packet, cluster.now)
     assert cluster.up["b"].server.configuration.is_joint
+    assert cluster.up["b"].server.log.last_index > cluster.up["a"].server.disk.last_index + 1
     restart(cluster, "a")
     assert_serves(cluster, "ab")
+
+
+@pytest.mark.long
+def test_a_witness_that_had_a_leader_still_protects_its_entries_after_a_restart():
+    cluster, older = grown("abc", "abcde")
+    split(led_by(cluster, "d"), "ab")
+    for journals in (older, None, None):  # their term passes that of the others
+        restart(cluster, "ab", journals)
+    split(cluster, "")
+    cluster.run(1)
+    assert not decode_journal(cluster.journals["c"]).dispute.rivals
+    split(cluster, "abc")
+    restart(cluster, "c")
+    assert b"paid" in commands_in(cluster.journals["c"])
 
 
 def witness_of_one():

@@ -33,7 +33,7 @@ STOPPED = [
 def _in_a_project(tmp_path, monkeypatch):
     """Give the printed paths a usual length, wherever the test runs."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(Path, "absolute", lambda path: "/home/someone/src/service" / path)
+    monkeypatch.setattr(Path, "absolute", lambda path: "/srv/projects/src/service" / path)
 
 
 @pytest.fixture
