@@ -78,7 +78,7 @@ BUGS = (
     bug("H61", "a member that is restoring never campaigns", promise("driver", source="SeaweedFS"),
         core("policies.readiness", " or self.is_postponed(deadline)", "")),
     bug("H62", "a leader that is restoring keeps the lead", _DRIVER,
-        patch("driver.driver", "if handover := self._readiness", "if handover := None and self._readiness")),
+        patch("driver.driver", "if handover := ", "if handover := None and ")),
     bug("H63", "a snapshot is installed although its hash differs",
         promise("driver", source="Atomix"),
         patch("driver.snapshots", "if not download.is_intact:", "if False:")),
