@@ -218,7 +218,7 @@ class Gate:
         # A reminder for another storage may come from a second cluster.
         is_for_us = theirs.reminded_storage == self._storage or last.term <= 1
         if is_for_us and lacks(last, theirs.reminder):
-            self.lose(Loss.of_entry(theirs.reminder, peer))
+            self.lose(Loss.of_entry(theirs.reminder, peer, self.server))
         elif lacks(last, theirs.applied):
             self._check_membership(peer, theirs)
         if self.loss is None:

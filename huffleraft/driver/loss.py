@@ -40,9 +40,11 @@ class Loss:
     """The last entry that a witness has applied."""
 
     @classmethod
-    def of_entry(cls, entry: EntryId, peer: NodeId) -> Loss:
-        """Return the loss of *entry*, of which *peer* has reminded this member."""
+    def of_entry(cls, entry: EntryId, peer: NodeId, server: Server) -> Loss:
+        """Return the loss of *entry*, of which *peer* has reminded *server*."""
         why = f"it has lost entries that it acknowledged to {peer}, up to index {entry.index}"
+        if server.configuration.electors == (server.id,):
+            why += "; as the only voter, it may since have acknowledged writes, so save its data"
         return cls(why, entry)
 
     @classmethod
@@ -87,7 +89,7 @@ class Dispute:
 def mark_for(cause: HaltCause | None, reason: str, server: Server, message: object) -> Loss | None:
     """Return the mark for a *server* that *message* has just halted, or None if it needs none."""
     if cause is HaltCause.ENTRIES_LOST and isinstance(message, Reminder):
-        return Loss.of_entry(message.acknowledged, message.source)
+        return Loss.of_entry(message.acknowledged, message.source, server)
     return Loss.witnessed(server, reason) if cause is HaltCause.CONTRADICTION else None
 
 

@@ -51,10 +51,14 @@ def grown(before, after, *, with_learners=False, reuses_term=False):
     return cluster, older
 
 
-def test_the_first_member_stops_on_a_copy_from_before_the_others_joined():
-    cluster, older = grown("a", "abc")
+@pytest.mark.parametrize("reuses_term", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_the_first_member_stops_on_a_copy_from_before_the_others_joined(reuses_term):
+    cluster, older = grown("a", "abc", reuses_term=reuses_term)
+    if reuses_term:  # then no entries conflict, and only a reminder shows the loss
+        led_by(cluster, "b").run(2)
     restart(cluster, "a", older)
-    assert cluster.causes == {"a": HaltCause.CONTRADICTION}
+    assert cluster.causes["a"] is HaltCause["ENTRIES_LOST" if reuses_term else "CONTRADICTION"]
+    assert "save its data" in cluster.halts["a"]
     assert_serves(cluster, "bc")
 
 
