@@ -34,7 +34,7 @@ DISTINCT = {
     "figure-8": 412,
     "membership": 37_199,
     "promotion": 224,
-    "snapshot": 9_279,
+    "snapshot": 9_319,
     "reads": 15_739,
     "follower-reads": 767_532,  # most differ only in how often a request was resent
     "lease-restart": 16_189,
