@@ -11,6 +11,7 @@ from huffleraft.core import Configuration, Entry
 from huffleraft.errors import FrameInvalid, HuffleraftError, StorageCorrupt
 from huffleraft.kv.commands import decode_command
 from huffleraft.notation import render_entry, render_id
+from huffleraft.raftstore.lifecycle.dispute_file import DisputeFile
 from huffleraft.raftstore.lifecycle.listed_peers import require_no_other_cluster
 from huffleraft.raftstore.lifecycle.marks import read_loss, require_lapsed
 from huffleraft.store.inspection import Inspected, inspect
@@ -107,6 +108,7 @@ def verify_directory(data_dir: Path, output: Output) -> None:
     """
     try:
         found = inspect(data_dir)
+        DisputeFile(data_dir)  # a start refuses a damaged one
     except StorageCorrupt as damage:
         if output is not Output.TABLE:
             wrong = {"file": damage.file, "where": damage.where, "what": damage.what}

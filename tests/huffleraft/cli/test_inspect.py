@@ -143,6 +143,12 @@ def test_verify_fails_while_a_mark_applies(name, text, code, stopped, tmp_path, 
     assert (node / name).exists()
 
 
+def test_verify_fails_for_a_damaged_dispute(stopped, tmp_path, capsys):
+    node = directories.copy(stopped, tmp_path / "node")
+    (node / "disputed.json").write_text("{")
+    assert "disputed.json" in sentence_of(capsys, 11, "inspect", "verify", node)
+
+
 def test_verify_fails_for_a_restored_node_that_has_met_another_cluster(tmp_path, capsys):
     restore_backup(Path(__file__).parents[1] / "raftstore" / "backup-1", tmp_path, "n3")
     (tmp_path / "other-cluster.txt").touch()

@@ -58,7 +58,7 @@ async def test_a_leader_that_meets_another_of_its_term_stays_down(tmp_path, in_m
             store._node.receive("n2", AppendEntriesRequest("n2", term, last, (), 0, 0))
             await anyio.sleep_forever()
 
-    for expected in ("also the leader", "an earlier start"):
+    for expected in ("both lead in term", "an earlier start"):
         with pytest.raises(Contradicted, match=expected):
             await contradict()
 
