@@ -55,6 +55,7 @@ def test_a_pytest_asyncio_fixture_closes_its_node_and_reports_a_halt(run):
     pytest.importorskip("pytest_asyncio")
     options = ("--disable-plugin-autoload", "-pasyncio", "-Werror", "snippet.py")
     options += ("-o", "asyncio_default_fixture_loop_scope=function")
+    options += ("--basetemp=temp",)  # otherwise it also deletes the folders of earlier test runs
     with run("pytest_asyncio", "pytest", *options, more=HALTING_TEST) as tests:
         tests.end()
         tests.line("2 passed, 1 error")
