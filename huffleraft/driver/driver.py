@@ -30,6 +30,12 @@ _STATE_CHANGES: Final = (core.Apply, core.Restore)
 _WAITS_FOR_LEADER: Final = (Timer.ELECTION, Timer.STICKINESS)
 _NOTHING: Final[Iterator[Never]] = iter(())  # cheaper than a generator that yields nothing
 
+_LONG_BACKLOG: Final = 64
+"""Once this many messages wait for the disk, a repeated acknowledgement replaces the previous one.
+
+Otherwise a long write would end with one for each heartbeat, which would block a slow link.
+"""
+
 
 class Observer(Protocol):
     """Sees everything that the core does, before the driver acts on it."""
@@ -392,6 +398,8 @@ class Driver:
             if isinstance(effect, _SENDS):
                 if effect.after is None or effect.after <= self._durable:
                     self._outgoing.append(effect)
+                elif len(self._held) >= _LONG_BACKLOG and _repeats(effect, self._held[-1]):
+                    self._held[-1] = effect
                 # An ordinary message may be dropped. A SendSnapshot may not, because the core waits
                 # for its SnapshotSent.
                 elif len(self._held) < self._max_held or isinstance(effect, core.SendSnapshot):
@@ -435,6 +443,20 @@ class Driver:
         if self._now < self.promised_until and timer in _WAITS_FOR_LEADER:
             duration += max(self.promised_until - self._now - self.timing.election_min, 0.0)
         return duration
+
+
+def _repeats(new: core.Send | core.SendSnapshot, old: core.Send | core.SendSnapshot) -> bool:
+    """Return whether both acknowledge the same entries, so that *new* makes *old* unnecessary."""
+    first, second = old.message, new.message
+    return (
+        isinstance(first, core.AppendEntriesResponse)
+        and isinstance(second, core.AppendEntriesResponse)
+        and first.success
+        and second.success
+        and (old.to, old.after, first.term) == (new.to, new.after, second.term)
+        and first.match == second.match
+        and first.read_round <= second.read_round
+    )
 
 
 def _in_version_1(work: Outgoing) -> Outgoing:

@@ -51,14 +51,14 @@ def _check_timeout_now(old: Server, new: Server, send: Send) -> None:
     )
     match = dict(role.progress)[send.to].match_index
     require(
-        match == new.log.last_index == new.last_applied and not role.proposals,
+        match == new.log.last_index == new.commit_index and not role.proposals,
         "TransferToCaughtUp",
-        "{} sends {} with match index {}, last index {}, last applied {} and proposals {}",
+        "{} sends {} with match index {}, last index {}, commit index {} and proposals {}",
         new.id,
         send,
         match,
         new.log.last_index,
-        new.last_applied,
+        new.commit_index,
         role.proposals,
     )
 

@@ -476,3 +476,14 @@ def test_3_10_a_transfer_target_requests_votes_only_after_its_own_vote_is_durabl
     _, effects = receive(following(), TimeoutNow("n2", 2))
 
     assert [one.after for one in effects if isinstance(one, Send)] == [2, 2]
+
+
+def test_3_10_a_transfer_does_not_wait_for_the_leader_to_store_its_no_op() -> None:
+    server, _ = receive(durable(candidate()), RequestVoteResponse("n2", 2, vote_granted=True))
+    for peer in ("n2", "n3"):
+        server, _ = receive(server, appended("1:1", 2, term=2, source=peer))
+
+    server, effects = take(server, transfer_to("n2"))
+
+    assert server.last_applied < server.log.last_index
+    assert sent(effects) == [TimeoutNow("n1", 2)]

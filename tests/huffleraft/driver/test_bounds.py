@@ -5,7 +5,15 @@ from zlib import crc32
 import pytest
 
 from huffleraft import core
-from huffleraft.driver import DecodeError, Replica, SnapshotFile, Timing, journal_from_state
+from huffleraft.driver import (
+    DecodeError,
+    DiskImage,
+    Driver,
+    Replica,
+    SnapshotFile,
+    Timing,
+    journal_from_state,
+)
 from huffleraft.driver.addresses import Addresses
 from huffleraft.driver.file_store import FileStore
 from huffleraft.driver.frames import HEADER_SIZE, FrameReader, frame, torn_frame_size_max
@@ -123,3 +131,14 @@ def test_a_longer_promise_counts_once_the_leases_from_before_it_have_ended():
     promises.note(*server.peers, 0.5, now=0)
     promises.note(*server.peers, 1, now=10)
     assert [promises.is_lease_unfounded(server, now) for now in (10.9, 11)] == [True, False]
+
+
+def test_a_long_write_does_not_end_with_a_response_to_every_heartbeat():
+    driver = Driver(DiskImage.new("b", {"a": "a", "b": "b"}).next_boot(), 0.0)
+    for number in range(500):
+        entries = (core.Entry(2, 2, b"x"),)
+        request = core.AppendEntriesRequest("a", 2, core.EntryId(1, 1), entries, 0, number)
+        driver.handle(core.Received(request), 0.0)
+    driver.written(driver.next_batch())
+    responses = [one.message for one in driver.outgoing() if isinstance(one, core.Send)]
+    assert (len(responses), responses[-1].match, responses[-1].read_round) == (64, 2, 499)

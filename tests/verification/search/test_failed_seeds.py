@@ -35,6 +35,14 @@ FAILED_SEEDS = {
         "hosts --seed 29",
         "a different import",
     ),
+    "an invariant forbade a transfer before the leader's no-op was applied": (
+        "core --seed 453036797",
+        "leadership transfers",
+    ),
+    "the responses that waited for a slow install blocked a slow link": (
+        "progress-hosts --seed 453036726",
+        "running copy",
+    ),
     "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
 }
 """For each failure, the arguments that repeat it, and text that the run must still print.
