@@ -6,10 +6,11 @@
         outcome = await nemesis.run()
     await heal_all(cluster)
 
-A *fault* is a value that says which processes to kill or pause, or which links to cut or delay. A
-*kind*, such as `isolate-leader` or `kill-majority`, creates a fault by choosing targets from the
-current state of the cluster. Each kind belongs to one of three *tracks*, which run concurrently:
-network, processes and members. A *round* contains each kind of a track once, in shuffled order.
+A *fault* is a value that says which processes to kill or pause, or which links to cut or delay. Its
+class is an *action*, which holds all of its behavior. A *kind*, such as `isolate-leader` or
+`kill-majority`, creates faults by choosing targets from the current state of the cluster. Each kind
+belongs to one of three *tracks*, which run concurrently: network, processes and members. A *round*
+contains each kind of a track once, in shuffled order.
 
 A run that passes proves nothing if its faults did not disturb the cluster. The effect of each fault
 is therefore measured, and a fault that had none is injected again.

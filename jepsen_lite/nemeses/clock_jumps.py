@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import replace
 from random import Random
 from typing import Final
 
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import ClockJump, Cut, Kill, Pause, isolation
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.tracks import Track, spare
+from jepsen_lite.nemeses.table import Need
+from jepsen_lite.nemeses.tracks import spare
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 NAME: Final = "clock-jump"
@@ -215,7 +216,7 @@ def unnoticed_jumps(faults: Sequence[FaultRecord]) -> Gap | None:
 
     The last jump decides, because the last one of a turn hits every node.
     """
-    jumps = [record for record in faults if isinstance(record.fault, ClockJump)]
+    jumps = [record for record in faults if record.fault and record.fault.clock_offsets]
     if not jumps or any(jump.did_bite for jump in jumps):
         return None
     effect = jumps[-1].bit
@@ -229,24 +230,11 @@ def with_unread_jumps(unbitten: tuple[str, ...], faults: Sequence[FaultRecord]) 
     return tuple(sorted({*unbitten, NAME}))
 
 
-CLOCK_JUMP: Final = Kind(
-    NAME,
-    Track.PROCESSES,
-    aim=lambda _view, _rng: None,
-    takes=lambda size: size,
-    alone=True,  # it cuts links itself
-    obstacle=needs_of(NAME),
-    series=jump_clocks,
-)
-RESTART_IN_THE_PAST: Final = replace(
-    CLOCK_JUMP,
-    name="restart-in-the-past",
-    obstacle=needs_of("restart-in-the-past"),
-    series=restart_in_the_past,
-)
+CLOCK_JUMP: Final = series_kind(NAME, jump_clocks)
+RESTART_IN_THE_PAST: Final = series_kind("restart-in-the-past", restart_in_the_past)
 """This is not a step of `clock-jump`, which also suits a system that keeps its data in memory."""
 
 
 def changes_clocks(kinds: Collection[Kind]) -> bool:
     """Return whether the nodes need clocks of their own for one of *kinds*."""
-    return CLOCK_JUMP in kinds or RESTART_IN_THE_PAST in kinds
+    return any(row.kind in kinds for row in BUILT_IN if Need.CLOCKS in row.needs)

@@ -11,7 +11,7 @@ from jepsen_lite.errors import TargetError
 from jepsen_lite.target import Node
 from jepsen_lite.user_code.hooks import HOOK_SECONDS, call_hook, describe, name_of, try_hook
 
-Action: TypeAlias = Callable[[Node, Sequence[Node]], Any]
+FaultFunction: TypeAlias = Callable[[Node, Sequence[Node]], Any]
 """A target's function that applies a fault to a node. It also receives all nodes."""
 
 NO_EVIDENCE: Final = "the function did not return or yield a true value"
@@ -25,7 +25,7 @@ class CustomFault:
     fault had an effect if that value is true.
     """
 
-    def __init__(self, action: Action, node: Node, nodes: Sequence[Node]) -> None:
+    def __init__(self, action: FaultFunction, node: Node, nodes: Sequence[Node]) -> None:
         self.had_effect = False
         self.description: str | None = None
         self._action = action

@@ -14,7 +14,7 @@ from typing import Final
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble, Fault, Kill, PowerLoss
-from jepsen_lite.nemeses.power_losses import disk_kind
+from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.series import RECOVERY_FACTOR, Series
 
 
@@ -91,9 +91,7 @@ async def _flip(series: Series) -> None:
         await _while_running(series, node)
 
 
-_fuse_kind: Final = partial(disk_kind, needs_fuse=True)
-
-DISK_FULL: Final = _fuse_kind("disk-full", partial(_trouble, trouble=Trouble.FULL))
-FSYNC_ERROR: Final = _fuse_kind("fsync-error", partial(_trouble, trouble=Trouble.FAILING_SYNC))
-SLOW_DISK: Final = _fuse_kind("slow-disk", partial(_trouble, trouble=Trouble.SLOW))
-BIT_FLIP: Final = _fuse_kind("bit-flip", _flip)
+DISK_FULL: Final = series_kind("disk-full", partial(_trouble, trouble=Trouble.FULL))
+FSYNC_ERROR: Final = series_kind("fsync-error", partial(_trouble, trouble=Trouble.FAILING_SYNC))
+SLOW_DISK: Final = series_kind("slow-disk", partial(_trouble, trouble=Trouble.SLOW))
+BIT_FLIP: Final = series_kind("bit-flip", _flip)

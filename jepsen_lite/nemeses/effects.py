@@ -1,4 +1,4 @@
-"""Measure what a fault did, and decide whether it had its intended effect.
+"""The measurements of what a fault did.
 
 A fault can have no effect at all, for example if it cuts an idle link or pauses a process that has
 already exited. Surviving such a fault proves nothing.
@@ -8,24 +8,85 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from jepsen_lite.machine.cluster.process_events import SIGKILL
-from jepsen_lite.machine.proxy import Link, ProxyReport
-from jepsen_lite.nemeses.faults import (
-    AtMessage,
-    BitFlip,
-    ClockJump,
-    Cut,
-    Delay,
-    DiskTrouble,
-    Disturb,
-    Fault,
-    Kill,
-    Loss,
-    Pause,
-    PowerLoss,
-    Terminate,
-)
-from jepsen_lite.nemeses.journal import FaultEffect
+import msgspec
+
+from jepsen_lite.machine.disks.values import FlippedBit, Losses
+from jepsen_lite.machine.proxy.links import Link, ProxyReport
+from jepsen_lite.outcome.gaps import Gap
+
+
+class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The measured effect of a fault. Fields that do not apply to its kind are None.
+
+    - `bytes_held` and `bytes_delayed` count the traffic that the proxy held back or delayed.
+    - `packets_dropped` counts the packets or messages that the network dropped.
+    - `gone` maps each node that exited to its exit code.
+    - `stood_still` lists the paused nodes that the kernel reported as stopped.
+    - `new_leader` is the node that became leader, and `new_term` is its term. `after_ms` is the
+      time from the start of the fault until the new leader was first seen. `old_term` is the
+      highest term that had a leader before the fault.
+    - `handed_to` is the new leader named in the response to a leadership transfer.
+    - `behind` lists the nodes that needed a snapshot when they were reconnected.
+    - `removed` and `joined` are the nodes that a membership change removed and added. `voters`
+      lists the voters after the change, as reported by a majority of them.
+    - `meanwhile` lists the kinds of partition that were active when the removal was requested.
+    - `description` is the evidence for a custom fault, or the reason why a fault failed.
+    - `failover` is whether another node led or accepted writes, for a fault that waited for that.
+    - `served` is whether a write succeeded in the second half of a fault that left a quorum.
+    - `kept_answering` lists the killed or paused nodes whose servers were evidently still running.
+    - `off_ns` is when the power went off, which is after `begin_ns` if syncs were held first.
+    - `losses` maps each node that lost power to what it had not synced and lost.
+    - `disk_writes` maps each node that lost power to the number of its writes in the run so far.
+    - `disk_calls` counts the calls that a troubled disk failed or delayed.
+    - `flipped` is the bit that was flipped.
+    - `clock_readings` maps each node whose clock jumped to 1 if its server was seen reading
+      the changed clock, and otherwise to 0. The first reading ends the count.
+    - `messages_lost` and `messages_late` count the single messages that the network hit.
+    - `kept_down` lists the killed nodes that were not restarted when the fault ended.
+    - `interrupted` lists the nodes that were waiting for a held sync when the power went off.
+    - `unstarted` lists the targets that were still starting, on which the fault does not count.
+    - `links_hit` lists the links on which single messages were lost or late.
+    - `gap` is the reason why no server was seen to notice a clock jump.
+    - `election_ns` is how long the fault waited for a new leader before its length began to count.
+    - `only_reads` is true if only the workload's readers sent requests, provided that it has any.
+    - `writes_missed` counts the writes that were acknowledged while a follower was cut off.
+    """
+
+    bytes_held: int | None = None
+    bytes_delayed: int | None = None
+    gone: dict[str, int] | None = None
+    stood_still: tuple[str, ...] | None = None
+    new_leader: str | None = None
+    new_term: int | None = None
+    old_term: int | None = None
+    after_ms: int | None = None
+    handed_to: str | None = None
+    behind: tuple[str, ...] | None = None
+    removed: str | None = None
+    joined: str | None = None
+    voters: tuple[str, ...] | None = None
+    meanwhile: tuple[str, ...] | None = None
+    packets_dropped: int | None = None
+    description: str | None = None
+    failover: bool | None = None
+    served: bool | None = None
+    kept_answering: tuple[str, ...] | None = None
+    off_ns: int | None = None
+    losses: dict[str, Losses] | None = None
+    disk_writes: dict[str, int] | None = None
+    disk_calls: int | None = None
+    flipped: FlippedBit | None = None
+    clock_readings: dict[str, int] | None = None
+    messages_lost: int | None = None
+    messages_late: int | None = None
+    kept_down: tuple[str, ...] | None = None
+    interrupted: tuple[str, ...] | None = None
+    gap: Gap | None = None
+    unstarted: tuple[str, ...] | None = None
+    links_hit: tuple[Link, ...] | None = None
+    election_ns: int | None = None
+    only_reads: bool | None = None
+    writes_missed: int | None = None
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:
@@ -46,33 +107,3 @@ def packets_dropped(links: Iterable[Link], before: ProxyReport, after: ProxyRepo
 def messages_hit(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:
     """Return how many messages the network stalled or lost on *links* between two reports."""
     return sum(after.of(link).messages_hit - before.of(link).messages_hit for link in links)
-
-
-def had_direct_effect(fault: Fault, effect: FaultEffect) -> bool:
-    """Return whether *effect* shows that *fault* stopped all its nodes or disturbed any traffic."""
-    if effect.kept_answering:
-        return False
-    match fault:
-        case Terminate(nodes):
-            return bool(nodes) and set(effect.gone or ()) == set(nodes)
-        case AtMessage(nodes=()):
-            return bool(effect.messages_lost or effect.messages_late)
-        case Kill(nodes):
-            return bool(nodes) and effect.gone == dict.fromkeys(nodes, -SIGKILL)
-        case PowerLoss():  # A careful system may have nothing to lose, but it must use its disk.
-            has_stopped = effect.gone == dict.fromkeys(effect.losses or (), -SIGKILL)
-            return has_stopped and any((effect.disk_writes or {}).values())
-        case DiskTrouble():
-            return bool(effect.disk_calls)
-        case BitFlip():
-            return effect.flipped is not None
-        case Pause(nodes):
-            return bool(nodes) and set(effect.stood_still or ()) == set(nodes)
-        case ClockJump():
-            return any((effect.clock_readings or {}).values())
-        case Cut() | Loss():
-            return bool(effect.bytes_held or effect.packets_dropped)
-        case Delay() | Disturb():
-            return bool(effect.bytes_delayed or effect.messages_lost or effect.messages_late)
-        case _:
-            return False

@@ -13,8 +13,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import TYPE_CHECKING, TypeAlias
 
-from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses.custom import Action
+from jepsen_lite.nemeses.custom import FaultFunction
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
     Delay,
@@ -28,6 +27,7 @@ from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.support.former_names import former_arguments, former_attribute
 
 if TYPE_CHECKING:
+    from jepsen_lite.machine.cluster import BaseCluster
     from jepsen_lite.nemeses.series import Series
 
 
@@ -63,7 +63,7 @@ class AimedFault:
 
     fault: Fault | MemberChange
     target: tuple[str, ...]
-    action: Action | None = None
+    action: FaultFunction | None = None
 
 
 Aim: TypeAlias = Callable[[View, Random], AimedFault | None]

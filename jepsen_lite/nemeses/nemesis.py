@@ -271,7 +271,7 @@ class Nemesis:
             self._observer,
             rng,
             planned.seconds,
-            injector=policy.injector(kind),
+            witness=policy.witness(kind),
             expects_health=policy.expects_health(kind),
             coverage=self._coverage,
             gate=self.gate,

@@ -1,19 +1,22 @@
-"""Find out why a kind of fault cannot be used on a running cluster."""
+"""Give a kind of fault the needs of its row, and find out whether a cluster meets them."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Final, assert_never
+from typing import TYPE_CHECKING, Final, assert_never
 
-from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.clock_changes import unchangeable_clocks
-from jepsen_lite.machine.proxy.network import TraceableNetwork
+from jepsen_lite.machine.proxy.network import DisturbableNetwork, LossyNetwork, TraceableNetwork
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.nemeses.inject import DisturbableNetwork, LossyNetwork
 from jepsen_lite.nemeses.kinds import Kind, fits
 from jepsen_lite.nemeses.table import Need
+from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
+
+if TYPE_CHECKING:
+    from jepsen_lite.machine.cluster import BaseCluster
+    from jepsen_lite.nemeses.series import Series
 
 OBSTACLES: Final = (
     GapCode.NO_PEER_TRAFFIC,
@@ -46,6 +49,29 @@ def needs_of(name: str) -> Callable[[BaseCluster], Gap | None]:
         return row.too_few_nodes(len(cluster.nodes)) or next(unmet, None)
 
     return obstacle
+
+
+def series_kind(
+    name: str,
+    series: Callable[[Series], Awaitable[None]] | None,
+    track: Track = Track.PROCESSES,
+    *,
+    optional: bool = False,
+) -> Kind:
+    """Return a kind that runs *series* while no other fault is active, and has its row's needs."""
+    row = BUILT_IN[name]
+    return Kind(
+        name,
+        track,
+        aim=lambda _view, _rng: None,
+        takes=lambda size: size,
+        obstacle=needs_of(name),
+        series=series,
+        alone=True,
+        optional=optional,
+        needs_disks=row.needs_disks,
+        needs_fuse=Need.FUSE in row.needs,
+    )
 
 
 def _unmet(need: Need, name: str, cluster: BaseCluster) -> Gap | None:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses.inject import Injector
+from jepsen_lite.nemeses.inject import Witness
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind, View
 from jepsen_lite.nemeses.rounds import PlannedFault
@@ -44,9 +44,9 @@ class Policy:
         """Return what to inject for *planned*. *is_first* means that its kind has had no turn."""
         return planned
 
-    def injector(self, kind: Kind) -> Callable[..., Injector]:
-        """Return the type of `Injector` that applies and measures the faults of *kind*."""
-        return Injector
+    def witness(self, kind: Kind) -> Witness | None:
+        """Return the system's own evidence about the faults of *kind*, if it has any."""
+        return None
 
     def may_begin(self, kind: Kind, active: Collection[Kind]) -> bool:
         """Return whether *kind* may take its turn while the other tracks have *active* kinds."""

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.process import LOG_LINES
 from jepsen_lite.machine.disks.values import LOSE_ALL
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
 from jepsen_lite.nemeses.gate import WorkUnfinished
-from jepsen_lite.nemeses.kinds import Kind, kill_several
-from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.tracks import Track, majority, spare
+from jepsen_lite.nemeses.tracks import majority, spare
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 SYNCS_MAX: Final = 3
@@ -291,39 +292,15 @@ async def _interrupt_starts(series: Series, nodes: tuple[str, ...]) -> None:
         start.note(sync, was_reached=bool(series.records[-1].bit.interrupted))
 
 
-def disk_kind(
-    name: str, series: Callable[[Series], Awaitable[None]], *, needs_fuse: bool = False
-) -> Kind:
-    """Return a kind that runs *series* on nodes with our disks, while no other fault is active."""
-
-    def everything(size: int) -> int:
-        return size
-
-    aim = kill_several(everything)  # A series chooses its own targets.
-    return Kind(
-        name,
-        Track.PROCESSES,
-        aim,
-        everything,
-        series=series,
-        obstacle=needs_of(name),
-        needs_disks=True,
-        needs_fuse=needs_fuse,
-        alone=True,
-    )
-
-
-ONE_NODE: Final = disk_kind("power-loss-one", _one)
-MAJORITY: Final = disk_kind("power-loss-majority", _majority)
-ALL_NODES: Final = disk_kind("power-loss-all", _all)
-PARTITIONED: Final = disk_kind("power-loss-partitioned", _partitioned)
-WHILE_RESTARTING: Final = disk_kind(RESTARTING, _restarting_all)
-RESTARTING_ONE: Final = disk_kind(f"{RESTARTING}-one", _restarting_one)
-RESTARTING_ALL: Final = disk_kind(f"{RESTARTING}-all", _restarting_all)
+ONE_NODE: Final = series_kind("power-loss-one", _one)
+MAJORITY: Final = series_kind("power-loss-majority", _majority)
+ALL_NODES: Final = series_kind("power-loss-all", _all)
+PARTITIONED: Final = series_kind("power-loss-partitioned", _partitioned)
+WHILE_RESTARTING: Final = series_kind(RESTARTING, _restarting_all)
+RESTARTING_ONE: Final = series_kind(f"{RESTARTING}-one", _restarting_one)
+RESTARTING_ALL: Final = series_kind(f"{RESTARTING}-all", _restarting_all)
 
 
 def cuts_all_power(kinds: Collection[Kind], size: int) -> bool:
     """Return whether one of *kinds* makes all of *size* nodes lose power at once."""
-    on_all = (ALL_NODES, WHILE_RESTARTING, RESTARTING_ALL)
-    on_some = (ONE_NODE, MAJORITY, RESTARTING_ONE)
-    return any(kind in on_all or (size == 1 and kind in on_some) for kind in kinds)
+    return any(row.kind in kinds for row in BUILT_IN if size <= row.blackout_size)

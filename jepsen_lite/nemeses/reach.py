@@ -9,7 +9,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from jepsen_lite.machine.proxy.links import CLIENTS, Link, ProxyReport
-from jepsen_lite.nemeses.faults import Disturb
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.target import Role
@@ -67,14 +66,14 @@ def missed_links(
     aims: dict[str, set[Link]] = {}
     hits: dict[str, set[Link]] = {}
     for record in faults:
-        if isinstance(record.fault, Disturb):
+        if record.fault and record.bit.links_hit is not None:
             aims.setdefault(record.kind, set(peers)).update(
                 between_roles(link, roles)
-                for link in record.fault.links
+                for link in record.fault.affected_links
                 if report.of(link).bytes_passed and carries_load(link, roles)
             )
             hits.setdefault(record.kind, set()).update(
-                between_roles(link, roles) for link in record.bit.links_hit or ()
+                between_roles(link, roles) for link in record.bit.links_hit
             )
     for kind, hit in hits.items():
         if not peers and size > 1:

@@ -6,7 +6,7 @@ cluster of three nodes can a partition decide who wins an election. In a larger 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from itertools import count
 from typing import Final
 
@@ -19,9 +19,8 @@ from jepsen_lite.nemeses.faults import (
     links_between,
 )
 from jepsen_lite.nemeses.journal import FaultRecord
-from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.observer import note
-from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.series import Series, elect_with_a_lagging_voter, severed
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -126,17 +125,5 @@ async def _separate_all(series: Series, *, only_reads: bool) -> None:
         await series.hold(1 / 12)
 
 
-def _kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
-    return Kind(
-        name,
-        Track.NETWORK,
-        aim=lambda _view, _rng: None,
-        takes=lambda size: size,
-        obstacle=needs_of(name),
-        series=series,
-        alone=True,
-    )
-
-
-LAGGING_LEADER: Final = _kind("lagging-leader", lead_after_absence)
-RIVAL_LEADERS: Final = _kind("rival-leaders", alternate_rivals)
+LAGGING_LEADER: Final = series_kind("lagging-leader", lead_after_absence, Track.NETWORK)
+RIVAL_LEADERS: Final = series_kind("rival-leaders", alternate_rivals, Track.NETWORK)

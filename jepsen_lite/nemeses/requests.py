@@ -7,27 +7,21 @@ single messages, or first slow the links down until every client is in the middl
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS, STALL_SECONDS_MAX, Disturbance, Link
 from jepsen_lite.nemeses.effects import messages_hit
 from jepsen_lite.nemeses.faults import DELAY_SECONDS, Cut, Delay, Disturb, Kill, links_between
+from jepsen_lite.nemeses.faults.links import LATE_EVERY, LOST
 from jepsen_lite.nemeses.inject import ActiveFault
-from jepsen_lite.nemeses.kinds import Kind
-from jepsen_lite.nemeses.obstacles import needs_of
+from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.reach import between_roles, carries_load
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode
-
-LOST: Final = Disturbance(every=5, seconds=0.1, resets=True)
-"""The reset comes a little late, so that other requests get between a request and its retry."""
-
-LATE_EVERY: Final = 12
-"""Most messages must pass, because a late one does harm only if newer ones overtake it."""
 
 REORDERED: Final = Disturbance(every=6, seconds=0.2, resets=False)
 """These stalls are shorter than most timeouts, so a late message is still acted on."""
@@ -153,7 +147,7 @@ async def _if_any(
     series: Series, name: str, fault: Cut | Delay, target: Sequence[str]
 ) -> AsyncIterator[None]:
     """Keep *fault* active during the block, unless it has no links."""
-    if fault.links if isinstance(fault, Cut) else fault.seconds:
+    if fault.affected_links:
         async with series.fault(name, fault, target):
             yield
     else:
@@ -187,22 +181,10 @@ def _is_follower(series: Series, node: str) -> bool:
     return leader is not None and node != leader and roles.get(node) == roles.get(leader)
 
 
-def _kind(name: str, series: Callable[[Series], Awaitable[None]]) -> Kind:
-    return Kind(
-        name,
-        Track.PROCESSES,  # Unlike a partition, it means something even if other traffic leaks.
-        aim=lambda _view, _rng: None,
-        takes=lambda size: size,
-        obstacle=needs_of(name),
-        series=series,
-        alone=True,
-        optional=True,
-    )
-
+# They are not on the network's track, because they mean something even if other traffic leaks.
+_kind: Final = partial(series_kind, optional=True)
 
 LOST_RESPONSE: Final = _kind("lost-response", _lose_responses)
 LATE_REQUEST: Final = _kind("late-request", _deliver_late)
 CUT_MID_REQUEST: Final = _kind("cut-mid-request", _cut_each)
 KILL_MID_REQUEST: Final = _kind("kill-mid-request", _kill_each)
-
-REQUEST_FAULTS: Final = (LOST_RESPONSE, LATE_REQUEST, CUT_MID_REQUEST, KILL_MID_REQUEST)

@@ -10,7 +10,7 @@ from random import Random
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses.custom import CustomFault
+from jepsen_lite.nemeses.custom import FaultFunction
 from jepsen_lite.nemeses.faults import (
     DELAY_SECONDS,
     Cut,
@@ -21,10 +21,10 @@ from jepsen_lite.nemeses.faults import (
     inbound_links,
     isolation,
     links_between,
-    stopped_nodes,
 )
+from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.gate import Gate
-from jepsen_lite.nemeses.inject import ActiveFault, Injector
+from jepsen_lite.nemeses.inject import ActiveFault, Witness, inject
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.observer import Observer, note
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
@@ -51,7 +51,7 @@ class Series:
     observer: Observer
     rng: Random
     seconds: float
-    injector: Callable[..., Injector] = Injector
+    witness: Witness | None = None
     expects_health: bool = True
     """False if faults on other tracks may keep the system from serving during this turn."""
     records: list[FaultRecord] = field(default_factory=list)
@@ -76,17 +76,19 @@ class Series:
         *,
         still_down: Collection[str] = (),
         keep_down: Collection[str] = (),
-        custom: CustomFault | None = None,
+        custom: FaultFunction | None = None,
         only_reads: bool = False,
     ) -> AsyncIterator[ActiveFault]:
         """Keep *fault* active during the block.
 
-        *only_reads* pauses the writes meanwhile. The other keyword arguments are for `Injector`.
+        *only_reads* pauses the writes meanwhile. The other keyword arguments are for `Injection`.
         """
-        injector = self.injector(fault, self.cluster, self.journal, still_down, keep_down, custom)
+        injection = Injection(self.cluster, still_down, keep_down, custom)
         with self.observer.only_reads() if only_reads else nullcontext():
-            unstarted = await self.gate.unstarted(target or stopped_nodes(fault))
-            async with injector.injected(name, self.rng, target) as active:
+            unstarted = await self.gate.unstarted(target or fault.stopped_nodes)
+            async with inject(
+                fault, injection, self.journal, name, self.rng, target, self.witness
+            ) as active:
                 note(active, unstarted=unstarted or None, only_reads=only_reads or None)
                 self.observer.probe_killed(active)
                 self._active += 1

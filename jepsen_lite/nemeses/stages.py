@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from random import Random
 
-import msgspec
-
-from jepsen_lite.nemeses.custom import CustomFault
-from jepsen_lite.nemeses.faults import Custom, MemberChange, Replace, Transfer, describe_steps
-from jepsen_lite.nemeses.inject import ActiveFault
-from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
+from jepsen_lite.nemeses.faults import (
+    Fault,
+    MemberChange,
+)
+from jepsen_lite.nemeses.faults.injection import Injection
+from jepsen_lite.nemeses.inject import ActiveFault, inject
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.quorum import has_quorum
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.tracks import Track
 
 
 def stages_of(kind: Kind, view: View, rng: Random) -> Sequence[Stage]:
@@ -58,29 +58,24 @@ async def _run_stage(
     stage: Stage, aimed: AimedFault, series: Series, down: Collection[str]
 ) -> FaultRecord:
     if isinstance(aimed.fault, MemberChange):
-        assert isinstance(aimed.fault, Replace), "any other change needs a series of its own"
-        return await replace_member(aimed.fault, stage.name, series)
-    cluster, custom = series.cluster, None
-    if aimed.action is not None:
-        nodes = tuple(cluster.members.values())
-        custom = CustomFault(aimed.action, cluster.members[aimed.target[0]], nodes)
+        return await apply_change(aimed.fault, stage.name, series)
     async with series.fault(
         stage.name,
         aimed.fault,
         aimed.target,
         still_down=down,
         keep_down=stage.keep_down,
-        custom=custom,
+        custom=aimed.action,
     ) as active:
-        await _hold(active, stage, series)
+        await _hold(aimed.fault, active, stage, series)
     return active.record
 
 
-async def _hold(active: ActiveFault, stage: Stage, series: Series) -> None:
+async def _hold(fault: Fault, active: ActiveFault, stage: Stage, series: Series) -> None:
     """Let a fault last for its planned time, or longer if the system has not reacted yet."""
     cluster, observer, record = series.cluster, series.observer, active.record
-    if isinstance(record.fault, Transfer) and active.handed_to is None:
-        return  # It has already failed.
+    if active.has_failed:
+        return
     duration = series.seconds * stage.length
     if stage.serves and observer.can_spare(record.target):
         await series.service()
@@ -95,37 +90,14 @@ async def _hold(active: ActiveFault, stage: Stage, series: Series) -> None:
             duration = max(duration, 1.25 * observer.slowest_failover)
     elapsed = (cluster.now() - begin_ns) / 1e9
     await observer.watch(active, max(duration - elapsed, series.seconds / 4))
-    is_known = observer.can_spare(record.target) and not isinstance(record.fault, Custom)
+    is_known = observer.can_spare(record.target) and fault.has_known_reach
     if is_known and has_quorum(series.journal.active, series.nodes):
         observer.note_service(active, (begin_ns + cluster.now()) // 2)
 
 
-async def replace_member(change: Replace, kind: str, series: Series) -> FaultRecord:
-    """Kill a node, and replace it with an empty one. The healing completes it if necessary."""
-    cluster, node = series.cluster, change.node
-    record = FaultRecord(
-        id=series.journal.next_id(),
-        kind=kind,
-        track=Track.MEMBERS.value,
-        target=(node,),
-        nodes=(node,),
-        links=(),
-        begin_ns=cluster.now(),
-        undo=describe_steps(change),
-        fault=change,
-        leader=cluster.leader(),
-    )
-    effect = FaultEffect()
-    series.journal.begin(record)
-    try:
-        effect = FaultEffect(gone=await cluster.kill([node]))
-        if (problem := await cluster.replace(node)) is None:
-            effect = msgspec.structs.replace(effect, removed=node, joined=node)
-        else:
-            effect = msgspec.structs.replace(effect, description=problem)
-    finally:
-        record = msgspec.structs.replace(
-            record, end_ns=cluster.now(), bit=effect, did_bite=effect.joined is not None
-        )
-        series.journal.end(record)
-    return record
+async def apply_change(change: MemberChange, kind: str, series: Series) -> FaultRecord:
+    """Perform *change* through the target's hooks. The healing completes it if necessary."""
+    injection = Injection(series.cluster)
+    async with inject(change, injection, series.journal, kind, series.rng) as active:
+        pass
+    return active.record

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
@@ -19,8 +19,8 @@ NONE: Final = "none"
 
 _FORMER_NAMES: Final = {"delay": "slow"}
 
-_RISKS: Final = {"power-loss": "a missing fsync goes unnoticed"}
-"""What a run misses without a group, where that may surprise the user."""
+USUAL_RANK: Final = 120
+"""The `Row.rank` of most kinds."""
 
 
 class Need(Enum):
@@ -45,42 +45,100 @@ class Nodes(Enum):
     SIMULATED = "simulated"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+_SIMULATED_NEEDS: Final = frozenset({Need.CUTS, Need.LEADER, Need.MEMBER_HOOKS})
+
+
+class Spread(Enum):
+    """How a kind that hits one node is repeated on the others."""
+
+    PLAIN = "plain"
+    UNTIL_FAILOVER = "until failover"
+    BRIEFLY = "briefly"
+
+
+@dataclass(frozen=True, slots=True)
 class Row:
     """The properties of the kind of fault *name*.
 
-    - *source* is the `Kind`, or its place as `module:NAME`, from which it is imported when needed.
+    - *source* is the `Kind`, or its place in this package as `module:NAME`.
     - *description* is a sentence for the manual.
-    - *groups* are the other names that select it, and *in_all* says whether `all` does.
-    - *least_nodes*, *needs* and *works_on* say which runs can inject it.
+    - *action* is the place of an `Action` that is defined beside the kind.
     - *without_leader* replaces *source* for a target that does not define `leader()`.
+    - *least_nodes*, *needs* and *only_on* say which runs can inject it.
+    - *blackout_size* is the largest cluster in which it cuts the power of all nodes at once.
+
+    Selection by `--faults`:
+
+    - *groups* are the other names that select it, and *in_all* says whether `all` does.
     - *for_roles* puts it into `all` for a target that has roles.
     - *for_elections* takes it out of `all` if those roles hold no elections.
     - *only_by_name* keeps it out of `everything` too.
     - *variant_of* names a kind that covers about the same ground. If *is_synonym* is true, the two
       are identical, so `everything` leaves this one out.
+    - *risk* is what a run misses without its group, where that may surprise the user.
+
+    Turns:
+
+    - *rank* orders the first round. Short kinds that find different bugs come first.
+    - *leader_rank* replaces it if the leader is known, which makes faults on elections quicker.
+    - *crowds*: a first round with all such kinds has many similar faults. A fault then keeps only
+      the share *brief* of its length, but still waits in full for a failover and for writes.
+    - *spread* is set if it hits one node, and should reach each node in time.
+
+    `--thorough`, whose first look has the kinds of the lowest ranks:
+
+    - *is_main*: further workloads get it, besides the kinds of the first look.
+    - *before_messages*: `every-message` would accuse a system that need not survive this kind.
+    - *follows*: it gets a part of its own if the faults include a kind that this name selects. A
+      variant does so only if its original has such a part.
     """
 
     name: str
     source: Kind | str
     description: str
-    groups: tuple[str, ...]
-    in_all: bool
-    least_nodes: int
-    needs: tuple[Need, ...]
-    works_on: Nodes
+    _: KW_ONLY
+    action: str | None = None
     without_leader: str | None = None
+    least_nodes: int = 1
+    needs: tuple[Need, ...] = ()
+    only_on: Nodes | None = None
+    blackout_size: float = 0
+    groups: tuple[str, ...] = ()
+    in_all: bool = False
     for_roles: bool = False
     for_elections: bool = False
     only_by_name: bool = False
     variant_of: str | None = None
     is_synonym: bool = False
+    risk: str | None = None
+    rank: int = USUAL_RANK
+    leader_rank: int | None = None
+    crowds: bool = False
+    brief: float = 1
+    spread: Spread | None = None
+    is_main: bool = False
+    before_messages: bool = False
+    follows: str | None = None
 
     @property
     def kind(self) -> Kind:
-        """The code that injects the fault."""
-        kind: Kind = resolve_name(self.source) if isinstance(self.source, str) else self.source
+        """The code that injects the fault. It is imported when it is first needed."""
+        kind: Kind = _load(self.source) if isinstance(self.source, str) else self.source
         return kind
+
+    @property
+    def works_on(self) -> Nodes:
+        """The nodes that meet its needs."""
+        return self.only_on or (Nodes.ANY if set(self.needs) <= _SIMULATED_NEEDS else Nodes.REAL)
+
+    @property
+    def needs_disks(self) -> bool:
+        """Whether the nodes must run on the disks of `jepsen_lite.machine.disks`."""
+        return Need.DISKS in self.needs or Need.FUSE in self.needs
+
+    def rank_for(self, *, has_leader: bool) -> int:
+        """Return its place in the first round."""
+        return self.leader_rank if has_leader and self.leader_rank is not None else self.rank
 
     def too_few_nodes(self, size: int) -> Gap | None:
         """Return a gap if a cluster of *size* nodes is too small for the fault."""
@@ -103,6 +161,10 @@ class FaultTable:
 
     def __getitem__(self, name: str) -> Row:
         return self._rows[name]
+
+    def actions(self) -> list[type]:
+        """Import and return the actions that the rows name."""
+        return [_load(row.action) for row in self if row.action]
 
     def groups(self) -> dict[str, tuple[Row, ...]]:
         """Return the rows of each group."""
@@ -150,7 +212,7 @@ class FaultTable:
         for gap in gaps:
             subjects.setdefault(replace(gap, subject=""), []).append(gap.subject)
         return tuple(
-            _with_risk(replace(gap, subject=name))
+            self._with_risk(replace(gap, subject=name))
             for gap, names in subjects.items()
             for name in self.shortened(names)
         )
@@ -163,13 +225,17 @@ class FaultTable:
                 largest_group |= {row.name: group for row in rows}
         return tuple(dict.fromkeys(largest_group.get(name, name) for name in names))
 
+    def _with_risk(self, gap: Gap) -> Gap:
+        risk = next((row.risk for row in self if gap.subject in row.groups), None)
+        if risk and gap.code in {GapCode.NOT_SELECTED, GapCode.MACHINE_CANNOT}:
+            return replace(gap, reason=f"{gap.reason}, so {risk}")
+        return gap
+
 
 def not_selected(name: str) -> Gap:
     """Return the gap for the kind *name*, which `--faults` did not select."""
     return Gap(GapCode.NOT_SELECTED, name, remedy=f"use --faults {EVERYTHING}")
 
 
-def _with_risk(gap: Gap) -> Gap:
-    if gap.subject in _RISKS and gap.code in {GapCode.NOT_SELECTED, GapCode.MACHINE_CANNOT}:
-        return replace(gap, reason=f"{gap.reason}, so {_RISKS[gap.subject]}")
-    return gap
+def _load(place: str) -> Any:
+    return resolve_name(f"jepsen_lite.nemeses.{place}")

@@ -12,56 +12,20 @@ from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses import catalogue
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Aim, AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.policy import Policy
-from jepsen_lite.nemeses.requests import REQUEST_FAULTS
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.series import churn_without_elections
 from jepsen_lite.nemeses.stages import stages_of
+from jepsen_lite.nemeses.table import USUAL_RANK, Spread
 
-ORDER: Final = (
-    ("lost-response",),
-    ("isolate-leader",),
-    ("crash", "power-loss-all"),
-    ("late-request",),
-    ("isolate-one",),
-    ("cut-mid-request", "kill-mid-request", "freeze"),
-    ("restart-in-the-past",),  # After a jump forwards, a node may not start for a long time.
-    ("clock-jump", "power-loss-one"),
-    ("churn",),
-    (),  # every other kind
-    ("power-loss-majority", "power-loss-partitioned", "power-loss-restarting"),
-)
-"""The groups of kinds in the first round. Short ones that find different bugs come first."""
-
-ORDER_WITH_LEADER: Final = (*ORDER[:3], ("freeze",), ("one-way-in",), ("churn",), *ORDER[3:])
-"""The same if the leader is known. Faults on elections then find more, and take less time."""
-
-BRIEF: Final = {
-    "kill-one": 1 / 2,
-    "kill-leader": 1 / 2,
-    "kill-majority": 1 / 3,
-    "late-return": 1 / 3,
-    "halves": 1 / 3,
-    "bridge": 2 / 3,
-    "slow": 1 / 3,
-}
-"""The share of its length that a stage keeps in a first round that has the `REQUEST_FAULTS`.
-
-Such a round has several similar faults. The waits for a failover and for writes are not shortened.
-"""
+LATE_RETURN_BRIEF: Final = 1 / 3
+"""The `Row.brief` of the stages in which some nodes return late, which have no row."""
 
 CATCH_UP_SECONDS: Final = 5.0
 """The gap before a kind is repeated because nobody took over. A standby may have been behind."""
-
-_ON_ONE_NODE: Final = (
-    catalogue.KILL_ONE,
-    catalogue.ISOLATE_ONE,
-    catalogue.PAUSE_ONE,
-    catalogue.ONE_WAY_IN,
-    catalogue.ONE_WAY_OUT,
-)
 
 
 class TargetPolicy(Policy):
@@ -74,7 +38,9 @@ class TargetPolicy(Policy):
         self._journal = journal
         self._without_successor: dict[str, set[str]] = {}
         """The names of the faults after which nobody took over, in each kind's first turn."""
-        self._is_crowded = set(REQUEST_FAULTS) <= set(kinds)
+        self._is_crowded = all(row.kind in kinds for row in BUILT_IN if row.crowds)
+        self._spreads = {row.kind: row.spread for row in BUILT_IN if row.spread}
+        self._ranks = {row.name: row.rank_for(has_leader=cluster.names_leader) for row in BUILT_IN}
         # Without `leader()`, only the nodes of a role that can form a majority may hold elections.
         sizes = Counter(role for role in cluster.roles.values() if role.failover)
         has_voters = not cluster.roles or max(sizes.values(), default=0) > 2
@@ -82,8 +48,7 @@ class TargetPolicy(Policy):
 
     def rank(self, kind: Kind) -> int:
         """Return the position of *kind* in the first round."""
-        order = ORDER_WITH_LEADER if self.cluster.names_leader else ORDER
-        return next((at for at, names in enumerate(order) if kind.name in names), order.index(()))
+        return self._ranks.get(kind.name, USUAL_RANK)
 
     def adapted(self, planned: PlannedFault, *, is_first: bool) -> PlannedFault:
         """Spread the fault over the nodes, and leave out what earlier faults have done."""
@@ -124,7 +89,7 @@ class TargetPolicy(Policy):
         stages: Sequence[Stage]
         if kind in {catalogue.KILL_ALL, catalogue.LATE_RETURN}:
             stages = catalogue.late_return(view, rng, kind.name, self._elections_needed())
-        elif kind not in _ON_ONE_NODE:
+        elif kind not in self._spreads:
             stages = stages_of(kind, view, rng)
         elif kind is catalogue.ONE_WAY_IN and view.leader and not self.cluster.roles:
             stages = _at_follower_and_leader(kind, view, rng)
@@ -132,14 +97,12 @@ class TargetPolicy(Policy):
             stages = [Stage(kind.name, partial(self._at_least_hit, kind))]
         else:
             stages = self._at_each(kind, view, rng)
-        shares = BRIEF if is_brief else {}
-        return [replace(one, length=one.length * shares.get(one.name, 1)) for one in stages]
+        return list(map(_shortened, stages)) if is_brief else stages
 
     def _at_each(self, kind: Kind, view: View, rng: Random) -> list[Stage]:
         """Plan a stage for each node. A random one gets the full length."""
-        deposes = kind in {catalogue.KILL_ONE, catalogue.ISOLATE_ONE}
-        is_one_way = kind in {catalogue.ONE_WAY_IN, catalogue.ONE_WAY_OUT}
-        others = 1 / 4 if is_one_way else min(2 / 3, 2 / self.size)
+        deposes = self._spreads[kind] is Spread.UNTIL_FAILOVER
+        others = 1 / 4 if self._spreads[kind] is Spread.BRIEFLY else min(2 / 3, 2 / self.size)
         return [
             Stage(kind.name, _at(node, kind), others if at else 1, deposes=deposes, optional=True)
             for at, node in enumerate(rng.sample(view.nodes, len(view.nodes)))
@@ -149,7 +112,7 @@ class TargetPolicy(Policy):
         """Choose among the nodes that *kind*, and then the kinds like it, have hit least often."""
         hits = Counter((one.kind, *one.target) for one in self._journal.closed)
         counts = {
-            node: (hits[kind.name, node], sum(hits[one.name, node] for one in _ON_ONE_NODE))
+            node: (hits[kind.name, node], sum(hits[one.name, node] for one in self._spreads))
             for node in view.running
             if kind is not catalogue.ISOLATE_ONE or node != view.leader
         }
@@ -169,6 +132,11 @@ class TargetPolicy(Policy):
                 deposed.update(one.target)
         voters = set(self.cluster.nodes) - self.cluster.essential()
         return max(0, catalogue.ELECTIONS - max(led, min(deposed[node] for node in voters)))
+
+
+def _shortened(stage: Stage) -> Stage:
+    share = next((row.brief for row in BUILT_IN if row.name == stage.name), 1)
+    return replace(stage, length=stage.length * (LATE_RETURN_BRIEF if stage.serves else share))
 
 
 def _at_follower_and_leader(kind: Kind, view: View, rng: Random) -> list[Stage]:

@@ -11,7 +11,6 @@ from typing import Final
 from jepsen_lite.history import Operation
 from jepsen_lite.machine.cluster.process_events import ProcessEvent
 from jepsen_lite.machine.cluster.timed_log import TimedLog
-from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.messages.record import SweepRecord
 from jepsen_lite.outcome.node_labels import NodeLabels
@@ -125,7 +124,7 @@ class ReportData:
     @cached_property
     def power_losses(self) -> Sequence[FaultRecord]:
         """The faults in which the power went off, in order of time."""
-        losses = (one for one in self.faults if isinstance(one.fault, PowerLoss) and one.bit.losses)
+        losses = (one for one in self.faults if one.bit.losses)
         return sorted(losses, key=off_ns)
 
     def image(self, node: str, fault: FaultRecord) -> str | None:

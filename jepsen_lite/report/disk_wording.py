@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss, Trouble
-from jepsen_lite.nemeses.faults import BitFlip, DiskTrouble
+from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.report.data import ReportData, natural_key, off_ns
@@ -111,7 +110,7 @@ def caveats(data: ReportData, faults: Sequence[FaultRecord]) -> Iterator[str]:
     damage = {
         one.kind
         for one in data.faults_between(0, max(map(off_ns, faults)))
-        if one.did_bite and _damages_data(one)
+        if one.did_bite and one.fault and one.fault.damages_data
     }
     if damage:
         yield f"The earlier {' and '.join(sorted(damage))} can also lose data, which is not listed."
@@ -122,12 +121,6 @@ def caveats(data: ReportData, faults: Sequence[FaultRecord]) -> Iterator[str]:
     yield _NOT_PROOF
     if data.settings.get("crash_model") == CrashModel.STRICT:
         yield _STRICT
-
-
-def _damages_data(record: FaultRecord) -> bool:
-    fault = record.fault
-    is_failed_sync = isinstance(fault, DiskTrouble) and fault.trouble is Trouble.FAILING_SYNC
-    return is_failed_sync or isinstance(fault, BitFlip)
 
 
 def describe_power_losses(data: ReportData) -> str:

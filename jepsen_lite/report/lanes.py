@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from jepsen_lite.nemeses.faults import BitFlip, ClockJump, DiskTrouble, PowerLoss
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.report.axis import Axis, bar, drawing
 from jepsen_lite.report.data import FINDINGS_MAX, Leadership, ReportData, off_ns
@@ -20,7 +19,6 @@ _FAULT_LABEL_MAX: Final = 300.0
 _NODE_ROW: Final = 24.0
 _BANDS_MAX: Final = 200
 
-_DISK_STATES: Final[dict[type, str]] = {PowerLoss: "off", BitFlip: "damaged", DiskTrouble: "disk"}
 _STRIPES: Final = {"cut": (19, 3), "clock": (0, 3)}
 """The top and the height of the states that can overlap with the others."""
 
@@ -204,11 +202,10 @@ def _state(fault: FaultRecord, node: str) -> str | None:
     Both ends of a cut link are affected. To show which side was cut off, only the fault's targets
     are marked.
     """
-    if isinstance(fault.fault, ClockJump):
-        return "clock" if node in dict(fault.fault.seconds) else None
+    if (action := fault.fault) and action.state and node in {*fault.nodes, *action.named_nodes}:
+        return action.state
     if node in fault.nodes:
-        usual = "paused" if node in (fault.bit.stood_still or ()) else "down"
-        return _DISK_STATES.get(type(fault.fault), usual)
+        return "paused" if node in (fault.bit.stood_still or ()) else "down"
     is_cut = any(node in link for link in fault.links)
     return "cut" if is_cut and (node in fault.target or not fault.target) else None
 

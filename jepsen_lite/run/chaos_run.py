@@ -9,8 +9,8 @@ from typing import Final, Protocol
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.schedules import SCHEDULE
-from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.nemeses.schedules.writing import schedule_of
 from jepsen_lite.outcome.gaps import Gap, GapCode

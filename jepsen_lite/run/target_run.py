@@ -40,15 +40,15 @@ from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.nemeses.gate import WritesStopped
 from jepsen_lite.nemeses.graceful import forced_exits
 from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.messages.lines import MESSAGE
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss, cuts_all_power
 from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
 from jepsen_lite.nemeses.reelections import longer_absences
-from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
-from jepsen_lite.nemeses.schedules.trials import MESSAGE
 from jepsen_lite.nemeses.table import ALL
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap, GapCode

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from jepsen_lite.nemeses.faults import ClockJump
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, check_with_gaps
@@ -32,8 +31,8 @@ def _seconds_ahead(faults: Sequence[FaultRecord]) -> float:
     seen = [
         seconds(one.end_ns or one.begin_ns) + offset
         for one in faults
-        if one.did_bite and isinstance(one.fault, ClockJump)
-        for _, offset in one.fault.seconds
+        if one.did_bite and one.fault
+        for offset in one.fault.clock_offsets.values()
         if offset > 0
     ]
     return max(seen) - seconds(max(one.begin_ns for one in faults)) if seen else 0

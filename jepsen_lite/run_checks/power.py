@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from jepsen_lite.nemeses.faults import DiskFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import LOSS_UNPROVEN, Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, doubted, listed
@@ -62,7 +61,7 @@ def doubt_if_syncs_unseen(
 ) -> Sequence[Check]:
     """Make failed *checks* unknown if a disk may have lost data that its node had synced."""
     is_blind = any(gap.code is GapCode.SYNCS_UNSEEN for gap in ending.gaps)
-    if not (is_blind and any(isinstance(record.fault, DiskFault) for record in faults)):
+    if not (is_blind and any(record.fault and record.fault.uses_disks for record in faults)):
         return checks
     return [
         doubted(check, LOSS_UNPROVEN) if check.valid is Verdict.FALSE else check for check in checks

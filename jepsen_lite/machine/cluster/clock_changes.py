@@ -6,10 +6,14 @@ import asyncio
 import threading
 from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
+from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.machine.clocks.node_clocks import FAULT
-from jepsen_lite.machine.cluster.interface import BaseCluster
 from jepsen_lite.outcome.gaps import Gap, GapCode, in_order
+
+if TYPE_CHECKING:
+    from jepsen_lite.machine.cluster.interface import BaseCluster
+
+FAULT: Final = "clock-jump"
 
 
 class ClockChange:

@@ -72,6 +72,8 @@ class BaseCluster(ABC):
         """The exits of `damaged` nodes, which do not count against the system."""
         self.may_exit = False
         """Whether a fault gives every node a good reason to exit at the moment."""
+        self.losing_power = asyncio.Lock()
+        """Held during a power loss, when no other task may start a node or take its disk away."""
         self.supervisor = Supervisor()
         """Restarts the nodes that crash. By default, it does nothing."""
         self.operator = Operator(self, Target())
@@ -109,6 +111,11 @@ class BaseCluster(ABC):
     def running(self) -> tuple[str, ...]:
         """Return the nodes that are not down, paused or still starting."""
         return tuple(node for node, one in self.nodes.items() if one.is_running)
+
+    def exit_codes(self, nodes: Iterable[str]) -> dict[str, int]:
+        """Return the exit code of each of *nodes* that is down."""
+        down = (node for node in self._present(nodes) if self.nodes[node].state is State.DOWN)
+        return {node: exit_code(self.nodes[node]) for node in down}
 
     def leader(self) -> str | None:
         """Return the node that was last seen to be the leader, or None if it is unknown."""
@@ -195,6 +202,9 @@ class BaseCluster(ABC):
             return off_ns, losses
 
         return await asyncio.shield(cut())  # A frozen disk would never answer again.
+
+    def expect_back(self, nodes: Iterable[str], fault: int) -> None:  # noqa: B027
+        """Called once *nodes* have been restarted after the power loss with the ID *fault*."""
 
     async def repair(self, nodes: Iterable[str]) -> None:
         """Kill *nodes*, undo what their disks have done to their data, and restart them."""

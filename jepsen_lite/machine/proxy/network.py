@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Protocol, runtime_checkable
 
-from jepsen_lite.machine.proxy.links import Fate, Link, ProxyReport
+from jepsen_lite.machine.proxy.links import Disturbance, Fate, Link, ProxyReport
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Party, Release
 
 
@@ -43,6 +43,27 @@ class Network(Protocol):
 
     async def report(self) -> ProxyReport:
         """Return the traffic statistics since the start of the run."""
+        ...
+
+
+@runtime_checkable
+class LossyNetwork(Protocol):
+    """The optional method of a network that can drop single messages."""
+
+    async def lose(self, probabilities: Mapping[Link, float]) -> ProxyReport:
+        """Drop each message on a link with that link's probability. A value of 0 ends the loss.
+
+        The report counts the dropped messages in `packets_dropped`.
+        """
+        ...
+
+
+@runtime_checkable
+class DisturbableNetwork(Protocol):
+    """The optional method of a network that can stall or reset single connections."""
+
+    async def disturb(self, links: Iterable[Link], how: Disturbance | None) -> ProxyReport:
+        """Treat the messages on *links* as *how* says. None ends that, and every stall."""
         ...
 
 

@@ -1,7 +1,7 @@
 """The faults of a run as a text file that can be edited and replayed on real nodes.
 
-docs/jepsen-lite/replay.md describes the file. `names` finds nodes by their roles, `steps` turns one
-line into a fault, `reading` and `writing` handle whole files, and `playing` injects the faults.
+docs/jepsen-lite/replay.md describes the file. `steps` hands each line to its action, `reading` and
+`writing` handle whole files, and `playing` injects the faults.
 """
 
 from typing import Final

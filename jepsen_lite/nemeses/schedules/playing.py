@@ -5,38 +5,29 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, nullcontext
-from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.proxy.links import CLIENTS
-from jepsen_lite.nemeses.catalogue import kinds_named
-from jepsen_lite.nemeses.custom import CustomFault
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.disk_faults import bring_back
-from jepsen_lite.nemeses.faults import Custom, MemberChange, Replace, stopped_nodes
+from jepsen_lite.nemeses.faults import MemberChange
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import AimedFault, Kind
+from jepsen_lite.nemeses.messages.lines import MESSAGE
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, Aim
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.observer import note
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.nemeses.power_losses import outage
-from jepsen_lite.nemeses.schedules.names import Names
-from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ON_DISKS, WAITS, Step
-from jepsen_lite.nemeses.schedules.trials import MESSAGE
+from jepsen_lite.nemeses.schedules.steps import WAITS, Step
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.stages import replace_member
+from jepsen_lite.nemeses.stages import apply_change
+from jepsen_lite.nemeses.table import Need, Row
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.outcome.gaps import Gap
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE
 from jepsen_lite.target import Target
-
-_MAY_BE_IMPOSSIBLE: Final = {
-    "loss",
-    "lost-response",
-    "late-request",
-    "clock-jump",
-    "replace-member",
-}
 
 
 class ReplayPolicy(Policy):
@@ -60,7 +51,9 @@ class Replay:
         self.seconds = sum((step.at or 0) + step.seconds for step in steps)
         """The most that the schedule takes, without its waits for the system."""
         self.verbs = {step.verb for step in steps} - {*WAITS}
-        partitions = any(one.verb == "cut" and CLIENTS not in one.subject for one in steps)
+        self._rows = _rows_of(steps)
+        between_nodes = _rows_of(step for step in steps if CLIENTS not in step.subject)
+        partitions = any("isolate" in row.groups for row in between_nodes)
         self.kind = Kind(
             REPLAY,
             Track.NETWORK if partitions else Track.PROCESSES,
@@ -68,8 +61,8 @@ class Replay:
             takes=lambda size: size,
             obstacle=self._obstacle,
             series=self._play,
-            needs_disks=not self.verbs.isdisjoint(ON_DISKS),
-            needs_fuse=not self.verbs.isdisjoint(ON_DISKS.keys() - {"power-loss"}),
+            needs_disks=any(row.needs_disks for row in self._rows),
+            needs_fuse=any(Need.FUSE in row.needs for row in self._rows),
         )
 
     def without_effect(self, records: Iterable[FaultRecord]) -> tuple[str, ...]:
@@ -78,8 +71,8 @@ class Replay:
         return tuple(sorted(wanted - {one.kind for one in records if one.did_bite}))
 
     def _obstacle(self, cluster: BaseCluster) -> Gap | str | None:
-        names = [*self.verbs & _MAY_BE_IMPOSSIBLE, *[EVERY_MESSAGE] * (MESSAGE in self.verbs)]
-        kinds = kinds_named(names, Target())
+        # The links of clients can be cut even where a kind could not partition the nodes.
+        kinds = (row.kind for row in self._rows if row.needs != (Need.CUTS,))
         return next(filter(None, (one.obstacle(cluster) for one in kinds if one.obstacle)), None)
 
     async def _play(self, series: Series) -> None:
@@ -87,8 +80,8 @@ class Replay:
         for part in _split(self._steps, lambda step: step.verb == "recover"):
             if part[0].verb == "recover":
                 await asyncio.sleep(part.pop(0).seconds - (cluster.now() - ended_ns) / 1e9)
-            verbs = {step.verb for step in part}
-            async with outage(series) if "power-loss" in verbs else nullcontext():
+            loses_power = any(Need.DISKS in row.needs for row in _rows_of(part))
+            async with outage(series) if loses_power else nullcontext():
                 await series.await_leader()
                 await series.acknowledgement()
                 try:
@@ -106,7 +99,7 @@ class Replay:
     async def play_group(self, group: Sequence[Step], series: Series) -> None:
         """Play a step, and those that start `at` some time after it."""
         if group[0].verb == MESSAGE:
-            await self.play_trial(*group[0].trial(), series)
+            await self.play_trial(*group[0].trial(self._names), series)
             return
         now = asyncio.get_running_loop().time
         origin = now()
@@ -145,8 +138,8 @@ class Replay:
     async def change_members(self, step: Step, series: Series) -> None:
         """Perform the membership change *step*."""
         change = (await self.aim(step, series))[0].fault
-        assert isinstance(change, Replace), "a target has no other change"
-        await replace_member(change, step.verb, series)
+        assert isinstance(change, MemberChange), "only these steps change the members"
+        await apply_change(change, step.verb, series)
 
     async def begin(
         self, step: Step, series: Series, stack: AsyncExitStack
@@ -154,16 +147,13 @@ class Replay:
         """Keep a fault active until *stack* is closed. Return the wait for its `until`, if any."""
         if step.verb == "wait":
             return None
-        if step.verb in MEMBER_CHANGES:
+        if step.action.track is Track.MEMBERS:
             await self.change_members(step, series)
             return None
         aimed, kept = await self.aim(step, series)
-        cluster, fault, custom = series.cluster, aimed.fault, None
+        cluster, fault, name = series.cluster, aimed.fault, step.options.get("name")
         assert not isinstance(fault, MemberChange), "those steps were handled above"
-        if isinstance(fault, Custom):
-            action, nodes = self._target.extra_faults()[fault.name], cluster.members
-            custom = CustomFault(action, nodes[fault.node], tuple(nodes.values()))
-        down = self._down.difference(cluster.running()).intersection(stopped_nodes(fault))
+        down = self._down.difference(cluster.running()).intersection(fault.stopped_nodes)
         self._down.update(kept)
         active = await stack.enter_async_context(
             series.fault(
@@ -172,7 +162,7 @@ class Replay:
                 aimed.target,
                 still_down=down,
                 keep_down=kept,
-                custom=custom,
+                custom=self._target.extra_faults()[name] if name else None,
                 only_reads="requests" in step.options,
             )
         )
@@ -192,6 +182,12 @@ async def _await_event(until: str, active: ActiveFault, series: Series) -> None:
         await series.observer.service(series.seconds)
     else:
         await series.service()
+
+
+def _rows_of(steps: Iterable[Step]) -> list[Row]:
+    """Return the rows that say what *steps* need."""
+    names = {step.similar_kind for step in steps if step.verb not in WAITS}
+    return [row for row in BUILT_IN if row.name in names]
 
 
 def _kind_of(step: Step) -> str:

@@ -8,32 +8,19 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from jepsen_lite.nemeses.faults import Custom, Cut
+from jepsen_lite.nemeses.messages.lines import MESSAGE
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.schedules import SCHEDULE
-from jepsen_lite.nemeses.schedules.names import Names, unknown
-from jepsen_lite.nemeses.schedules.steps import MEMBER_CHANGES, ONLY_MIXED, WAITS, Step
-from jepsen_lite.nemeses.schedules.trials import MESSAGE, check_names
+from jepsen_lite.nemeses.schedules.steps import WAITS, Step
+from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.target import Target
-from jepsen_lite.user_code.added_names import (
-    added,
-)
+from jepsen_lite.user_code.added_names import added
 
 BYTES_MAX: Final = 4 << 20
 
 JOINING_MAX: Final = 2
 """By how many nodes a cluster can exceed its initial size while its members change."""
-
-_MOMENTARY: Final = (
-    "kill",
-    "graceful-restart",
-    "power-loss",
-    "bit-flip",
-    "custom",
-    "transfer-leader",
-    *MEMBER_CHANGES,
-)
-"""The faults that test something even if they end at once."""
 
 
 def read_schedule(
@@ -45,14 +32,8 @@ def read_schedule(
         try:
             if words := shlex.split(" ".join(line.split()), comments=True):
                 step = Step.parse(words)
-                if step.verb in ONLY_MIXED and not is_mixed:
-                    raise ValueError(f"{step.verb} needs huffleraft's workload mixed")  # noqa: TRY301
-                if step.verb == MESSAGE and is_mixed:
-                    raise ValueError(f"{MESSAGE} needs a workload such as register")  # noqa: TRY301
-                if is_mixed and step.verb in MEMBER_CHANGES and not names.size_max:
-                    names.size_max = len(names.roles) + JOINING_MAX
-                    names.set_members(f"n{number + 1}" for number in range(names.size_max))
                 if step.verb not in WAITS:
+                    _check_workload(step, names, is_mixed=is_mixed)
                     _check(step, steps, names, target)
                 steps.append(step)
         except ValueError as error:
@@ -77,13 +58,24 @@ def _text_of(path: str) -> str:
     return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
 
+def _check_workload(step: Step, names: Names, *, is_mixed: bool) -> None:
+    """Check that the workload allows *step*. If nodes can join from then on, add their names."""
+    if step.action.needs_mixed and not is_mixed:
+        raise ValueError(f"{step.verb} needs huffleraft's workload mixed")
+    if step.verb == MESSAGE and is_mixed:
+        raise ValueError(f"{MESSAGE} needs a workload such as register")
+    if is_mixed and step.action.track is Track.MEMBERS and not names.size_max:
+        names.size_max = len(names.roles) + JOINING_MAX
+        names.set_members(f"n{number + 1}" for number in range(names.size_max))
+
+
 def _check(step: Step, earlier: list[Step], names: Names, target: Target) -> None:
     if step.at is not None and (not earlier or earlier[-1].verb in WAITS):
         raise ValueError("at must follow a fault; remove it and its time")
     if step.at is not None and MESSAGE in {step.verb, earlier[-1].verb}:
         raise ValueError(f"{MESSAGE} cannot overlap another fault; remove at and its time")
     if step.verb == MESSAGE:
-        check_names(step.trial()[0].point, names)
+        step.trial(names)
         return
     errors = []
     for leader in names.roles:  # A link such as `leader>app.1` exists only under some leaders.
@@ -102,7 +94,7 @@ def _check_fault(step: Step, names: Names, target: Target) -> None:
     fault = aimed.fault
     if not aimed.target:
         raise ValueError(f"{step.subject} is not a link between two different ends")
-    if step.verb not in _MOMENTARY and not step.options.keys() & {"for", "until", "after"}:
+    if fault.needs_length and not step.options.keys() & {"for", "until", "after"}:
         raise ValueError(f"{step.verb} needs a length, such as for=2")
     if not set(step.kept_down(names)) <= set(aimed.target):
         raise ValueError("keep must name only nodes that this line kills")
@@ -114,11 +106,4 @@ def _check_fault(step: Step, names: Names, target: Target) -> None:
         raise ValueError("after=election needs a target that defines leader()")
     if "after" in step.options and len(aimed.target) == len(names.roles):
         raise ValueError("after=election needs a fault that spares some node")
-    if isinstance(fault, Cut) and fault.resets and set(fault.resets).isdisjoint(fault.links):
-        raise ValueError("reset names none of the links that this line cuts")
-    if isinstance(fault, Custom) and fault.name not in (own := target.extra_faults()):
-        raise (
-            unknown("name", fault.name, own)
-            if own
-            else ValueError("the target has no extra_faults()")
-        )
+    fault.check(target)

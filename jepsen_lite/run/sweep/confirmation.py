@@ -10,9 +10,9 @@ from typing import Final, Protocol
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
 from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS
+from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.record import write_sweep
 from jepsen_lite.nemeses.schedules import SCHEDULE
-from jepsen_lite.nemeses.schedules.trials import line_of
 from jepsen_lite.nemeses.schedules.writing import with_head
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE, RunPlan
 from jepsen_lite.run.progress import Progress

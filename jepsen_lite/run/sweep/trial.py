@@ -9,7 +9,7 @@ from typing import Final
 
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Release, Search
-from jepsen_lite.nemeses.faults import AtMessage
+from jepsen_lite.nemeses.every_message import AtMessage
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.nemeses.catalogue import CHURN, CRASH
-from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP, RESTART_IN_THE_PAST
+from jepsen_lite.nemeses.catalogue import CHURN
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import fault_names
@@ -31,22 +30,11 @@ ROUND_SECONDS: Final = 10.0
 FULL_SECONDS: Final = 30.0
 """Below this time limit, a test has no first look, and no fault at every message."""
 
-BEFORE_MESSAGES: Final = frozenset({"lost-response", "kill-mid-request"})
-"""A system that does not promise to survive these would be accused wrongly by `EVERY_MESSAGE`."""
-
-LOOK_KINDS: Final = frozenset(
-    {"lost-response", "crash", "isolate-leader", "late-request", "isolate-one", "power-loss-all"}
-)
-"""The faults of the first look. It ends soon, because many bugs show only in the final reads."""
-
-MAIN_KINDS: Final = LOOK_KINDS | {"kill-mid-request", "pause-one"}
-"""The faults for further workloads, which share their elections and recovery with the first."""
-
-ELECTION_KINDS: Final = frozenset({"freeze", "one-way-in", "churn"})
-"""If the target names its leader, these join the first look."""
+LOOK_RANK: Final = 70
+"""The last `Row.rank` of the first look. It ends soon, since many bugs show only in final reads."""
 
 REELECTION: Final = "reelection"
-"""The group that is added if such a target has `churn`, which promises to survive as much."""
+"""The group that is added if a target names its leader, and promises to survive `churn`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +64,21 @@ class Part:
         return f"{self.workload_name}, {self.label}"
 
 
+def _first_kinds(*, has_leader: bool) -> frozenset[str]:
+    rows = (row for row in BUILT_IN if row.rank_for(has_leader=has_leader) <= LOOK_RANK)
+    return frozenset(row.name for row in rows)
+
+
+def _followers(kinds: Collection[str], extra: Collection[str]) -> list[str]:
+    """Return the kinds that follow one of the usual *kinds*, given the *extra* parts so far."""
+    return [
+        row.name
+        for row in BUILT_IN
+        if row.follows and any(one.name in kinds for one in BUILT_IN.names()[row.follows])
+        if row.name not in {*kinds, *extra} and row.variant_of in {None, *extra}
+    ]
+
+
 class Agenda:
     """Plans the test of *target*. *new_run* has the user's arguments, and has returned *usual*."""
 
@@ -89,8 +92,7 @@ class Agenda:
         skipped = {gap.subject for gap in usual.gaps if gap.code is GapCode.MACHINE_CANNOT}
         covered = set(self._faults) - skipped
         self._added = [name for name in added(target).thorough_faults if name not in covered]
-        if CLOCK_JUMP.name in self._added and CRASH.name in usual.kind_names():
-            self._added.append(RESTART_IN_THE_PAST.name)
+        self._added += _followers(usual.kind_names(), self._added)
         if isinstance(usual, ChaosRun):  # The target may have chosen others for these arguments.
             self._faults = usual.fault_names
             self._workload = usual.workload if isinstance(self._workload, str) else self._workload
@@ -98,7 +100,11 @@ class Agenda:
         self._names_sweep = EVERY_MESSAGE in usual.kind_names()
         nodes = node_count(target, given["nodes"])
         has_elections = defines(target, "leader") and nodes >= BUILT_IN[CHURN.name].least_nodes
-        self._elections = ELECTION_KINDS & usual.kind_names() if has_elections else frozenset()
+        self._first = _first_kinds(has_leader=False)
+        self._elections = (
+            _first_kinds(has_leader=has_elections) - self._first
+        ) & usual.kind_names()
+        self._main = self._first | {row.name for row in BUILT_IN if row.is_main}
         self._is_full = self._limit >= FULL_SECONDS
 
     def parts(self, others: Sequence[str] = ()) -> list[Part]:
@@ -109,7 +115,7 @@ class Agenda:
         further = [self._further(workload, usual) for workload in others]
         extra = [Part(first, fault, short, fault) for fault in self._added]
         extra += [
-            Part(workload, fault, min(short, ROUND_SECONDS), fault, MAIN_KINDS)
+            Part(workload, fault, min(short, ROUND_SECONDS), fault, self._main)
             for fault in self._added
             for workload in others
         ]
@@ -154,8 +160,8 @@ class Agenda:
 
     def _look(self) -> Iterator[Part]:
         kinds = self._usual.kind_names()
-        if kinds & LOOK_KINDS and kinds - MAIN_KINDS and not self._new_run.keywords["keep_going"]:
-            chosen = LOOK_KINDS | self._elections
+        if kinds & self._first and kinds - self._main and not self._new_run.keywords["keep_going"]:
+            chosen = self._first | self._elections
             yield Part(self._workload, "first look", ROUND_SECONDS, kinds=chosen, is_look=True)
 
     def _reelection(self) -> Iterator[Part]:
@@ -170,7 +176,7 @@ class Agenda:
     def _further(self, workload: str, usual: Part) -> Part:
         if self._new_run.keywords["faults"] is not None:
             return Part(workload, usual.label, usual.time_limit)
-        return Part(workload, "main faults", self._short, kinds=MAIN_KINDS)
+        return Part(workload, "main faults", self._short, kinds=self._main)
 
     def _why_no_sweep(self, workload: Any) -> tuple[str, str] | None:
         """Return why *workload* gets no fault at every message and the remedy, or None."""
@@ -179,7 +185,8 @@ class Agenda:
         if not self._is_full:
             return "the time limit is too short", f"use --time-limit {FULL_SECONDS:g} or more"
         run = self._usual if workload == self._workload else self._new_run(workload=workload)
-        if not run.kind_names() >= BEFORE_MESSAGES:
-            reason = f"its faults do not include both {' and '.join(sorted(BEFORE_MESSAGES))}"
+        needed = {row.name for row in BUILT_IN if row.before_messages}
+        if not run.kind_names() >= needed:
+            reason = f"its faults do not include both {' and '.join(sorted(needed))}"
             return reason, f"use --faults {EVERY_MESSAGE}"
         return None

@@ -21,8 +21,8 @@ from typing import Any, Final, TypeAlias
 from jepsen_lite.history import EventType, HistoryWriter
 from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
 from jepsen_lite.nemeses import NemesisOutcome
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.nemesis import MOST
-from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import REPLAY, REPLAY_ONCE
 from jepsen_lite.run.chaos_run import WARM_UP_SECONDS, ChaosRun, Clients

@@ -12,8 +12,8 @@ from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.proxy import CLIENTS, Link
 from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
 from jepsen_lite.nemeses.faults import links_between
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.observer import Expectations
-from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.run.health import TargetHealth

@@ -23,10 +23,9 @@ from jepsen_lite.nemeses import (
 from jepsen_lite.nemeses.effects import bytes_held
 from jepsen_lite.targets.huffleraft.cluster import StatusSample
 from jepsen_lite.targets.huffleraft.nemeses.effects import (
-    had_effect,
+    RaftWitness,
     is_behind,
     leader_change,
-    was_carried_out,
 )
 from tests.jepsen_lite.targets.huffleraft.polls import polled
 
@@ -60,14 +59,14 @@ REPLACED = FaultEffect(
 def test_a_fault_had_an_effect_if_everything_it_was_meant_for_felt_it(
     fault: Fault, effect: FaultEffect, proved: bool
 ) -> None:
-    assert had_effect(fault, effect, unseats=False) is proved
-    assert had_effect(fault, effect, unseats=True) is False
+    assert fault.had_effect(effect) is proved
 
 
 def test_what_was_aimed_at_the_leader_needs_a_new_one() -> None:
     effect = FaultEffect(bytes_held=1, new_leader="n2", new_term=3, old_term=2)
-    assert had_effect(Cut((LINK,)), effect, unseats=True)
-    assert not had_effect(Kill(("n1",)), effect, unseats=True)
+    witness = RaftWitness(None, unseats=True)
+    assert witness.confirms(effect, ("n1",))
+    assert not witness.confirms(replace(effect, new_leader=None), ("n1",))
 
 
 LEFT = FaultEffect(
@@ -96,13 +95,13 @@ LEFT = FaultEffect(
 def test_a_change_of_members_was_carried_out_if_a_majority_of_the_new_voters_showed_it(
     change: MemberChange, effect: FaultEffect, proved: bool
 ) -> None:
-    assert was_carried_out(change, effect) is proved
+    assert change.was_carried_out(effect) is proved
 
 
 def test_who_is_to_fall_behind_has_done_so_once_the_log_that_it_needs_is_gone() -> None:
-    held = FaultEffect(bytes_held=1)
-    assert not had_effect(Cut((LINK,)), held, outdates=("n2",))
-    assert had_effect(Cut((LINK,)), replace(held, behind=("n2",)), outdates=("n2",))
+    held, witness = FaultEffect(bytes_held=1), RaftWitness(None, outdates=True)
+    assert not witness.confirms(held, ("n2",))
+    assert witness.confirms(replace(held, behind=("n2",)), ("n2",))
     assert not is_behind(log_of("n2", 1, 9), log_of("n1", 10, 30))
     assert is_behind(log_of("n2", 1, 9), log_of("n1", 11, 30))
     assert not is_behind(log_of("n2", 1, 20), log_of("n1", 11, 30))

@@ -2,13 +2,13 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
 from jepsen_lite import Target
 from jepsen_lite.nemeses import Journal, Nemesis, Pace, kinds_named
 from jepsen_lite.nemeses.faults import Kill, PowerLoss, links_between
-from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.policy import Policy
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
@@ -17,17 +17,7 @@ from tests.support.virtual_time import InstantLoop
 NODES = ("n1", "n2", "n3", "n4", "n5")
 
 
-class WithoutDisks(Injector):
-    async def _apply(self, active):
-        if isinstance(self.fault, PowerLoss):
-            self.fault = Kill(self.fault.nodes)
-        await super()._apply(active)
-
-
 class Reckless(Policy):
-    def injector(self, kind):
-        return WithoutDisks
-
     def may_begin(self, kind, active):
         return True
 
@@ -38,6 +28,7 @@ class Reckless(Policy):
         await asyncio.sleep(planned.calm)
 
 
+@patch.multiple(PowerLoss, apply=Kill.apply, undo=Kill.undo, had_effect=Kill.had_effect)
 def inject(folder, kinds, *, running=NODES, seed=1, time_limit=1e-9):
     async def main():
         network = FakeNetwork(links=links_between(NODES))

@@ -9,14 +9,14 @@ from jepsen_lite import Target
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
 from jepsen_lite.nemeses import FaultRecord, kinds_named
 from jepsen_lite.nemeses.messages.agenda import Agenda
+from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.parts import Cast, parts_of
 from jepsen_lite.nemeses.messages.points import Points, Trace
 from jepsen_lite.nemeses.messages.record import Action, Aim, Point
-from jepsen_lite.nemeses.schedules.trials import line_of
 from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.run.launch import new_run
-from tests.jepsen_lite.nemeses.test_schedules import read
+from tests.jepsen_lite.nemeses.test_schedules import names, read
 
 ROLES = {"n1": "app", "n2": "app", "n3": "db", "n4": "db", "n5": "db"}
 
@@ -79,7 +79,7 @@ def test_every_trial_is_read_back_from_its_line(tmp_path):
         for action, is_later, is_alone in product(Action, (False, True), (False, True))
     ]
     steps = read(tmp_path, "\n".join(map(line_of, aims)))
-    assert [step.trial() for step in steps] == [(aim, 1) for aim in aims]
+    assert [step.trial(names()) for step in steps] == [(aim, 1) for aim in aims]
 
 
 @pytest.mark.parametrize(

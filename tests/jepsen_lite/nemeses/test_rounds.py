@@ -24,7 +24,6 @@ from jepsen_lite.nemeses import (
     describe_rounds,
     fault_rounds,
 )
-from jepsen_lite.nemeses.faults import cut_by, stopped_nodes
 from jepsen_lite.nemeses.kinds import View, fits, may_overlap
 from jepsen_lite.nemeses.rounds import FaultQueue
 from jepsen_lite.nemeses.tracks import spare
@@ -201,7 +200,7 @@ VIEWS = st.builds(
 def _targets(kinds: Sequence[Kind], view: View, roll: int) -> list[tuple[Kind, tuple[str, ...]]]:
     aimed = [(kind, kind.aim(view, Random(roll))) for kind in kinds]
     return [
-        (kind, shot.target if isinstance(shot.fault, MemberChange) else stopped_nodes(shot.fault))
+        (kind, shot.target if isinstance(shot.fault, MemberChange) else shot.fault.stopped_nodes)
         for kind, shot in aimed
         if shot is not None
     ]
@@ -244,7 +243,7 @@ def test_halves_leave_a_majority_on_one_side(roll: int) -> None:
     assert aimed is not None
     assert isinstance(aimed.fault, Cut)
     assert len(aimed.target) == spare(5)
-    assert len(cut_by(aimed.fault)) == 12
+    assert len(aimed.fault.cut_links) == 12
 
 
 @given(VIEWS, SEEDS)

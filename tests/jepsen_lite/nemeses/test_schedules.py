@@ -4,14 +4,12 @@ import re
 from pathlib import Path
 from random import Random
 
-import msgspec
 import pytest
 
 from jepsen_lite import Target
-from jepsen_lite.machine.disks.values import Trouble
-from jepsen_lite.machine.proxy import CLIENTS, Link
-from jepsen_lite.nemeses import FaultRecord, faults
-from jepsen_lite.nemeses.schedules.names import Names
+from jepsen_lite.machine.proxy import CLIENTS
+from jepsen_lite.nemeses import faults
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.nemeses.schedules.writing import schedule_of
@@ -108,32 +106,6 @@ def test_a_fault_without_an_effect_is_named_and_no_node_stays_down(tmp_path):
     assert missed == ("pause",)
 
 
-@pytest.mark.parametrize(
-    "fault, line",
-    [
-        (faults.Kill(("n1", "n3")), "kill db,app.2"),
-        (faults.Terminate(("n3",), 2.5), "graceful-restart app.2 grace=2.5"),
-        (faults.Cut((Link("n2", CLIENTS),), ()), "cut app.1>clients"),
-        (faults.Loss(faults.outbound_links("n1", NODES), 0.25), "loss db>all share=0.25"),
-        (faults.PowerLoss(NODES, 2**32 - 1, 0), "power-loss all seed=4294967295 syncs=0"),
-        (faults.ClockJump((("n1", -1.5), ("n2", 7.0))), "clock-jump db,app.1 by=-1.5,7.0"),
-        (faults.DiskTrouble("n1", Trouble.FULL), "disk-full db"),
-        (faults.BitFlip("n1", 7), "bit-flip db seed=7"),
-        (faults.Replace("n2"), "replace-member app.1"),
-        (faults.Custom("drop #1", "n1"), "custom db name='drop #1'"),
-    ],
-)
-def test_a_fault_is_written_by_role_and_read_back(tmp_path, fault, line):
-    shop = {"roles": ("db", "app", "app"), "has_leader": False}
-    record = FaultRecord(1, "any", "", (), (), (), 0, "", 10**9, did_bite=True, fault=fault)
-
-    text = schedule_of([record], names(**shop), "")
-    (step,) = read(tmp_path, text, **shop)
-
-    assert f"\n{line} " in text
-    assert step.aim(names(**shop), Random(0)).fault == fault
-
-
 def test_the_first_node_need_not_be_the_leader(tmp_path):
     assert read(tmp_path, "cut leader>app for=1", roles=("app", "db", "db"))
 
@@ -182,11 +154,3 @@ def test_a_file_from_another_editor_is_read(tmp_path, encoding):
 def test_a_mistake_is_explained(tmp_path, line, message):
     with pytest.raises(InvalidPlan, match=re.escape(message)):
         read(tmp_path, f"# mine\n{line}", has_leader=False)
-
-
-def test_a_stored_graceful_restart_is_read():
-    line = """{"id": 1, "kind": "graceful-restart", "track": "processes", "target": ["n1"],
-        "nodes": ["n1"], "links": [], "begin_ns": 0, "undo": "restart n1",
-        "fault": {"type": "Terminate", "nodes": ["n1"], "grace": 3.0}}"""
-
-    assert msgspec.json.decode(line, type=FaultRecord).fault == faults.Terminate(("n1",), 3)

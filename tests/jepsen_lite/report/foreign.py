@@ -8,7 +8,7 @@ from random import Random
 
 import msgspec
 
-from jepsen_lite.nemeses.faults import PowerLoss, stopped_nodes
+from jepsen_lite.nemeses.faults import PowerLoss
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict
 
@@ -61,7 +61,7 @@ class Run:
 
     def inject(self, kind, fault, begin, end, **effect):
         """Add a *fault* of the disks or the clocks, and return its ID."""
-        nodes = stopped_nodes(fault)
+        nodes = fault.stopped_nodes
         times = {"begin_ns": int(begin * SECOND), "end_ns": int(end * SECOND)}
         number, bit = len(self.faults) + 1, FaultEffect(**effect)
         record = FaultRecord(

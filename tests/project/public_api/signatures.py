@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, get_args
 
 from huffleraft import ports
+from jepsen_lite.nemeses.faults.action import Action
 from jepsen_lite.support.former_paths import public_path
 
 ROOT = Path(__file__).parents[3]
@@ -119,6 +120,8 @@ def _describe_class(cls: Any) -> Description:
             ):
                 parts[f"< {base.__name__}"] = "base"
     names = {name for base in ours for name in (*vars(base), *inspect.get_annotations(base))}
+    if issubclass(cls, Action):  # docs/public-api.md offers only the fields of a fault.
+        names = {*cls.__struct_fields__, "__match_args__"}
     for name in sorted(names):
         if not name.startswith("_") or name in _SPECIAL_METHODS:
             member = getattr(cls, name, ...)

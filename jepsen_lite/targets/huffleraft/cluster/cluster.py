@@ -28,6 +28,7 @@ from jepsen_lite.support.clock import RunClock
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.config import TRACE, ClusterConfig, founding, joining
 from jepsen_lite.targets.huffleraft.cluster.membership import agreed_voters
+from jepsen_lite.targets.huffleraft.cluster.node_api import transfer_leadership
 from jepsen_lite.targets.huffleraft.cluster.polling import StatusPoller
 from jepsen_lite.targets.huffleraft.cluster.process import (
     DISK_REFUSALS,
@@ -66,8 +67,6 @@ class Cluster(BaseCluster):
         self.transport = Transport.secured(run_folder) if config.tls else PLAIN
         self.condemned: set[str] = set()
         """The nodes that were killed permanently. They stay down, and `retire` removes them."""
-        self.losing_power = asyncio.Lock()
-        """Held during a power loss, when no other task may start a node or take its disk away."""
         self.no_recovery: NoRecovery | None = None
         """The first node that did not come back after a power loss."""
         self._founding = founding(self.addresses)
@@ -258,6 +257,10 @@ class Cluster(BaseCluster):
         """Whether disk failures can be injected into this cluster's nodes."""
         return self._node_type.can_break_disk
 
+    def break_disk(self, node: str) -> None:
+        """Make the disk of *node* fail until `mend_disk` is called."""
+        self.nodes[node].break_disk()
+
     async def mend_disk(self, node: str) -> dict[str, int]:
         """End the injected disk failure of *node*, and restart the node if it has exited.
 
@@ -305,6 +308,10 @@ class Cluster(BaseCluster):
         """Make every node's disk healthy for the rest of the run."""
         for node in self.nodes.values():
             node.heal_disk()
+
+    async def transfer_leadership(self, node: str, to: str | None) -> str | None:
+        """Ask the leader *node* to hand over. Return the new leader, or None on failure."""
+        return await transfer_leadership(self, node, to)
 
     async def add(self) -> str:
         """Start a new node that asks to join the cluster, and return its ID.

@@ -13,16 +13,12 @@ from typing import Any, ClassVar, Final, Self
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, UnexpectedEnd
 from jepsen_lite.machine.cluster.process_state import birth_of
+from jepsen_lite.nemeses.faults.members import LEFT
+from jepsen_lite.nemeses.faults.raft import DISK_FAILED
 from jepsen_lite.targets.huffleraft.clients.connection import Connections
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse
 
 _READY = re.compile(r"ready id=(?P<id>\S+) listen=(?P<address>\S+:\d{1,5}) .*\bboot=(?P<boot>\d+)")
-
-LEFT: Final = 19
-"""The exit code of a node that has learned of its removal from the cluster."""
-
-DISK_FAILED: Final = 20
-"""The exit code of a node whose disk has failed."""
 
 DISK_REFUSALS: Final = frozenset({11, 14, 18, DISK_FAILED})
 """The exit codes for a disk that is corrupt, unwritable, full or failing."""

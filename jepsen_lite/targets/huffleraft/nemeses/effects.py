@@ -1,24 +1,13 @@
-"""Decide whether a fault had its intended effect on terms, logs and members."""
+"""Decide whether a fault had its intended effect on terms and logs."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import assert_never
+from dataclasses import dataclass
 
-from jepsen_lite.machine.cluster.process_events import SIGKILL
-from jepsen_lite.nemeses.effects import had_direct_effect
-from jepsen_lite.nemeses.faults import (
-    BreakDisk,
-    Fault,
-    Join,
-    MemberChange,
-    RemoveLeader,
-    Replace,
-    Transfer,
-)
+from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultEffect
-from jepsen_lite.targets.huffleraft.cluster import StatusSample
-from jepsen_lite.targets.huffleraft.cluster.process import DISK_FAILED, LEFT
+from jepsen_lite.targets.huffleraft.cluster import Cluster, StatusSample
 
 
 def leader_change(
@@ -60,40 +49,44 @@ def is_behind(node: StatusSample | None, leader: StatusSample | None) -> bool:
     return node.status.last_index < leader.status.first_index - 1
 
 
-def had_effect(
-    fault: Fault, effect: FaultEffect, *, unseats: bool = False, outdates: Collection[str] = ()
-) -> bool:
-    """Return whether *effect* shows that *fault* worked as intended on all of its targets.
-
-    If *unseats* is true, the fault was meant to depose the leader, so another node must also have
-    become leader. Every node in *outdates* must have fallen far enough behind to need a snapshot.
-    """
-    if (unseats and effect.new_leader is None) or not set(outdates) <= set(effect.behind or ()):
-        return False
-    match fault:
-        case BreakDisk(node):
-            return effect.gone == {node: DISK_FAILED}
-        case Transfer():
-            return effect.handed_to is not None and effect.new_leader is not None
-        case _:
-            return had_direct_effect(fault, effect)
+def fell_behind(active: ActiveFault, cluster: Cluster) -> tuple[str, ...]:
+    """Return the fault's target nodes that have fallen far enough behind to need a snapshot."""
+    leader = cluster.leader()
+    if leader is None:
+        return ()
+    lead = cluster.latest(leader)
+    return tuple(one for one in active.record.target if is_behind(cluster.latest(one), lead))
 
 
-def was_carried_out(change: MemberChange, effect: FaultEffect, *, during_cut: bool = True) -> bool:
-    """Return whether *effect* shows that *change* completed under the intended conditions.
+@dataclass(frozen=True, slots=True)
+class RaftWitness:
+    """The `Witness` that reads the nodes' statuses. `Kind` explains *unseats* and *outdates*."""
 
-    If *during_cut* is true, a replaced node must have been removed during a partition.
-    """
-    voters = set(effect.voters or ())
-    has_joined = effect.joined is not None and effect.joined in voters
-    match change:
-        case Replace(node):
-            is_removed = effect.gone == {node: -SIGKILL} and effect.removed == node not in voters
-            return is_removed and has_joined and (bool(effect.meanwhile) or not during_cut)
-        case Join():
-            return has_joined
-        case RemoveLeader(node):
-            is_removed = effect.gone == {node: LEFT} and effect.removed == node not in voters
-            return is_removed and effect.new_leader is not None
-        case _:
-            assert_never(change)
+    cluster: Cluster
+    unseats: bool = False
+    outdates: bool = False
+
+    def term(self) -> int:
+        """Return the highest term that has had a leader."""
+        return self.cluster.term()
+
+    def observe(self, active: ActiveFault) -> dict[str, object]:
+        """Return the change of leader since the fault began, and the nodes that fell behind."""
+        record, samples = active.record, self.cluster.samples
+        change = leader_change(
+            samples, since_ns=record.begin_ns, old_term=active.old_term, targets=record.target
+        )
+        behind = fell_behind(active, self.cluster) if self.outdates else ()
+        return {
+            "new_leader": change.new_leader,
+            "new_term": change.new_term,
+            "old_term": change.old_term,
+            "after_ms": change.after_ms,
+            "behind": behind or None,
+        }
+
+    def confirms(self, effect: FaultEffect, target: Collection[str]) -> bool:
+        """Require a new leader if the kind unseats, and *target* to be behind if it outdates."""
+        if self.unseats and effect.new_leader is None:
+            return False
+        return not self.outdates or set(target) <= set(effect.behind or ())

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Final, assert_never
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from jepsen_lite.machine.proxy import CLIENTS
-from jepsen_lite.nemeses.faults import Join, MemberChange, RemoveLeader, Replace, describe_steps
+from jepsen_lite.nemeses.faults import MemberChange
+from jepsen_lite.nemeses.inject import begin_record
 from jepsen_lite.nemeses.journal import FaultEffect, FaultRecord
 from jepsen_lite.nemeses.kinds import Kind, fits, may_overlap
 from jepsen_lite.nemeses.tracks import Track
-from jepsen_lite.targets.huffleraft.nemeses.effects import leader_change, was_carried_out
+from jepsen_lite.targets.huffleraft.nemeses.effects import leader_change
 from jepsen_lite.targets.huffleraft.nemeses.kinds import REPLACE_MEMBER
 
 if TYPE_CHECKING:
@@ -59,89 +61,68 @@ async def change_members(
     `WantedMembers.finish` completes the change later. Raise `ProxyFailed` if the proxy fails.
     """
     cluster = members.cluster
-    target = () if isinstance(change, Join) else (change.node,)
-    begin_ns, old_term = cluster.now(), cluster.term()
-    record = FaultRecord(
-        id=journal.next_id(),
-        kind=kind,
-        track=Track.MEMBERS.value,
-        target=target,
-        nodes=target if isinstance(change, Replace) else (),
-        links=(),
-        begin_ns=begin_ns,
-        undo=describe_steps(change),
-        fault=change,
-        leader=cluster.leader(),
-    )
+    record = begin_record(change, cluster, journal, kind, change.leaving)
+    target, begin_ns, old_term = record.target, record.begin_ns, cluster.term()
 
     def new_leader() -> FaultEffect:
         return leader_change(cluster.samples, since_ns=begin_ns, old_term=old_term, targets=target)
 
-    measured: dict[str, object] = {}
+    steps = _Steps(members, journal if during_cut else None, new_leader)
     limit = asyncio.timeout(cluster.slowed(CHANGE_SECONDS))
-    journal.begin(record)
     try:
         async with limit:
-            await _carry_out(change, members, journal if during_cut else None, measured, new_leader)
+            await change.carry_out(steps)
     except TimeoutError:
         if not limit.expired():
             raise
     finally:
-        effect = msgspec.structs.replace(new_leader(), **measured)
+        effect = msgspec.structs.replace(new_leader(), **steps.measured)
         record = msgspec.structs.replace(
             record,
             end_ns=cluster.now(),
             bit=effect,
-            did_bite=was_carried_out(change, effect, during_cut=during_cut),
+            did_bite=change.was_carried_out(effect, during_cut=during_cut),
         )
         journal.end(record)
     return record
 
 
-async def _carry_out(
-    change: MemberChange,
-    members: WantedMembers,
-    journal: Journal | None,
-    measured: dict[str, object],
-    new_leader: Callable[[], FaultEffect],
-) -> None:
-    """Perform all steps of *change*, adding `FaultEffect` fields to *measured* after each step.
+@dataclass
+class _Steps:
+    """A `Reconfiguration` that adds the fields of `FaultEffect` to *measured* after each step.
 
-    With a *journal*, the removal of a replaced node waits until the journal shows a partition.
+    With a *journal*, the removal of a dead node waits until the journal shows a partition.
     """
-    cluster = members.cluster
-    match change:
-        case Replace(node):
-            members.dismiss(node)  # do this first, so that an interrupted change can be completed
-            status = await cluster.condemn(node)
-            measured["gone"] = {} if status is None else {node: status}
-            if journal is not None:
-                measured["meanwhile"] = await _cutting_faults(members, journal)
-            await _remove(node, members, measured)
-            await _join(members, measured)
-        case Join():
-            await members.back_to_size()
-            await _join(members, measured)
-        case RemoveLeader(node):
-            members.dismiss(node)
-            await _remove(node, members, measured)
-            measured["gone"] = {node: members.left[node] or 0}
-            await cluster.until(lambda: new_leader().new_leader is not None, CHANGE_SECONDS)
-            if len(members.wanted) < members.size:
-                await _join(members, measured)
-        case _:
-            assert_never(change)
 
+    members: WantedMembers
+    journal: Journal | None
+    new_leader: Callable[[], FaultEffect]
+    measured: dict[str, object] = field(default_factory=dict)
 
-async def _remove(node: str, members: WantedMembers, measured: dict[str, object]) -> None:
-    await members.reach()
-    measured |= {"removed": node, "voters": tuple(sorted(members.wanted))}
+    async def remove_dead(self, node: str) -> None:
+        self.members.dismiss(node)  # do this first, so that an interrupted change can be completed
+        status = await self.members.cluster.condemn(node)
+        self.measured["gone"] = {} if status is None else {node: status}
+        if self.journal is not None:
+            self.measured["meanwhile"] = await _cutting_faults(self.members, self.journal)
+        await self._reach(removed=node)
 
+    async def remove_leader(self, node: str) -> None:
+        self.members.dismiss(node)
+        await self._reach(removed=node)
+        self.measured["gone"] = {node: self.members.left[node] or 0}
+        await self.members.cluster.until(lambda: bool(self.new_leader().new_leader), CHANGE_SECONDS)
 
-async def _join(members: WantedMembers, measured: dict[str, object]) -> None:
-    node = await members.admit()
-    await members.reach()
-    measured |= {"joined": node, "voters": tuple(sorted(members.wanted))}
+    async def shrink(self) -> None:
+        await self.members.back_to_size()
+
+    async def add(self, *, only_if_small: bool = False) -> None:
+        if not only_if_small or len(self.members.wanted) < self.members.size:
+            await self._reach(joined=await self.members.admit())
+
+    async def _reach(self, **change: str) -> None:
+        await self.members.reach()
+        self.measured.update(change, voters=tuple(sorted(self.members.wanted)))
 
 
 async def _cutting_faults(members: WantedMembers, journal: Journal) -> tuple[str, ...] | None:

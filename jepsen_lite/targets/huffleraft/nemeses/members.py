@@ -12,7 +12,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from jepsen_lite.machine.cluster import State
-from jepsen_lite.targets.huffleraft.nemeses.node_api import remove_member
+from jepsen_lite.targets.huffleraft.cluster.node_api import remove_member
 
 if TYPE_CHECKING:
     from jepsen_lite.targets.huffleraft.cluster import Cluster

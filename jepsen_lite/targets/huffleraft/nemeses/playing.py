@@ -6,13 +6,12 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
-from typing import Final
 
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.faults import MemberChange
+from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.policy import ATTEMPTS
-from jepsen_lite.nemeses.schedules.names import Names
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.nemeses.schedules.reading import JOINING_MAX, read_schedule
 from jepsen_lite.nemeses.schedules.steps import WAITS, Step
@@ -20,14 +19,6 @@ from jepsen_lite.nemeses.series import Series
 from jepsen_lite.target import Target
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import CHANGE_SECONDS, change_members
 from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
-
-_KINDS: Final = {
-    "kill": "kill-one",
-    "pause": "pause-one",
-    "cut": "isolate-one",
-    "power-loss": "power-loss-all",
-}
-"""For each verb that is not the name of a kind of fault, a kind that has the same needs."""
 
 
 def names_of(size: int) -> Names:
@@ -93,4 +84,4 @@ class RaftReplay(Replay):
 def _kind(step: Step) -> str:
     if step.verb == "cut" and CLIENTS in step.subject:
         return "cut-clients"
-    return _KINDS.get(step.verb, step.verb)
+    return step.similar_kind

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
-from jepsen_lite.nemeses.inject import Injector
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, View, fits, may_overlap
 from jepsen_lite.nemeses.policy import Policy
@@ -19,7 +17,7 @@ from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.plan import REPLAY
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.cluster.membership import SnapshotInstalls
-from jepsen_lite.targets.huffleraft.nemeses.inject import RaftInjector
+from jepsen_lite.targets.huffleraft.nemeses.effects import RaftWitness
 from jepsen_lite.targets.huffleraft.nemeses.kinds import (
     PARTITIONED_LOSS,
     REMOVE_LEADER,
@@ -72,9 +70,9 @@ class RaftPolicy(Policy):
             without_snapshot=self._without_snapshot(),
         )
 
-    def injector(self, kind: Kind) -> Callable[..., Injector]:
+    def witness(self, kind: Kind) -> RaftWitness:
         """Measure the effect on terms and logs too."""
-        return partial(RaftInjector, unseats=kind.unseats, outdates=kind.outdates)
+        return RaftWitness(self.cluster, unseats=kind.unseats, outdates=kind.outdates)
 
     def may_begin(self, kind: Kind, active: Collection[Kind]) -> bool:
         """Allow any overlap in which each fault can still have its effect."""

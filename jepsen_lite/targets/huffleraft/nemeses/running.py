@@ -17,7 +17,7 @@ from jepsen_lite.nemeses.rounds import Pace
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.targets.huffleraft.cluster import Cluster
-from jepsen_lite.targets.huffleraft.nemeses.inject import fell_behind
+from jepsen_lite.targets.huffleraft.nemeses.effects import fell_behind
 from jepsen_lite.targets.huffleraft.nemeses.kinds import ALL_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
     can_cut_during_removal,

@@ -17,8 +17,6 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from jepsen_lite.machine.proxy import CLIENTS
-from jepsen_lite.nemeses import Cut
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
@@ -111,7 +109,7 @@ class Shrinking:
         shifted_faults, left = _split(self.steps)
         await self._minimize(left, lambda kept: [*shifted_faults, *kept])
         for at in range(len(self.steps)):
-            for simpler in (self._simplify_cut, _shorten):
+            for simpler in (self._simplify, _shorten):
                 while (step := simpler(self.steps[at])) is not None:
                     steps = [*self.steps[:at], step, *self.steps[at + 1 :]]
                     if not await self._fails(steps):
@@ -182,17 +180,11 @@ class Shrinking:
         finally:
             shutil.rmtree(folder)
 
-    def _simplify_cut(self, step: Step) -> Step | None:
-        """Return a simpler version of *step* if it is a `Cut`.
-
-        The simpler version leaves out the links of nodes that joined during the run. It also resets
-        no connections when it heals. Return None if *step* is not a `Cut` or cannot be simplified.
-        """
-        if not isinstance(step, TimedFault) or not isinstance(step.fault, Cut):
+    def _simplify(self, step: Step) -> Step | None:
+        """Return *step* with a simpler form of its fault, or None if there is none."""
+        if not isinstance(step, TimedFault):
             return None
-        known = {CLIENTS, *self.plan.config.nodes}
-        links = tuple(one for one in step.fault.links if {one.source, one.target} <= known)
-        plain = msgspec.structs.replace(step, fault=Cut(links, ()))
+        plain = msgspec.structs.replace(step, fault=step.fault.simplified(self.plan.config.nodes))
         return None if plain == step else plain
 
 

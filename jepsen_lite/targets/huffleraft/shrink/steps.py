@@ -15,16 +15,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from jepsen_lite.nemeses import Fault, Kill, MemberChange, read_faults
-from jepsen_lite.nemeses.faults import (
-    BitFlip,
-    ClockJump,
-    DiskTrouble,
-    Disturb,
-    PowerLoss,
-    Terminate,
-    stopped_nodes,
-)
+from jepsen_lite.nemeses import Fault, MemberChange, read_faults
 from jepsen_lite.nemeses.table import Nodes
 from jepsen_lite.plan import FILE as PLAN
 from jepsen_lite.support.clock import seconds
@@ -116,8 +107,7 @@ def _simulated_kind(name: str) -> str:
 def recorded_steps(folder: Path) -> Steps:
     """Return the faults and operations of the run in *folder*, ordered by time.
 
-    A simulated disk has no unsynced data, so a power loss becomes a kill of the same nodes.
-    So does a flipped bit. Other disk faults, clock jumps and faults of connections are left out.
+    Each fault takes its form `in_simulation`. For example, a power loss becomes a kill.
 
     Raise OSError or ValueError if the folder contains no run, or if the run cannot be replayed, for
     example because an older version recorded it.
@@ -131,13 +121,11 @@ def recorded_steps(folder: Path) -> Steps:
     for one, following in zip_longest(faults, faults[1:]):
         if one.fault is None:
             raise ValueError("its fault journal is from an older version and lacks needed fields")
-        if isinstance(one.fault, DiskTrouble | ClockJump | Disturb):
+        if (fault := one.fault.in_simulation()) is None:
             continue
+        assert isinstance(fault, Fault | MemberChange), "every action is in one of these unions"
         begin, end = seconds(one.begin_ns), seconds(one.end_ns or one.begin_ns)
         lasted = round(end - begin, 3)
-        fault = one.fault
-        if isinstance(fault, PowerLoss | BitFlip | Terminate):
-            fault = Kill(stopped_nodes(fault))
         kind = _simulated_kind(one.kind)
         late = following.nodes if following and following.kind == "late-return" else ()
         steps.append(

@@ -23,7 +23,7 @@ def run(monkeypatch, tmp_path):
         clocks = SimpleNamespace(problem=None, why_unreachable=lambda *_: None)
         monkeypatch.setattr(ModelSystem, "clocks", clocks)
         monkeypatch.setattr(FakeProcess, "family", lambda _: [])
-        monkeypatch.setattr("jepsen_lite.nemeses.inject.ClockChange", change)
+        monkeypatch.setattr("jepsen_lite.nemeses.faults.clocks.ClockChange", change)
         return run_model(tmp_path, [fault], behavior, size=size)
 
     return run

@@ -15,9 +15,9 @@ from jepsen_lite.machine.cluster import Phase, State, read_processes
 from jepsen_lite.machine.cluster.process_state import is_gone
 from jepsen_lite.machine.proxy.ports import first_ephemeral_port
 from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.cluster.node_api import remove_member
 from jepsen_lite.targets.huffleraft.cluster.process import LEFT
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
-from jepsen_lite.targets.huffleraft.nemeses.node_api import remove_member
 from tests.jepsen_lite.machine.cluster.three import PATIENCE, stand_ins
 
 pytestmark = [pytest.mark.anyio, pytest.mark.deep]

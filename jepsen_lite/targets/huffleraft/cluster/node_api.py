@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import asyncio
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 import msgspec
 
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
-from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
-
-if TYPE_CHECKING:
-    from jepsen_lite.targets.huffleraft.clients.http_api import HttpResponse
-    from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest, HttpResponse
+from jepsen_lite.targets.huffleraft.transport import Transport
 
 TIMEOUT_SECONDS: Final = 2.0
 """The timeout for one request to a node."""
+
+
+class _Cluster(Protocol):
+    transport: Transport
+
+    def leader(self) -> str | None: ...
+    def ports(self, node: str) -> tuple[int, ...]: ...
+    def slowed(self, within: float) -> float: ...
 
 
 class _NewLeader(msgspec.Struct):
     leader: str
 
 
-async def transfer_leadership(cluster: Cluster, node: str, to: str | None) -> str | None:
+async def transfer_leadership(cluster: _Cluster, node: str, to: str | None) -> str | None:
     """Ask *node* to transfer leadership.
 
     Return the id of the new leader from the node's response, or None on failure.
@@ -39,7 +44,7 @@ async def transfer_leadership(cluster: Cluster, node: str, to: str | None) -> st
         return None
 
 
-async def remove_member(cluster: Cluster, node: str) -> int | None:
+async def remove_member(cluster: _Cluster, node: str) -> int | None:
     """Ask the leader to remove *node*. Return the HTTP status, or None if there is no response.
 
     The request is idempotent. Callers do not trust the response. They repeat the request until
@@ -52,11 +57,11 @@ async def remove_member(cluster: Cluster, node: str) -> int | None:
     return None if response is None else response.status
 
 
-async def _send(cluster: Cluster, node: str, request: HttpRequest) -> HttpResponse | None:
+async def _send(cluster: _Cluster, node: str, request: HttpRequest) -> HttpResponse | None:
     """Send *request* directly to *node*. Return the response, or None on failure or timeout."""
     try:
         async with asyncio.timeout(cluster.slowed(TIMEOUT_SECONDS)):
-            address = f"127.0.0.1:{cluster.nodes[node].port}"
+            address = f"127.0.0.1:{cluster.ports(node)[0]}"
             connection = await Connection.open(address, cluster.transport.context)
             try:
                 return await connection.exchange(request)

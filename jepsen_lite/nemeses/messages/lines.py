@@ -10,7 +10,7 @@ from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
 from jepsen_lite.nemeses.messages.parts import ENTRY, Cast, ends_of, parts_of
 from jepsen_lite.nemeses.messages.record import VICTIMS, Action, Aim, Point
-from jepsen_lite.nemeses.schedules.names import Names, unknown
+from jepsen_lite.nemeses.names import Names, unknown
 
 MESSAGE: Final = "message"
 MESSAGE_OPTIONS: Final = ("during", "entry", "do", "which", "others", "times")
