@@ -7,8 +7,8 @@ import math
 import re
 import shlex
 import tomllib
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
@@ -52,7 +52,7 @@ class RunPlan:
     workload: str
     faults: tuple[str, ...]
     nodes: int
-    time_limit: float
+    time_limit: float = TIME_LIMIT
     seed: int
     network: str
     rate: float
@@ -73,6 +73,49 @@ class RunPlan:
     """The workload, if the user passed a class, which `workload` may be unable to name."""
     gaps: tuple[Gap, ...] = ()
     """The gaps that are known in advance, such as default faults that the machine cannot inject."""
+    invariants: tuple[Callable[..., Any], ...] = ()
+    only_kinds: frozenset[str] = frozenset()
+    """Each group of faults that has some of these kinds is reduced to them."""
+    is_optional: bool = False
+    """Whether the user did not ask for these faults, so that they may be left out."""
+    faults_seconds_max: float = math.inf
+    """The faults are cut off after this time, which voids the run."""
+
+    @property
+    def wants_faults(self) -> bool:
+        """Whether the run should inject any faults."""
+        return self.faults != ("none",)
+
+    def for_trial(self, time_limit: float, replay: str | None = None) -> RunPlan:
+        """Return the plan for an extra cluster, which gets the schedule *replay* or no faults."""
+        return replace(
+            self,
+            faults=(REPLAY if replay else "none",),
+            replay=replay,
+            time_limit=time_limit,
+            crash_model=None,
+            keep_going=False,
+            only_kinds=frozenset(),
+            is_optional=False,
+            faults_seconds_max=math.inf,
+        )
+
+    def settings(self) -> dict[str, object]:
+        """Return the entries of `run.toml` that every run has."""
+        return {
+            "target": self.target,
+            "workload": self.workload,
+            "faults": self.faults,
+            "network": self.network,
+            "seed": self.seed,
+            "nodes": self.nodes,
+            "faults_seconds": self.time_limit,
+            "operations_a_second": self.rate,
+            "simulated": self.simulated or None,
+            "values": self.values or None,
+            "fail_on_gaps": self.fail_on_gaps or None,
+            "options": {name: str(value) for name, value in self.options.items()},
+        }
 
     def command(self) -> str:
         """Return the command line that makes the same random choices as this run."""

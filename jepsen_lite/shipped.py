@@ -52,5 +52,10 @@ REPORT_ADDITIONS: Final[Mapping[str, str]] = {
 }
 """Maps a target's name to the function that reads what the target adds to a run's report."""
 
-OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.run_checks.checks:check_raft_run"
-"""The function that checks one of huffleraft's own runs, whose `run.toml` names no model."""
+OWN_CHECKS: Final = "jepsen_lite.targets.huffleraft.run_checks.checks:check_mixed"
+"""The function that checks a run of huffleraft's `mixed`, whose `run.toml` names no model."""
+
+NODE_CHECKS: Final[Mapping[str, str]] = {
+    "huffleraft": "jepsen_lite.targets.huffleraft.run_checks.checks:with_node_checks",
+}
+"""Maps `node_checks` in `run.toml` to the function that adds them to those of any workload."""

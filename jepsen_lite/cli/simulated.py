@@ -4,15 +4,14 @@ import shutil
 import sys
 from pathlib import Path
 
-import msgspec
 from rich.console import Console
 
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run.stages import write_ending
-from jepsen_lite.run_checks.record import read_ending
+from jepsen_lite.run.planned import PlannedRun
+from jepsen_lite.run_checks.record import read_ending, write_ending
 from jepsen_lite.support.folders import new_temporary_folder
 from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.run import MixedRun
+from jepsen_lite.targets.huffleraft.run import RaftSystem
 from jepsen_lite.targets.huffleraft.run_checks.run_data import Ending
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     first_difference,
@@ -22,8 +21,9 @@ from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
 
 def plan_of(run: object) -> Plan:
     """Return the plan of *run*, which was chosen for a simulation."""
-    assert isinstance(run, MixedRun), "no other run can be simulated"
-    return run.plan
+    system = run.system if isinstance(run, PlannedRun) else None
+    assert isinstance(system, RaftSystem), "no other system can be simulated"
+    return system.plan
 
 
 async def simulate(plan: Plan, folder: Path, console: Console) -> None:
@@ -47,8 +47,7 @@ async def is_reproducible(plan: Plan, folder: Path, console: Console) -> bool:
     if difference is not None:
         print(f"jepsen-lite: the second run diverged at {difference}", file=sys.stderr)
         gap = Gap(GapCode.UNDECIDED, "--twice", "the second run diverged", "report this as a bug")
-        ending = read_ending(folder, Ending)
-        write_ending(folder, msgspec.structs.replace(ending, gaps=(*ending.gaps, gap)))
+        write_ending(folder, read_ending(folder, Ending).adding([gap]))
         return False
     console.print("the second run was identical, event for event")
     return True

@@ -1,11 +1,10 @@
-"""The execution of one run.
+"""The execution of one run. Start reading at `planned.perform`.
 
-`launch` turns a user's arguments into a run, and returns its `result`. `thorough` combines several
-runs into one verdict.
+`launch` turns a user's arguments into a plan, and returns the run's `result`. `thorough` combines
+several runs into one verdict.
 
-`stages` has the sequence that every run follows, and `target_run` fills it in for any target.
-`progress` describes a run while it lasts, and `bypasses` notices nodes that avoid the proxy.
-`readiness` waits for the nodes, `disk_use` looks after their disks, and `clock_trial` their clocks.
+A run consists of `components`: a system, a load, faults and `features`. `target_run` assembles them
+for any target. `stages` serves a target that performs its whole run by itself.
 """
 
 from jepsen_lite.run.stages import Run as Run

@@ -32,11 +32,11 @@ from jepsen_lite.plan import (
     read_settings,
 )
 from jepsen_lite.report.summary import summarize_run
-from jepsen_lite.run import Run
-from jepsen_lite.run.chaos_run import ChaosRun
+from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Display, Progress
 from jepsen_lite.run.result import RunResult
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.stages import AnyRun, apply_plan
+from jepsen_lite.run.target_run import target_run
 from jepsen_lite.run.thorough import Thorough
 from jepsen_lite.run_checks import check_run
 from jepsen_lite.shipped import SHIPPED
@@ -137,7 +137,7 @@ def _new_folder(runs: Path, seed: int) -> Path:
     return folders.new_run_folder(runs.absolute(), seed)
 
 
-def _test(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
+def _test(run: AnyRun, folder: Path, *, keep: bool) -> RunResult:
     with folders.in_use(folder):
         try:
             with supervised(folder):
@@ -154,75 +154,59 @@ def _test(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
 def new_run(
     target: Target | type[Target] | str,
     *,
-    workload: str | type[Workload] | None = None,
-    faults: str | Sequence[str] | None = None,
-    nodes: int | None = None,
-    time_limit: float = 60.0,
-    seed: int | None = None,
     options: Mapping[str, object] | None = None,
-    network: str | None = None,
-    consistency: str | None = None,
-    crash_model: str | None = None,
-    rate: float | None = None,
-    simulated: bool = False,
-    values: bool = False,
-    thorough: bool = False,
-    keep_going: bool = False,
-    replay: str | os.PathLike[str] | None = None,
-    fail_on_gaps: bool = False,
-) -> Run[Any]:
-    """Return the run for the arguments of `run_target`. Raise `InvalidPlan` or `TargetError`.
+    **arguments: Any,
+) -> AnyRun:
+    """Return the run for *arguments*, which are fields of `RunPlan`. None means the default.
 
-    A run uses every argument or refuses it. Only the command line performs a *simulated* run.
+    A run uses every argument, or raises `InvalidPlan` or `TargetError`. Only the command line
+    performs a simulated run.
     """
     refuse_on_windows("starting a run")
-    if replay is not None:
-        if faults is not None:
-            raise InvalidPlan("--replay takes the place of --faults; leave out one of them")
-        faults = REPLAY
-    given = {"workload": workload, "faults": faults, "rate": rate}
+    given = {name: value for name, value in arguments.items() if value is not None}
     with _attributing_errors():
         name, instance = load_target(target, options or {})
-        chosen = instance.workload if workload is None else workload
-        plan = RunPlan(
-            target=name,
-            options=options_of(instance),
-            workload=chosen if isinstance(chosen, str) else _name_of_workload(chosen),
-            faults=fault_names(instance.faults if faults is None else faults),
-            nodes=node_count(instance, nodes),
-            time_limit=time_limit,
-            seed=secrets.randbits(32) if seed is None else seed,
-            network=instance.network if network is None else network,
-            rate=instance.rate if rate is None else rate,
-            consistency=consistency,
-            crash_model=crash_model,
-            simulated=simulated,
-            values=values,
-            thorough=thorough,
-            keep_going=keep_going,
-            replay=None if replay is None else os.fspath(replay),
-            fail_on_gaps=fail_on_gaps,
-            workload_class=None if isinstance(chosen, str) else chosen,
-            given=frozenset(name for name, value in given.items() if value is not None),
-        )
-        _check_plan(plan, instance.rate_max)
-        plan = _fit_to_machine(plan, instance)
-        own: Run[Any] | None = instance.own_run(plan)
-        if simulated and (own is None or not own.is_simulated):
-            raise InvalidPlan("--simulated works only for huffleraft, with its own workload")
-        if replay is not None and not isinstance(own, ChaosRun | None):
-            raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
-        if own is not None:
-            _read_members(own, instance)
-            if not isinstance(own, ChaosRun):  # It may not know about these parts of the plan.
-                own.gaps += plan.gaps
-                own.fail_on_gaps = fail_on_gaps
-            return own
-        _check_target(instance)
-        run = TargetRun(instance, plan)
-        _read_members(run, instance)
-        run.warnings += misspelled_members(run.kind, Workload)
+        invariants, warnings = invariants_of(instance)
+        run = _run_of(instance, _plan_of(name, instance, {"invariants": invariants} | given))
+        run.gaps += gaps_of_ignored(instance, has_odd_invariants=bool(warnings))
+        run.warnings += misspelled_members(instance, Target) + ignored_members(instance) + warnings
         return run
+
+
+def _plan_of(name: str, target: Target, given: dict[str, Any]) -> RunPlan:
+    """Return the plan with the *given* arguments, and the defaults of *target* for the others."""
+    if "replay" in given:
+        if "faults" in given:
+            raise InvalidPlan("--replay takes the place of --faults; leave out one of them")
+        given = given | {"faults": REPLAY, "replay": os.fspath(given["replay"])}
+    defaults = {key: getattr(target, key) for key in ("workload", "faults", "network", "rate")}
+    chosen: dict[str, Any] = defaults | {"seed": secrets.randbits(32)} | given
+    workload = chosen.pop("workload")
+    plan = RunPlan(
+        target=name,
+        options=options_of(target),
+        workload=workload if isinstance(workload, str) else _name_of_workload(workload),
+        workload_class=None if isinstance(workload, str) else workload,
+        faults=fault_names(chosen.pop("faults")),
+        nodes=node_count(target, chosen.pop("nodes", None)),
+        given=frozenset(given.keys() & {"workload", "faults", "rate"}),
+        **chosen,
+    )
+    _check_plan(plan, target.rate_max)
+    return _fit_to_machine(plan, target)
+
+
+def _run_of(target: Target, plan: RunPlan) -> AnyRun:
+    run: AnyRun | None = target.own_run(plan)
+    system = run.system if isinstance(run, PlannedRun) else run
+    if plan.simulated and not (system and system.is_simulated):
+        raise InvalidPlan("--simulated works only for huffleraft, with its own workload")
+    if run is None:
+        _check_target(target)
+        return target_run(target, plan)
+    if not isinstance(run, PlannedRun):
+        apply_plan(plan, run)
+    return run
 
 
 def load_target(
@@ -261,13 +245,6 @@ def _fit_to_machine(plan: RunPlan, target: Target) -> RunPlan:
             skipped[name] = replace(gap, subject=name)
     rest = tuple(name for name in plan.faults if name not in skipped)
     return replace(plan, faults=rest, gaps=tuple(skipped.values())) if rest else plan
-
-
-def _read_members(run: Run[Any], target: Target) -> None:
-    """Give *run* the invariants of *target*, and the warnings about members that are ignored."""
-    run.invariants, warnings = invariants_of(target)
-    run.gaps += gaps_of_ignored(target, has_odd_invariants=bool(warnings))
-    run.warnings += misspelled_members(target, Target) + ignored_members(target) + warnings
 
 
 def _name_of_workload(kind: object) -> str:
@@ -342,7 +319,7 @@ def _attributing_errors() -> Iterator[None]:
         raise error from error.__cause__
 
 
-def _perform_in_thread(run: Run[Any], folder: Path) -> None:
+def _perform_in_thread(run: AnyRun, folder: Path) -> None:
     """Perform *run* in a new thread, because the caller's thread may have an event loop.
 
     If the caller is interrupted, abort the run and wait for its nodes to stop.
@@ -383,13 +360,14 @@ def _wait_interruptibly(future: Future[None]) -> None:
         wait([future], timeout=0.2)
 
 
-def conclude(run: Run[Any], folder: Path, *, keep: bool) -> RunResult:
+def conclude(run: AnyRun, folder: Path, *, keep: bool) -> RunResult:
     """Check the run in *folder* and write its report. If it passed, delete the nodes' data."""
+    plan = run.plan if isinstance(run, PlannedRun) else run
     try:
         with _attributing_errors():
-            results = check_run(folder, invariants=run.invariants, fail_on_gaps=run.fail_on_gaps)
+            results = check_run(folder, invariants=plan.invariants, fail_on_gaps=plan.fail_on_gaps)
     except MalformedHistory as error:
-        if not isinstance(run, TargetRun):
+        if "model" not in read_settings(folder):
             raise
         raise TargetError(f"the workload's history does not fit its model: {error}") from None
     no_report = (Line("No report: out of memory."),)

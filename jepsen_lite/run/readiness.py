@@ -8,12 +8,13 @@ from typing import Any
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.interface import describe_exits
 from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, open_ports
 from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.power_losses import PORT_IN_USE
 from jepsen_lite.run.ready_wait import ReadyWait
-from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.run.stop import unless_stopped
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.user_code.hooks import raise_if_loop_is_blocked
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
@@ -24,6 +25,12 @@ def refusals(cluster: BaseCluster) -> tuple[str, ...]:
     return tuple(
         f"{end.node} exited with {exit_code(end.returncode)}" for end in cluster.excused_ends
     )
+
+
+async def unmodelled(cluster: BaseCluster) -> tuple[str, ...]:
+    """Return what the nodes have done so far that their disks cannot model."""
+    counts = {} if cluster.disks is None else await cluster.disks.counts()
+    return tuple(f"{node} {what}" for node, one in counts.items() for what in one.unmodelled)
 
 
 def first_crash(cluster: BaseCluster) -> str:
@@ -38,15 +45,12 @@ def first_crash(cluster: BaseCluster) -> str:
 class Readiness:
     """Each wait returns why the nodes do not serve after *within* seconds, or "".
 
-    `ReadyWait` may grant that time twice. *exits* describes the nodes that exited unexpectedly.
+    `ReadyWait` may grant that time twice.
     """
 
-    def __init__(
-        self, cluster: CommandCluster, load: TargetWorkload, exits: Callable[[], tuple[str, ...]]
-    ) -> None:
+    def __init__(self, cluster: CommandCluster, load: TargetWorkload) -> None:
         self._cluster = cluster
         self._load = load
-        self._exits = exits
         self.ready = ReadyWait(cluster)
         self._open_ports: set[tuple[str, str]] = set()
         self.writers: Callable[[], Collection[str]] = tuple
@@ -87,7 +91,7 @@ class Readiness:
         self, within: float, *, set_up: bool = False, under_load: bool = False
     ) -> str:
         cluster, load = self._cluster, self._load
-        ends = 0 if set_up else len(self._exits() + refusals(cluster))
+        ends = 0 if set_up else len(describe_exits(cluster) + refusals(cluster))
         self.missing = ()
 
         async def wait() -> str:
@@ -125,7 +129,7 @@ class Readiness:
             raise_if_loop_is_blocked()
         if why is None or (why and exited()):
             self.missing = [node for node in cluster.nodes if node not in cluster.running()]
-            return "; ".join(dict.fromkeys(self._exits() + refusals(cluster)))
+            return "; ".join(dict.fromkeys(describe_exits(cluster) + refusals(cluster)))
         return why
 
     async def _await_ports(self, within: float) -> str:
@@ -134,7 +138,7 @@ class Readiness:
 
         await self._cluster.until(lambda: not missing(), within)
         self.missing = self._closed()
-        return missing()
+        return (problem := missing()) and f"after {within:g} s, {problem}"
 
     def _closed(self) -> list[str]:
         ports = closed_ports(self._open_ports, open_ports(self._cluster.members.values()))

@@ -1,39 +1,30 @@
-"""The sequence of every run: start a cluster, inject faults under load, heal, and read.
+"""`Run`, the base class for a user's target whose `own_run` performs every stage by itself.
 
-`Run.perform` goes through the stages, and a subclass fills them in. `chaos_run.ChaosRun` injects
-the faults of every workload, and `target_run.TargetRun` adds the nodes and clients of a `Target`.
-
-This module only records; `jepsen_lite.run_checks` does the checking. Once the cluster has become
-ready, the run continues even if the cluster misbehaves. For example, if the cluster does not
-recover, the run records the problem and the checks report it later. A run that is stopped early
-undoes its faults and keeps what it has recorded.
+No shipped target uses it. Their runs consist of components; see `planned`.
 """
 
 from __future__ import annotations
 
-import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Coroutine
+from collections.abc import Collection
 from contextlib import AbstractAsyncContextManager, ExitStack
 from math import inf
 from pathlib import Path
-from typing import Any, Generic, TypeVar
-
-import msgspec
+from typing import Any, Generic, TypeAlias, TypeVar
 
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.history import HistoryWriter
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.interface import describe_exits
 from jepsen_lite.nemeses import Journal, heal_all
-from jepsen_lite.outcome.gaps import Gap, GapCode, in_order
-from jepsen_lite.outcome.node_labels import NodeLabels
-from jepsen_lite.outcome.wording import gap_rows, untested_sentences
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.plan import InvalidPlan, RunPlan
+from jepsen_lite.run.planned import PlannedRun, announce_gaps, recording
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run_checks.record import ENDING, FAULTS, HISTORY, RunEnd
+from jepsen_lite.run_checks.record import RunEnd, write_ending
 from jepsen_lite.workload import Recorder
 
 ClusterT = TypeVar("ClusterT", bound=BaseCluster)
-Result = TypeVar("Result")
 
 
 class Run(ABC, Generic[ClusterT]):
@@ -72,19 +63,10 @@ class Run(ABC, Generic[ClusterT]):
         if the target has a mistake.
         """
         self.folder, self.progress = folder, progress
-        for row in gap_rows(gap for gap in self.gaps if gap.code is not GapCode.PLANT_MISSED):
-            progress.say(row)
+        announce_gaps(self.gaps, progress)
         async with self.start() as self.cluster:
-            if self.cluster.is_traced:
-                progress.say("this machine cannot mount a FUSE disk, so the nodes are traced")
-            progress.labels = NodeLabels([role.name for role in self.cluster.roles.values()])
-            if self.cluster.names_leader:
-                progress.leader = self.cluster.leader
-            with ExitStack() as files:
-                history = files.enter_context(HistoryWriter(folder / HISTORY))
-                self.recorder = progress.recorder = self.new_recorder(history, files)
-                journal = Journal(folder / FAULTS, self.cluster.targets)
-                self.journal = progress.journal = files.enter_context(journal)
+            with recording(self.cluster, self.new_recorder, folder, progress) as live:
+                self.recorder, self.journal = live.recorder, live.journal
                 self.save_ending()  # provisional, in case the harness dies
                 try:
                     await self.inject_under_load()
@@ -127,10 +109,7 @@ class Run(ABC, Generic[ClusterT]):
 
     def save_ending(self) -> None:
         """Write `ending` to the run's folder, together with `gaps`."""
-        ending = msgspec.structs.replace(self.ending(), traced=self.cluster.is_traced)
-        gaps = in_order((*self.gaps, *ending.gaps))
-        untested = untested_sentences(gaps)
-        write_ending(self.folder, msgspec.structs.replace(ending, gaps=gaps, untested=untested))
+        write_ending(self.folder, self.ending().adding(self.gaps, traced=self.cluster.is_traced))
 
     def has_started(self) -> bool:
         """Return whether the cluster became ready."""
@@ -157,28 +136,18 @@ class Run(ABC, Generic[ClusterT]):
 
     def exits(self) -> tuple[str, ...]:
         """Describe each node that exited unexpectedly."""
-        return tuple(f"{end.node} {end.why}" for end in self.cluster.unexpected_ends)
+        return describe_exits(self.cluster)
 
 
-def write_ending(folder: Path, ending: RunEnd) -> None:
-    """Save *ending* in the run's *folder*."""
-    (folder / ENDING).write_bytes(msgspec.json.encode(ending))
+AnyRun: TypeAlias = PlannedRun | Run[Any]
 
 
-async def unless_stopped(
-    injecting: Coroutine[Any, Any, Result], stop: asyncio.Event
-) -> Result | None:
-    """Await the coroutine *injecting*, which injects the faults, and return its outcome.
-
-    If *stop* is set first, cancel the coroutine and return None. Either way, every fault has been
-    undone when this function returns.
-    """
-    try:
-        async with asyncio.TaskGroup() as tasks:
-            nemesis, stopped = tasks.create_task(injecting), tasks.create_task(stop.wait())
-            await asyncio.wait((nemesis, stopped), return_when=asyncio.FIRST_COMPLETED)
-            nemesis.cancel()
-            stopped.cancel()
-    except ExceptionGroup as failures:
-        raise failures.exceptions[0] from None
-    return None if nemesis.cancelled() else nemesis.result()
+def apply_plan(plan: RunPlan, run: Run[Any]) -> None:
+    """Give *run* the parts of *plan* that its constructor may not know about."""
+    if plan.replay is not None:
+        raise InvalidPlan("this target has its own kind of run, which cannot use --replay")
+    run.gaps += plan.gaps
+    run.fail_on_gaps, run.invariants = plan.fail_on_gaps, plan.invariants
+    run.is_optional, run.faults_seconds_max = plan.is_optional, plan.faults_seconds_max
+    if plan.only_kinds:
+        run.reduce_faults(plan.only_kinds)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -23,9 +23,9 @@ from jepsen_lite.checkers.registry import (
     resolve_model,
 )
 from jepsen_lite.checkers.sensitivity.score import measure_sensitivity
-from jepsen_lite.history import MalformedHistory, read_history
-from jepsen_lite.nemeses.journal import read_faults
-from jepsen_lite.nemeses.messages.record import read_sweep
+from jepsen_lite.history import History, MalformedHistory, read_history
+from jepsen_lite.nemeses.journal import FaultRecord, read_faults
+from jepsen_lite.nemeses.messages.record import SweepRecord, read_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, doubted
 from jepsen_lite.plan import read_settings
@@ -42,13 +42,11 @@ from jepsen_lite.run_checks.power import (
 from jepsen_lite.run_checks.record import (
     FAULTS,
     HISTORY,
-    End,
     RunEnd,
-    TargetEnd,
     read_ending,
 )
 from jepsen_lite.run_checks.results import FILE, Results
-from jepsen_lite.shipped import OWN_CHECKS
+from jepsen_lite.shipped import NODE_CHECKS, OWN_CHECKS
 
 _UNMEASURED: Final = Gap(
     GapCode.METHOD_LIMIT,
@@ -76,72 +74,99 @@ def check_run(
     announce(folder, named)
     results = Results((out_of_memory("history"),), None)
     with suppress(MemoryError):
-        check = _check_target_run if "model" in settings else resolve_name(OWN_CHECKS)
-        results = check(folder, settings, named)
+        results = _check_folder(folder, settings, named)
     is_strict = fail_on_gaps or bool(settings.get("fail_on_gaps"))
     results = replace(results, fail_on_gaps=is_strict, sweep=read_sweep(folder))
     (folder / FILE).write_text(json.dumps(results.to_json(), indent=1) + "\n")
     return results
 
 
-def results_of(
-    checks: Sequence[Check], ending: RunEnd, mutation: Mapping[str, object] | None = None
+def _check_folder(
+    folder: Path, settings: Mapping[str, Any], invariants: Mapping[str, Invariant]
 ) -> Results:
-    """Combine the *checks* of any workload with the gaps that the run has recorded."""
-    checks = doubt_if_traced(doubt_if_unmodelled(checks, ending), ending)
+    """Apply the checks of the run's workload, then those of its system, and then all doubts."""
+    ending, faults = read_ending(folder, RunEnd), read_faults(folder / FAULTS)
+    mutation = None
+    if "model" in settings:
+        history, first = _check_model(folder, settings, ending)
+        if first.valid is Verdict.FALSE or ending.no_recovery:  # So the faults did reach the data.
+            ending = _without(GapCode.DATA_ELSEWHERE, ending)
+        first, *sensitivity = _with_sensitivity(first, history, settings, ending)
+        own = check_invariants(folder, lambda: history, invariants)
+        checks = (first, *own, *_check_evidence(history, faults, ending), *sensitivity)
+        if function := NODE_CHECKS.get(settings.get("node_checks", "")):
+            checks = resolve_name(function)(folder, history, checks)
+    else:
+        checks, mutation = resolve_name(OWN_CHECKS)(folder, invariants)
+    checks = with_doubts(checks, ending, faults, read_sweep(folder))
     if any(check.valid is Verdict.FALSE for check in checks):
         ending = _without(GapCode.PLANT_MISSED, ending)
     return Results(checks, mutation, gaps=ending.gaps)
 
 
-def _without(code: GapCode, ending: End) -> End:
+def with_doubts(
+    checks: Sequence[Check],
+    ending: RunEnd,
+    faults: Sequence[FaultRecord] = (),
+    sweep: SweepRecord | None = None,
+) -> tuple[Check, ...]:
+    """Make those failed *checks* unknown that the test itself may have caused."""
+    if ending.unready or ending.no_recovery or ending.unwritten:
+        checks = [
+            doubt_after_jumps(check, faults) if check.name == "recovery" else check
+            for check in checks
+        ]
+    if sweep and sweep.is_final_suspect:
+        checks = [
+            doubted(check, _AFTER_FINAL) if check.valid is Verdict.FALSE else check
+            for check in checks
+        ]
+    checks = doubt_if_syncs_unseen(checks, ending, faults)
+    return doubt_if_traced(doubt_if_unmodelled(checks, ending), ending)
+
+
+def _without(code: GapCode, ending: RunEnd) -> RunEnd:
     """Return *ending* without the gaps of *code*, which a violation has refuted."""
     gaps = tuple(gap for gap in ending.gaps if gap.code is not code)
     return msgspec.structs.replace(ending, gaps=gaps)
 
 
-def _check_target_run(
-    folder: Path, settings: Mapping[str, Any], invariants: Mapping[str, Invariant]
-) -> Results:
-    ending = read_ending(folder, TargetEnd)
+def _check_model(
+    folder: Path, settings: Mapping[str, Any], ending: RunEnd
+) -> tuple[History, Check]:
+    """Read the history, and check it against the workload's model."""
     model, options = settings["model"], settings.get("model_options", {})
     bind(checker_named(model), options)  # A model that is missing must not replace the verdict.
     history = read_history(folder / HISTORY, model_named(model))
     try:
-        first = check_history(history, model, **options)
+        check = check_history(history, model, **options)
     except (CannotCheck, MalformedHistory) as error:
-        first = Check(model, Verdict.UNKNOWN, f"the history cannot be checked: {error}")
-    else:
-        resolved = resolve_model(model, options)
-        first = allow_for_lag(
-            first, resolved, ending.catch_up, was_aborted=ending.healed_ns is None
-        )
-    if first.valid is Verdict.FALSE or ending.no_recovery:  # So the faults did reach the data.
-        ending = _without(GapCode.DATA_ELSEWHERE, ending)
-    faults = read_faults(folder / FAULTS)
+        return history, Check(model, Verdict.UNKNOWN, f"the history cannot be checked: {error}")
+    resolved, was_aborted = resolve_model(model, options), ending.healed_ns is None
+    return history, allow_for_lag(check, resolved, ending.catch_up, was_aborted=was_aborted)
+
+
+def _with_sensitivity(
+    check: Check, history: History, settings: Mapping[str, Any], ending: RunEnd
+) -> tuple[Check, ...]:
+    """Return the model's *check* and, if it passed, whether it would have noticed damage."""
+    if check.valid is not Verdict.TRUE:
+        return (check,)
+    model, options = settings["model"], settings.get("model_options", {})
+    if score := measure_sensitivity(history, model, options, since_ns=ending.faults_begin_ns):
+        return check, score.as_check()
+    return (replace(check, gaps=(*check.gaps, _UNMEASURED)),)
+
+
+def _check_evidence(
+    history: History, faults: Sequence[FaultRecord], ending: RunEnd
+) -> Iterator[Check]:
+    """Check that the run tested enough, and that the nodes survived it."""
+    if ending.availability is not None:
+        yield check_availability(history.operations, ending.availability)
+    yield evidence.check_load(history.operations, faults, ending)
+    yield evidence.check_faults(faults, ending)
+    yield evidence.check_alive(ending)
     recovery = check_return(ending) or evidence.check_recovery(ending, faults)
-    if ending.unready or ending.no_recovery or ending.unwritten:
-        recovery = doubt_after_jumps(recovery, faults)
-    recovery = replace(recovery, details={**recovery.details, "blamed": list(ending.missing)})
-    score = None
-    if first.valid is Verdict.TRUE:
-        score = measure_sensitivity(history, model, options, since_ns=ending.faults_begin_ns)
-        if score is None:
-            first = replace(first, gaps=(*first.gaps, _UNMEASURED))
-    share = ending.availability
-    checks: tuple[Check, ...] = (
-        first,
-        *check_invariants(folder, lambda: history, invariants),
-        *(() if share is None else (check_availability(history.operations, share),)),
-        evidence.check_load(history.operations, faults, ending),
-        evidence.check_faults(faults, ending),
-        evidence.check_alive(ending),
-        recovery,
-        evidence.check_final(history.operations, ending),
-        *([score.as_check()] if score else ()),
-    )
-    if (sweep := read_sweep(folder)) and sweep.is_final_suspect:
-        checks = tuple(
-            doubted(one, _AFTER_FINAL) if one.valid is Verdict.FALSE else one for one in checks
-        )
-    return results_of(doubt_if_syncs_unseen(checks, ending, faults), ending)
+    yield replace(recovery, details={**recovery.details, "blamed": list(ending.missing)})
+    yield evidence.check_final(history.operations, ending)

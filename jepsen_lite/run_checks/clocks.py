@@ -23,7 +23,8 @@ def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
         f"be waiting for a time that it saw during one, which was still up to {ahead:.0f} s away"
     )
     gap = Gap(GapCode.CLOCK_AHEAD, recovery.name, message)
-    return check_with_gaps(recovery.name, [gap])
+    blamed = {"blamed": recovery.details.get("blamed", [])}
+    return check_with_gaps(recovery.name, [gap], details=blamed)
 
 
 def _seconds_ahead(faults: Sequence[FaultRecord]) -> float:

@@ -23,7 +23,7 @@ from jepsen_lite.run_checks.node_failures import (
     check_stopped_writing,
     is_no_rejoin_a_finding,
 )
-from jepsen_lite.run_checks.record import BROKEN_OFF, TargetEnd, interruption
+from jepsen_lite.run_checks.record import BROKEN_OFF, RunEnd, StopCode, interruption
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import show
 from jepsen_lite.workload.clients.request import REFUSED
@@ -48,7 +48,7 @@ _FAULTS_MISSED: Final = (
 
 
 def check_load(
-    operations: Sequence[Operation], faults: Sequence[FaultRecord], ending: TargetEnd
+    operations: Sequence[Operation], faults: Sequence[FaultRecord], ending: RunEnd
 ) -> Check:
     """Check that the system handled enough requests, and that every kind of them succeeded."""
     healed_ns = inf if ending.healed_ns is None else ending.healed_ns
@@ -67,7 +67,7 @@ def check_load(
     least = max(ending.responses_min, int(HANDLED_SHARE_MIN * addressed))
     if stop := interruption(ending):
         check = check_with_gaps("load", [stop], details=details)
-        is_explained = ending.stuck_workers and ending.cut_short == ending.unwritten
+        is_explained = ending.stuck_workers and ending.stop is StopCode.NO_RECOVERY
         return replace(check, message="the faults were stopped early") if is_explained else check
     if handled < least:
         cause = missing_failovers(faults, ending)
@@ -118,7 +118,7 @@ def _stuck_kinds(load: Sequence[Operation], faults: Sequence[FaultRecord]) -> It
             yield f"the system handled no {f} after the first fault{error}"
 
 
-def check_faults(faults: Sequence[FaultRecord], ending: TargetEnd) -> Check:
+def check_faults(faults: Sequence[FaultRecord], ending: RunEnd) -> Check:
     """Check that every kind of fault that the run was asked for had its intended effect."""
     if not ending.wants_faults:
         return Check("faults", Verdict.TRUE, "the run was asked to inject no faults")
@@ -161,7 +161,7 @@ def without_effect(kinds: Sequence[str], known: Sequence[Gap] = ()) -> list[Gap]
     return [prevented.get(kind, Gap(GapCode.NO_EFFECT, kind, reason)) for kind in kinds]
 
 
-def check_alive(ending: TargetEnd) -> Check:
+def check_alive(ending: RunEnd) -> Check:
     """Check that no node exited unexpectedly."""
     if ending.unexpected_ends:
         return check_crashes(ending)
@@ -169,7 +169,7 @@ def check_alive(ending: TargetEnd) -> Check:
     return Check("alive", Verdict.TRUE, f"no node exited unexpectedly{refusals}")
 
 
-def check_recovery(ending: TargetEnd, faults: Sequence[FaultRecord] = ()) -> Check:
+def check_recovery(ending: RunEnd, faults: Sequence[FaultRecord] = ()) -> Check:
     """Check that the cluster became ready and accepted writes after the faults were healed.
 
     The message also reports outages during the faults. Many correct systems have some, for example
@@ -194,15 +194,15 @@ def check_recovery(ending: TargetEnd, faults: Sequence[FaultRecord] = ()) -> Che
     return check_with_gaps("recovery", stops, "; ".join(filter(None, (message, outages(faults)))))
 
 
-def check_final(operations: Sequence[Operation], ending: TargetEnd) -> Check:
+def check_final(operations: Sequence[Operation], ending: RunEnd) -> Check:
     """Check that the final reads succeeded at every node, and that the system was not stuck."""
     if ending.healed_ns is None:
         return check_with_gaps("final", [BROKEN_OFF])
-    if ending.unread:
-        nodes = [f"{node} ({why})" for node, why in ending.unread.items()]
+    if ending.unread_nodes:
+        nodes = [f"{node} ({why})" for node, why in ending.unread_nodes.items()]
         reason = f"the final reads failed at {listed(nodes)}"
-        gaps = (Gap(GapCode.FINAL_STATE_UNREAD, node, reason) for node in ending.unread)
-        return check_with_gaps("final", gaps, details={"blamed": list(ending.unread)})
+        gaps = (Gap(GapCode.FINAL_STATE_UNREAD, node, reason) for node in ending.unread_nodes)
+        return check_with_gaps("final", gaps, details={"blamed": list(ending.unread_nodes)})
     if ending.stuck:
         return check_with_gaps("final", [Gap(GapCode.NO_RECOVERY, "progress", ending.stuck)])
     reads = [one for one in operations if one.invoke.extra.get(FINAL) and _succeeded(one)]

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.support.clock import seconds
 
 
@@ -21,7 +21,7 @@ def missed_servers(faults: Sequence[FaultRecord]) -> Gap | None:
     return Gap(GapCode.SERVER_MISSED, nodes, reason) if nodes else None
 
 
-def missing_failovers(faults: Sequence[FaultRecord], ending: TargetEnd) -> Gap | None:
+def missing_failovers(faults: Sequence[FaultRecord], ending: RunEnd) -> Gap | None:
     """Return a gap if some faults waited for a failover and never saw one.
 
     Each kind needs its own, because a system may notice a dead leader but not an isolated one. If

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, listed
-from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.support.values import join_names
 
 
-def check_crashes(ending: TargetEnd) -> Check:
+def check_crashes(ending: RunEnd) -> Check:
     """Return the check `alive` of a run in which a node exited unexpectedly."""
     exits = listed(ending.unexpected_ends, 2)
     if "crash" in ending.expected_failures:
@@ -26,7 +26,7 @@ def check_crashes(ending: TargetEnd) -> Check:
     return check_with_gaps("alive", [Gap(GapCode.NODE_EXITED, "nodes", exits, remedy)])
 
 
-def check_missing(ending: TargetEnd) -> Check:
+def check_missing(ending: RunEnd) -> Check:
     """Return the check `recovery` of a run in which some nodes never rejoined."""
     summary, *log = (ending.unready or ending.unwritten).splitlines()
     message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
@@ -40,13 +40,13 @@ def check_missing(ending: TargetEnd) -> Check:
     return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
 
 
-def check_stopped_writing(ending: TargetEnd) -> Check:
+def check_stopped_writing(ending: RunEnd) -> Check:
     """Return the check `recovery` of a thorough run whose system no longer accepts writes."""
     problem, *log = ending.unwritten.splitlines()
     return _failed("recovery", "no-rejoin", f"The system stopped accepting writes: {problem}.", log)
 
 
-def is_no_rejoin_a_finding(ending: TargetEnd) -> bool:
+def is_no_rejoin_a_finding(ending: RunEnd) -> bool:
     """Return whether a failure to work again after the faults counts against the system."""
     has_other_cause = ending.unexpected_ends and not ending.crash
     return ending.thorough and "no-rejoin" not in ending.expected_failures and not has_other_cause

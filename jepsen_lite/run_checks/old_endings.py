@@ -1,4 +1,4 @@
-"""Convert an `ending.json` of release 0.5.0 or earlier, which stored sentences instead of gaps.
+"""Convert an `ending.json` of an earlier release, which stored sentences instead of codes.
 
 This is the only code that interprets such sentences, so the phrases here must never change.
 """
@@ -25,11 +25,18 @@ _OLD_FIELDS: Final = {"bypass": GapCode.BYPASSED, "data_elsewhere": GapCode.DATA
 _STOPPED: Final = "the run was stopped"
 
 
-def with_gaps(ending: Mapping[str, Any]) -> dict[str, Any]:
+def upgraded(ending: Mapping[str, Any]) -> dict[str, Any]:
     """Return the parsed *ending* in today's form, which leads to the same verdict."""
-    converted = {**ending, "gaps": [gap.to_json() for gap in _gaps(ending)]}
-    if ending.get("unwritten") == _STOPPED:
-        del converted["unwritten"]
+    converted = dict(ending)
+    if "gaps" not in ending:  # up to 0.5.0
+        converted["gaps"] = [gap.to_json() for gap in _gaps(ending)]
+        if ending.get("unwritten") == _STOPPED:
+            del converted["unwritten"]
+    if ending.get("cut_short") and not ending.get("stop"):  # up to 0.6.0
+        has_failed = ending["cut_short"] == converted.get("unwritten")
+        converted["stop"] = "no-recovery" if has_failed else "unrecorded"
+    if isinstance(ending.get("unread"), dict):  # up to 0.6.0
+        converted["unread_nodes"] = converted.pop("unread")
     return converted
 
 

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from enum import StrEnum
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final, Self, TypeVar
 
 import msgspec
 
-from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run_checks.old_endings import with_gaps
+from jepsen_lite.outcome.gaps import Gap, GapCode, in_order
+from jepsen_lite.outcome.wording import untested_sentences
+from jepsen_lite.run_checks.old_endings import upgraded
+from jepsen_lite.support.former_names import former_names
 
 ENDING: Final = "ending.json"
 FAULTS: Final = "faults.jsonl"
@@ -16,6 +20,26 @@ HISTORY: Final = "history.jsonl"
 
 STOPPED: Final = "the run was stopped"
 BROKEN_OFF: Final = Gap(GapCode.STOPPED, "run", "the test harness stopped before the run finished")
+
+
+class StopCode(StrEnum):
+    """Why the faults of a run stopped early. Runs store these values."""
+
+    INTERRUPTED = "interrupted"
+    TOO_LONG = "too-long"
+    VIOLATION = "violation"
+    CRASH = "crash"
+    FAILED_TRIAL = "failed-trial"
+    """A sweep found a violation or a crash."""
+    NO_RECOVERY = "no-recovery"
+    NO_RETURN = "no-return"
+    """The system did not come back after a power loss."""
+    NO_WRITES = "no-writes"
+    BYPASSED = "bypassed"
+    IDLE_DISKS = "idle-disks"
+    FIXED_CLOCKS = "fixed-clocks"
+    UNRECORDED = "unrecorded"
+    """The run stored only a sentence."""
 
 
 class NoRecovery(msgspec.Struct, frozen=True):
@@ -42,8 +66,9 @@ class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
-    """The part of `ending.json` that all runs have. It holds what only the harness knows.
+    """The contents of `ending.json`: what only the harness knows about a run.
 
+    Each component of the run fills in its own fields, and a system may add some in a subclass.
     Fields that end in `_ns` are in nanoseconds on the run's clock.
     """
 
@@ -59,11 +84,10 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     """How long the cluster took to recover after the healing, or None if it never did."""
     unbitten: tuple[str, ...] = ()
     """The kinds of fault that never had an effect."""
+    stop: StopCode | None = None
+    """Why the faults stopped early, if they did."""
     cut_short: str = ""
-    """The reason why fault injection stopped early, or an empty string if it did not.
-
-    Injection stops early if the run is interrupted or the cluster fails to recover.
-    """
+    """The same as a sentence, or ""."""
     unexpected_ends: tuple[str, ...] = ()
     no_recovery: NoRecovery | None = None
     unmodelled: tuple[str, ...] = ()
@@ -74,14 +98,9 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     """What the run itself noticed that it did not reach or see. The checks may find more."""
     untested: tuple[str, ...] = ()
     """A description of `gaps`, for programs that were written before there were any."""
-
-
-class TargetEnd(RunEnd, frozen=True, kw_only=True):
-    """The contents of `ending.json` for a run of a workload from the catalogue."""
-
-    responses_min: int
+    responses_min: int = 0
     """How many requests the system must handle during the faults for the run to pass."""
-    wants_faults: bool
+    wants_faults: bool = True
     """Whether the run was asked to inject any faults."""
     immune: str = ""
     """Why the chosen faults cannot affect this system, if they cannot. The run may still pass."""
@@ -89,7 +108,7 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     """The nodes that stopped after their disks had misbehaved, which is correct."""
     unready: str = ""
     """Which nodes did not recover after the healing, and why."""
-    unread: dict[str, str] = {}
+    unread_nodes: dict[str, str] = {}
     """The nodes whose final reads did not all succeed, each with its last error."""
     catch_up: CatchUp | None = None
     """None if the model allows no lag, or if the replicas had a fixed time to converge."""
@@ -124,6 +143,10 @@ class TargetEnd(RunEnd, frozen=True, kw_only=True):
     figures: dict[str, int | float] = {}
     """Measurements to show in the report, by their labels."""
 
+    def adding(self, gaps: Iterable[Gap] = (), **fields: object) -> Self:
+        """Return a copy that also has *gaps*, and new values for *fields*."""
+        return msgspec.structs.replace(self, gaps=(*self.gaps, *gaps), **fields)
+
 
 End = TypeVar("End", bound=RunEnd)
 
@@ -131,8 +154,17 @@ End = TypeVar("End", bound=RunEnd)
 def read_ending(folder: Path, kind: type[End]) -> End:
     """Return the ending of the run in *folder*. Raise OSError or ValueError if that fails."""
     stored = msgspec.json.decode((folder / ENDING).read_bytes(), type=dict)
-    ending = msgspec.convert(stored, kind)
-    return ending if "gaps" in stored else msgspec.convert(with_gaps(stored), kind)
+    try:
+        return msgspec.convert(upgraded(stored), kind)
+    except TypeError as error:
+        raise ValueError(f"{ENDING}: {error}") from None
+
+
+def write_ending(folder: Path, ending: RunEnd) -> None:
+    """Save *ending* in the run's *folder*."""
+    gaps = in_order(ending.gaps)
+    ending = msgspec.structs.replace(ending, gaps=gaps, untested=untested_sentences(gaps))
+    (folder / ENDING).write_bytes(msgspec.json.encode(ending))
 
 
 def interruption(ending: RunEnd) -> Gap | None:
@@ -140,3 +172,6 @@ def interruption(ending: RunEnd) -> Gap | None:
     if ending.cut_short:
         return Gap(GapCode.STOPPED, "run", ending.cut_short)
     return BROKEN_OFF if ending.healed_ns is None else None
+
+
+__getattr__ = former_names(__name__, {"TargetEnd": "RunEnd"})  # for a user's own `Run`

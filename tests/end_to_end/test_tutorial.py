@@ -29,10 +29,10 @@ from unittest.mock import patch
 
 for name, value in {
     "tester.TIME_LIMIT": 2,
-    "run.chaos_run.OVERTIME_FACTOR_MAX": 40,
+    "run.chaos.OVERTIME_FACTOR_MAX": 40,
     "nemeses.policy.ATTEMPTS": 10,
     "Target.start_seconds": 120,
-    "run.target_run.TargetRun.may_converge_late": lambda _: False,  # These replicas never do.
+    "run.target_load.TargetLoad.may_converge_late": lambda _: False,  # These replicas never do.
 }.items():
     patch(f"jepsen_lite.{name}", value).start()  # This fails if the name has moved.
 """

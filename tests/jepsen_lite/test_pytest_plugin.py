@@ -259,7 +259,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
 
         def test_correct(jepsen, monkeypatch):
             # Give a slow machine 100 seconds to reach the minimum load.
-            monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1000)
+            monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1000)
 
             async def main():
                 jepsen.assert_passes(InThisFile, time_limit=0.1)

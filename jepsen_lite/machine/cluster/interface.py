@@ -290,3 +290,8 @@ def exit_code(process: BaseProcess) -> int:
     """Return the exit code of a node that is down."""
     assert process.returncode is not None, "a process that has exited must have an exit code"
     return process.returncode
+
+
+def describe_exits(cluster: BaseCluster) -> tuple[str, ...]:
+    """Describe each node that exited unexpectedly."""
+    return tuple(f"{end.node} {end.why}" for end in cluster.unexpected_ends)

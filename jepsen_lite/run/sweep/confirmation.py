@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Any, Final, TypeAlias
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
@@ -14,9 +13,9 @@ from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.record import write_sweep
 from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.nemeses.schedules.writing import with_head
-from jepsen_lite.plan import REPLAY, REPLAY_ONCE, RunPlan
+from jepsen_lite.plan import REPLAY_ONCE, RunPlan
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.run.stop import unless_stopped
 from jepsen_lite.run.sweep.sweep import Sweep
 from jepsen_lite.support.folders import CONFIRMATION, remove_data
 
@@ -25,17 +24,11 @@ SLOW_TIMES: Final = 8
 """How often a schedule repeats its trial. The data and the other clients differ each time."""
 
 
-class SweepingRun(Protocol):
-    """A run that has a `sweep` once its faults have begun."""
-
-    sweep: Sweep | None
-    is_confirmation: bool
-
-    async def perform(self, folder: Path, progress: Progress) -> None:
-        """Execute the run."""
+Repeat: TypeAlias = Callable[[RunPlan, Path, Progress], Coroutine[Any, Any, Sweep | None]]
+"""Performs a plan in a folder, and returns its sweep if its faults began."""
 
 
-async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], command: str) -> None:
+async def confirm(sweep: Sweep, repeat: Repeat, command: str) -> None:
     """Replay the culprit of *sweep*. If it does the same harm, make it the run's whole schedule.
 
     *command* replays a schedule. The nodes of *sweep* must have stopped.
@@ -49,19 +42,18 @@ async def confirm(sweep: Sweep, new_run: Callable[[RunPlan], SweepingRun], comma
     text, folder = with_head([f"{line_of(aim)} times={times}"], command), run_folder / CONFIRMATION
     folder.mkdir()
     (folder / SCHEDULE).write_text(text, encoding="utf-8")
-    plan = replace(sweep.plan, faults=(REPLAY,), time_limit=REPLAY_ONCE, crash_model=None)
-    run = new_run(replace(plan, replay=str(folder / SCHEDULE), keep_going=False))
-    run.is_confirmation = True
+    plan = sweep.plan.for_trial(REPLAY_ONCE, replay=str(folder / SCHEDULE))
     try:
-        await unless_stopped(run.perform(folder, Progress(stop=progress.stop)), progress.stop)
+        repeating = repeat(plan, folder, Progress(stop=progress.stop))
+        second = await unless_stopped(repeating, progress.stop)
     except (TargetError, ClusterNotReady, NodeNotStarted) as error:
         progress.say(f"the trial could not be repeated: {str(error).splitlines()[0]}")
         return
     finally:
         clean(folder)
         remove_data(folder)
-    if run.sweep is not None and not progress.stop.is_set():
-        sweep.record.confirmed = bool(run.sweep.culprit) and run.sweep.symptom == sweep.symptom
+    if second is not None and not progress.stop.is_set():
+        sweep.record.confirmed = bool(second.culprit) and second.symptom == sweep.symptom
         write_sweep(run_folder, sweep.record)
     if sweep.record.confirmed:
         (run_folder / SCHEDULE).write_text(text, encoding="utf-8")

@@ -27,14 +27,15 @@ from jepsen_lite.nemeses.messages.record import (
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
-from jepsen_lite.run.chaos_run import OVERTIME_FACTOR_MAX
+from jepsen_lite.run.chaos import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stop import Stop, stopped_after
 from jepsen_lite.run.sweep.bench import WAITS_IN_VAIN_MAX, Bench
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
 from jepsen_lite.run.sweep.control import ROUNDS, ControlFailed, await_service, has_own_final
 from jepsen_lite.run.sweep.tracing import TAIL_SECONDS, Tracing
 from jepsen_lite.run.sweep.trial import TrialRunner
-from jepsen_lite.run_checks.record import CatchUp
+from jepsen_lite.run_checks.record import CatchUp, StopCode
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.stepping import Stepper
@@ -54,11 +55,11 @@ _UNTRACED: Final = Gap(
 _VIOLATION: Final = "the first violation"
 
 
-class SweepStopped(Exception):  # noqa: N818  # our style omits the Error suffix
+class SweepStopped(Stop):
     """The run can no longer pass, so its faults should stop. See `Checkpoints.catch_up`."""
 
     def __init__(self, symptom: str, catch_up: CatchUp | None) -> None:
-        super().__init__(symptom)
+        super().__init__(StopCode.FAILED_TRIAL, stopped_after(symptom))
         self.catch_up = catch_up
 
 

@@ -11,14 +11,14 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final
+from typing import Final
 
 from jepsen_lite.errors import FaultUnavailable, StartFailed
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import TIME_LIMIT, InvalidPlan
-from jepsen_lite.run import Run
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.run.thorough.execution import Ending, Forked, Perform, abort, await_news, execute
 from jepsen_lite.run.thorough.parts import Agenda, Part
 from jepsen_lite.run.thorough.status import Status
@@ -50,8 +50,8 @@ class Thorough:
     def __init__(
         self,
         target: Target,
-        new_run: partial[Run[Any]],
-        usual: Run[Any],
+        new_run: partial[AnyRun],
+        usual: AnyRun,
         *,
         new_folder: Callable[[int], Path],
         perform: Perform,
@@ -114,12 +114,12 @@ class Thorough:
         return waiting
 
     def _start(self, part: Part, kept: ExitStack) -> None:
+        seconds_max = min(PART_FACTOR_MAX * self._limit, self._deadline - monotonic())
         try:
-            run = self._agenda.run_of(part)
+            run = self._agenda.run_of(part, seconds_max)
         except (FaultUnavailable, InvalidPlan) as error:
             self._finish(part, Ending(error=error, has_started=False))
             return
-        run.faults_seconds_max = min(PART_FACTOR_MAX * self._limit, self._deadline - monotonic())
         folder = self._folders[part] = self._new_folder(run.seed)
         kept.enter_context(folders.in_use(folder))
         work = partial(execute, self._perform, run, folder)

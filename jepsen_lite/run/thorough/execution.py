@@ -19,17 +19,17 @@ from contextlib import suppress
 from dataclasses import dataclass
 from multiprocessing.connection import Connection, wait
 from pathlib import Path
-from typing import Any, Final, NoReturn
+from typing import Final, NoReturn
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import clean_all
 from jepsen_lite.outcome.gaps import Gap
-from jepsen_lite.run import Run
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.result import RunResult
+from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.support.forks import STOP_SIGNALS, fork
 
-Perform = Callable[[Run[Any], Path, Display], RunResult]
+Perform = Callable[[AnyRun, Path, Display], RunResult]
 """Executes a run in a folder, and checks it."""
 
 POLL_SECONDS: Final = 0.25
@@ -50,7 +50,7 @@ class Ending:
     other_workloads: tuple[str, ...] = ()
 
 
-def execute(perform: Perform, run: Run[Any], folder: Path, display: Display) -> Ending:
+def execute(perform: Perform, run: AnyRun, folder: Path, display: Display) -> Ending:
     """Perform *run* in this process."""
     try:
         return Ending(

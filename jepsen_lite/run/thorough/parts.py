@@ -12,8 +12,8 @@ from jepsen_lite.nemeses.catalogue import CHURN
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import fault_names
-from jepsen_lite.run import Run
-from jepsen_lite.run.chaos_run import ChaosRun
+from jepsen_lite.run.planned import PlannedRun
+from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.roles import node_count
@@ -82,7 +82,7 @@ def _followers(kinds: Collection[str], extra: Collection[str]) -> list[str]:
 class Agenda:
     """Plans the test of *target*. *new_run* has the user's arguments, and has returned *usual*."""
 
-    def __init__(self, target: Target, new_run: partial[Run[Any]], usual: Run[Any]) -> None:
+    def __init__(self, target: Target, new_run: partial[AnyRun], usual: AnyRun) -> None:
         self._new_run, self._usual, given = new_run, usual, new_run.keywords
         self._limit: float = given["time_limit"]
         self._short = max(SHORT_SHARE * self._limit, min(1, self._limit))
@@ -93,9 +93,9 @@ class Agenda:
         covered = set(self._faults) - skipped
         self._added = [name for name in added(target).thorough_faults if name not in covered]
         self._added += _followers(usual.kind_names(), self._added)
-        if isinstance(usual, ChaosRun):  # The target may have chosen others for these arguments.
-            self._faults = usual.fault_names
-            self._workload = usual.workload if isinstance(self._workload, str) else self._workload
+        if isinstance(usual, PlannedRun):  # The target may have chosen others for these arguments.
+            self._faults = usual.plan.faults
+            self._workload = usual.plan.workload_class or usual.plan.workload
         self._has_proxy = (given["network"] or target.network) == "proxy"
         self._names_sweep = EVERY_MESSAGE in usual.kind_names()
         nodes = node_count(target, given["nodes"])
@@ -130,7 +130,7 @@ class Agenda:
         last = [one for one in extra if one not in early]
         return [*self._look(), *further, *early, usual, *self._reelection(), *sweeps, *last]
 
-    def run_of(self, part: Part) -> Run[Any]:
+    def run_of(self, part: Part, faults_seconds_max: float) -> AnyRun:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none."""
         changes: dict[str, object] = {"seed": self._usual.seed, "time_limit": part.time_limit}
         if part.added_fault:
@@ -139,13 +139,14 @@ class Agenda:
             changes["workload"] = part.workload
         if part.added_fault == EVERY_MESSAGE:
             changes["fail_on_gaps"] = False  # The tally decides which of its gaps count.
-        run = self._new_run(**changes)
-        run.is_optional = bool(part.added_fault)
         if part.workload != self._workload:
-            run.invariants = ()  # They were written for the operations of the first workload.
-        if part.kinds:
-            run.reduce_faults(part.kinds)
-        return run
+            changes["invariants"] = ()  # They are about the operations of the first workload.
+        return self._new_run(
+            is_optional=bool(part.added_fault),
+            only_kinds=part.kinds,
+            faults_seconds_max=faults_seconds_max,
+            **changes,
+        )
 
     def gaps(self, others: Sequence[str]) -> Iterator[Gap]:
         """Yield what the parts for the workloads *others* leave out on purpose."""

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from math import ceil
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final
+from typing import Final
 
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
-from jepsen_lite.run import Run
-from jepsen_lite.run.chaos_run import OVERTIME_FACTOR_MAX
+from jepsen_lite.run.chaos import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Display
+from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.run.thorough.parts import Part
 from jepsen_lite.support.values import printable
 
@@ -35,7 +35,7 @@ class Status:
         """Note all *parts*, which are known only once a client has shown its workloads."""
         self._parts, self._are_all = parts, True
 
-    def begin(self, part: Part, run: Run[Any], folder: Path) -> Display:
+    def begin(self, part: Part, run: AnyRun, folder: Path) -> Display:
         """Announce *part*, and return the display for its *run*."""
         self._began[part] = monotonic()
 

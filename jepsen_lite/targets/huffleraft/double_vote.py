@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from huffleraft.codec.peer_messages import PeerMessage
-    from jepsen_lite.targets.huffleraft.cluster import Cluster
+    from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
     from jepsen_lite.targets.huffleraft.transport import Transport
 
 NODES_MIN: Final = 3
@@ -67,6 +67,16 @@ BOOT: Final = 1_000_000
 
 A boot number counts how often a node has started. No real peer starts this many times in a run.
 """
+
+
+@dataclass(frozen=True, slots=True)
+class StoppedCluster:
+    """The attributes of a `Cluster` that the probe needs, for nodes that ran without one."""
+
+    nodes: Mapping[str, NodeProcess]
+    addresses: Mapping[str, str]
+    config: ClusterConfig
+    transport: Transport
 
 
 @dataclass(slots=True)
@@ -119,7 +129,7 @@ class Votes:
 
 
 async def try_double_vote(
-    cluster: Cluster, run_folder: Path, *, avoid: Collection[str]
+    cluster: Cluster | StoppedCluster, run_folder: Path, *, avoid: Collection[str]
 ) -> tuple[bool | None, str]:
     """Run the double-vote probe on a copy of one node, and return `(voted_twice, description)`.
 
@@ -149,7 +159,7 @@ async def try_double_vote(
 
 
 async def _request_both_votes(
-    process: NodeProcess, first: str, second: str, cluster: Cluster
+    process: NodeProcess, first: str, second: str, cluster: Cluster | StoppedCluster
 ) -> tuple[bool | None, str]:
     """Request a vote for peer *first*, kill and restart the node, then request one for *second*.
 
@@ -158,7 +168,7 @@ async def _request_both_votes(
     """
     node, addresses = process.node, cluster.addresses
     credentials = cluster.transport.credentials_of
-    start_seconds, within = cluster.config.start_seconds, cluster.slowed(RESPONSE_SECONDS)
+    start_seconds, within = cluster.config.start_seconds, RESPONSE_SECONDS * cluster.config.slowness
     await process.start(start_seconds)
     try:
         status = await _status(process, cluster.transport)

@@ -1,23 +1,19 @@
-"""The parameters of a run of huffleraft's own workload, which are saved in `run.toml`."""
+"""The parameters of a run of `mixed`, in the form that saved tests and simulations use."""
 
 from __future__ import annotations
 
 import shlex
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Final
 
-import msgspec
-
-from huffleraft import __version__
 from jepsen_lite.nemeses.clock_jumps import changes_clocks
-from jepsen_lite.plan import REPLAY, CrashModel, write_settings
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import REPLAY, CrashModel, RunPlan
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.config import RATE_MAX
 from jepsen_lite.targets.huffleraft.cluster.status import HASH_EVERY
-from jepsen_lite.targets.huffleraft.host_speed import Host
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, FaultChoice, choose_faults
-from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
+from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import NONE
 from jepsen_lite.targets.huffleraft.run_checks.progress import TIMEOUTS_MAX
 
 WORKLOAD: Final = "mixed"
@@ -157,46 +153,27 @@ def command(plan: Plan) -> str:
     return f"jepsen-lite run {size}{more}"
 
 
-def write_plan(
-    plan: Plan,
-    folder: Path,
-    config: ClusterConfig,
-    host: Host | None = None,
-    *,
-    clients: int,
-    demands: Demands | None,
-    repeat: str | None = None,
-) -> None:
-    """Write the run's parameters, and the measurements of the *host*, to `run.toml` in *folder*.
+def gaps_of_plant(plant: str | None) -> tuple[Gap, ...]:
+    """Return the gap that a run with the bug *plant* has, unless it finds a violation."""
+    return () if plant is None or plant == NONE.name else (Gap(GapCode.PLANT_MISSED, plant),)
 
-    *config* is the plan's cluster configuration, possibly adapted to the host. *repeat* is the
-    command that reproduces the run, if there is one.
-    """
-    resolved: dict[str, object] = {
-        "target": "huffleraft",
-        "version": __version__,
-        "workload": WORKLOAD,
-        "seed": plan.seed,
-        **({"simulated": True} if plan.simulated else {}),
-        **({"repeat": repeat} if repeat is not None else {}),
-        "nodes": plan.nodes,
-        "faults_seconds": plan.faults_seconds,
-        **({"faults": plan.faults} if plan.has_chosen_faults else {}),
-        **({"faults": (REPLAY,)} if plan.replay else {}),
-        **({"fail_on_gaps": True} if plan.fail_on_gaps else {}),
-        **({"crash_model": config.crash_model.value} if config.crash_model else {}),
-        "plant": plan.plant or "none",
-        **({"tls": True} if plan.tls else {}),
-        **({"values": True} if plan.values else {}),
-        **({"replicated_class": plan.replicated_class} if plan.replicated_class else {}),
-        "heartbeat_ms": config.heartbeat_ms,
-        "election_ms": list(config.election_ms),
-        "request_timeout": config.request_timeout,
-        "snapshot_entries": config.snapshot_entries,
-        "clients": clients,
-        "operations_a_second": config.rate,
-        "slowness": config.slowness,
-    }
-    tables = {"demands": demands, "machine": host}
-    present = {name: msgspec.structs.asdict(one) for name, one in tables.items() if one is not None}
-    write_settings(folder, resolved | present)
+
+def as_run_plan(plan: Plan) -> RunPlan:
+    """Return the general plan for a run that starts from *plan*, as a saved test does."""
+    return RunPlan(
+        target="huffleraft",
+        options={},
+        workload=WORKLOAD,
+        faults=(REPLAY,) if plan.replay else plan.faults,
+        nodes=plan.nodes,
+        time_limit=plan.faults_seconds,
+        seed=plan.seed,
+        network="proxy",
+        rate=plan.rate,
+        simulated=plan.simulated,
+        values=plan.values,
+        keep_going=plan.keep_going,
+        fail_on_gaps=plan.fail_on_gaps,
+        replay=plan.replay,
+        gaps=gaps_of_plant(plan.plant),
+    )

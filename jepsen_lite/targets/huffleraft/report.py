@@ -32,7 +32,7 @@ def read_additions(run_folder: Path, settings: Mapping[str, object]) -> Addition
     leaderships, events = _leaderships(samples), tuple(_member_changes(samples))
     # `jepsen-lite shrink` saves a test that reproduces the run.
     test = next(run_folder.resolve().glob("test_*.py"), None) if settings.get("simulated") else None
-    # A run of a generic workload has no status polls. The runner records its leaders instead.
+    # An older run of a generic workload has no status polls, but only a record of its leaders.
     notes = (_describe_terms(leaderships), _describe_members(events)) if samples else ()
     return Additions(
         lifetimes=lifetimes,

@@ -1,8 +1,8 @@
 """huffleraft as a target.
 
-Its default workload is its own, `mixed`, which has faults and checks that know about Raft (see
-`run`). With a workload from the catalogue, it is a target like any other: its nodes are commands,
-and its client uses the library that applications use.
+Its default workload is its own, `mixed`, which has faults that know about Raft (see `run`). With a
+workload from the catalogue, its nodes are commands, and its client uses the library that
+applications use. The checks of its nodes apply in both cases.
 """
 
 from __future__ import annotations
@@ -20,16 +20,17 @@ from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
-from jepsen_lite.run import Run
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.planned import PlannedRun
+from jepsen_lite.run.target_run import target_run
 from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
+from jepsen_lite.targets.huffleraft.features import DoubleVote, NodeWatch
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, needing_mixed
 from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay
-from jepsen_lite.targets.huffleraft.plan import SIMULATED_RATE, WORKLOAD, Plan
+from jepsen_lite.targets.huffleraft.plan import SIMULATED_RATE, WORKLOAD, Plan, gaps_of_plant
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
-from jepsen_lite.targets.huffleraft.run import MixedRun, gaps_of_plant
+from jepsen_lite.targets.huffleraft.run import RaftSystem, mixed_run
 
 
 class Huffleraft(Target):
@@ -79,8 +80,8 @@ class Huffleraft(Target):
         claims = [(one["term"], node.name) for node, one in statuses if one.get("role") == "leader"]
         return max(claims)[1] if claims else None
 
-    def own_run(self, plan: RunPlan) -> Run[Any] | None:
-        """Return the run for *plan*, or None if it is the same as for any other target.
+    def own_run(self, plan: RunPlan) -> PlannedRun:
+        """Return the run for *plan*.
 
         If *plan* names no workload, and has faults or a network that only a workload of the
         catalogue can use, the workload is `register`.
@@ -104,22 +105,29 @@ class Huffleraft(Target):
                     f"{needs[0]} cannot be combined with --workload {plan.workload}; "
                     f"it needs the workload {WORKLOAD}"
                 )
-            return TargetRun(self, plan) if self._plant else None
+            return self._catalogue_run(plan)
         is_default = set(plan.faults) - {"power-loss"} == {*DEFAULT} and plan.network == "proxy"
         try:
-            return MixedRun(self._mixed_plan(plan))
+            return mixed_run(plan, RaftSystem(self._mixed_plan(plan)))
         except InvalidPlan as error:
             if not (is_default or needs or faults or "workload" in plan.given):
                 with suppress(InvalidPlan):  # If both refuse, the error of `mixed` counts.
                     return self._register_run(plan, str(error))
             raise
 
-    def _register_run(self, plan: RunPlan, refusal: str) -> TargetRun:
+    def _catalogue_run(self, plan: RunPlan) -> PlannedRun:
+        """Return the run that any target would have, with the checks of huffleraft's nodes."""
+        run = target_run(self, plan)
+        watch = NodeWatch(ClusterConfig(size=plan.nodes, plant=self._plant), plan)
+        run.features = (*run.features, watch, DoubleVote(run.system, watch.stopped_cluster))
+        return run
+
+    def _register_run(self, plan: RunPlan, refusal: str) -> PlannedRun:
         """Return a run of `register`, which reports the checks that it lacks as a gap."""
         reason = f"the workload is register, because {WORKLOAD} refused the command ({refusal})"
         remedy = "pass --workload register if you do not need them"
-        gap = Gap(GapCode.PARTLY_CHECKED, "the Raft checks", reason, remedy)
-        return TargetRun(self, replace(plan, workload="register", gaps=(*plan.gaps, gap)))
+        gap = Gap(GapCode.PARTLY_CHECKED, "transactions, watches and leases", reason, remedy)
+        return self._catalogue_run(replace(plan, workload="register", gaps=(*plan.gaps, gap)))
 
     def _mixed_plan(self, plan: RunPlan) -> Plan:
         """Return the plan of the workload `mixed`. Raise `InvalidPlan` for what it cannot use."""

@@ -91,10 +91,10 @@ def test_the_error_for_an_unavailable_fault_suggests_the_available_ones(
 def test_the_tracer_serves_only_power_losses_that_were_named(no_disks, monkeypatch, tmp_path):
     monkeypatch.setattr(machine, "why_untraceable", lambda: None)
 
-    assert new_run(Lenient).crash_model is None
-    assert new_run(Lenient, faults="everything").crash_model is None
+    assert new_run(Lenient).system.crash_model is None
+    assert new_run(Lenient, faults="everything").system.crash_model is None
     for faults in None, "everything", "all,power-loss", "everything,power-loss":
-        kinds = new_run("huffleraft", faults=faults).plan.fault_choice().kinds
+        kinds = new_run("huffleraft", faults=faults).system.plan.fault_choice().kinds
         assert any(kind.needs_disks for kind in kinds) == ("power-loss" in (faults or ""))
         assert not any(kind.needs_fuse for kind in kinds)
     with pytest.raises(FaultUnavailable, match=r"allow disk faults: .* --faults power-loss$"):

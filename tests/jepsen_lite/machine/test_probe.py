@@ -92,7 +92,7 @@ def test_a_run_without_the_sync_filter_accuses_nobody(tmp_path, monkeypatch):
     assert probe.why_syncs_are_unseen() is None
     monkeypatch.setattr(global_syncs, "install_filter", lambda _: None)
     assert probe.why_syncs_are_unseen()
-    monkeypatch.setattr("jepsen_lite.run.target_run.TargetRun.may_converge_late", lambda _: False)
+    monkeypatch.setattr("jepsen_lite.run.target_load.TargetLoad.may_converge_late", lambda _: False)
     monkeypatch.setattr(Toy, "recovery_seconds", 10)  # It never recovers from zeros in its file.
 
     result = run_target(Toy, nodes=1, faults="power-loss-all", time_limit=1, runs=tmp_path)

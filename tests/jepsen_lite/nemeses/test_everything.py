@@ -1,14 +1,13 @@
 """`--faults everything` selects each fault that the system and the machine allow."""
 
 import sys
-from types import SimpleNamespace
 
 import pytest
 
 from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.nemeses import NemesisOutcome, machine
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run import target_run
+from jepsen_lite.run.features import clocks
 from jepsen_lite.run.launch import new_run
 
 HUFFLERAFT = {"target": "huffleraft", "workload": "set"}
@@ -21,7 +20,7 @@ def imitate_machine(monkeypatch, *, has_disks, has_clocks):
             raise FaultUnavailable("no libfaketime")
 
     monkeypatch.setattr(machine, "why_unavailable", lambda: None if has_disks else "no FUSE.")
-    for module in (machine, target_run):
+    for module in (machine, clocks):
         monkeypatch.setattr(module, "adapted_library", library)
 
 
@@ -35,8 +34,8 @@ def test_what_the_machine_lacks_becomes_a_gap(monkeypatch, system, has_disks, ha
 
     lacking = ["power-loss", "disk"] * (not has_disks) + ["clock-jump"] * (not has_clocks)
     assert [gap.subject for gap in run.gaps if gap.code == "machine-cannot"] == lacking
-    assert any(kind.needs_disks for kind in run.faults) == has_disks
-    assert any(kind.name == "clock-jump" for kind in run.faults) == has_clocks
+    assert any(kind.needs_disks for kind in run.faults.kinds) == has_disks
+    assert any(kind.name == "clock-jump" for kind in run.faults.kinds) == has_clocks
 
 
 @pytest.mark.parametrize(
@@ -46,7 +45,9 @@ def test_what_the_machine_lacks_becomes_a_gap(monkeypatch, system, has_disks, ha
 def test_a_fault_that_is_also_asked_for_is_never_left_out(monkeypatch, arguments):
     imitate_machine(monkeypatch, has_disks=False, has_clocks=True)
 
-    assert "power-loss-all" in {kind.name for kind in new_run(**HUFFLERAFT, **arguments).faults}
+    assert "power-loss-all" in {
+        kind.name for kind in new_run(**HUFFLERAFT, **arguments).faults.kinds
+    }
 
 
 @pytest.mark.parametrize("is_known", [False, True])
@@ -54,9 +55,8 @@ def test_a_fault_that_is_also_asked_for_is_never_left_out(monkeypatch, arguments
 def test_clocks_out_of_reach_are_excused_only_if_they_were_not_named(monkeypatch, faults, is_known):
     imitate_machine(monkeypatch, has_disks=True, has_clocks=True)
     run = new_run(faults=faults, **HUFFLERAFT)
-    run.cluster = SimpleNamespace(names_leader=True)
     gaps = (Gap(GapCode.OUT_OF_REACH if is_known else GapCode.PLANT_MISSED, "clock-jump"),)
 
-    run.note_outcome(NemesisOutcome((), ("clock-jump",), gaps=gaps))
+    run.faults.note_outcome(NemesisOutcome((), ("clock-jump",), gaps=gaps))
 
-    assert (not run.without_effect) == (is_known and faults == "everything")
+    assert (not run.faults.without_effect) == (is_known and faults == "everything")

@@ -11,9 +11,11 @@ import pytest
 
 from jepsen_lite.report import write_report
 from jepsen_lite.targets.huffleraft.canaries.run import build_schedule, canary_plan
-from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
+from jepsen_lite.targets.huffleraft.plan import Plan, command
+from jepsen_lite.targets.huffleraft.schedule import Schedule
 from tests.jepsen_lite.report.reading import one, parse, rows, text
 from tests.jepsen_lite.report.runs import make_run, stale_read
+from tests.jepsen_lite.targets.huffleraft.settings import write_plan
 from tests.support.browser import browse
 
 
@@ -50,7 +52,7 @@ def test_a_simulated_run_names_its_seed_and_the_command_that_repeats_it(tmp_path
     folder = make_run(tmp_path / "run", stale_read(seen="new"))
 
     def report(plan: Plan, repeat: str | None) -> str:
-        write_plan(plan, folder, plan.config, clients=3, demands=None, repeat=repeat)
+        write_plan(plan, folder, schedule=Schedule(3, None, repeat))
         return write_report(folder).read_text()
 
     plan = Plan(seed=41, nodes=3, simulated=True, replicated_class="bank:Bank")

@@ -51,7 +51,7 @@ class FullClient(Client):
     async def close(self): ...
 
     async def finished(self):
-        is_stuck = self.target.is_stuck and self.target.run.journal.closed
+        is_stuck = self.target.is_stuck and self.target.progress.journal.closed
         return 1 if is_stuck else len(self.target.added)
 
 

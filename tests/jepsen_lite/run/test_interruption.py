@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from jepsen_lite import run_target
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.planned import PlannedRun
 from tests.jepsen_lite.run.toy.targets import Toy
 
 PATIENCE = 20
@@ -44,7 +44,7 @@ def test_a_signal_that_another_thread_receives_aborts_the_run(monkeypatch, tmp_p
             events.append("aborted")
             raise
 
-    monkeypatch.setattr(TargetRun, "perform", perform)
+    monkeypatch.setattr(PlannedRun, "perform", perform)
     previous = signal.signal(signal.SIGUSR1, interrupt)
     try:
         with pytest.raises(Interrupted):
@@ -61,7 +61,7 @@ def test_a_run_does_not_begin_after_its_caller_was_interrupted(monkeypatch, tmp_
     async def perform(*_):
         events.append("began")
 
-    monkeypatch.setattr(TargetRun, "perform", perform)
+    monkeypatch.setattr(PlannedRun, "perform", perform)
     with monkeypatch.context() as patch:
         patch.setattr(threading.Thread, "start", lambda thread: interrupt(threads.append(thread)))
         with pytest.raises(Interrupted):

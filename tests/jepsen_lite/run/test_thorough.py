@@ -34,9 +34,6 @@ class FakeRun:
         self.has_started = lambda: "unstarted" not in words
         self.was_stopped = lambda: "stopped" in words
 
-    def reduce_faults(self, names):
-        self.name += " reduced"
-
     def result(self, folder, display):
         words = self.words
         if words[0] in ERRORS:
@@ -83,8 +80,10 @@ def thorough(tmp_path, monkeypatch):
             clock = f"jepsen_lite.run.thorough.{module}.monotonic"
             monkeypatch.setattr(clock, lambda: -100 * len(remaining))
 
-        def new_run(workload, faults, **_):
+        def new_run(workload, faults, only_kinds=(), faults_seconds_max=0, **_):
             runs.append(FakeRun(f"{workload or 'register'} {faults or 'usual'}", [], others, kinds))
+            runs[-1].name += " reduced" * bool(only_kinds)
+            runs[-1].faults_seconds_max = faults_seconds_max
             return runs[-1]
 
         def new_folder(seed):
@@ -156,8 +155,7 @@ def test_no_group_of_faults_is_reduced_to_nothing_and_own_faults_stay():
         def extra_faults(self):
             return {"jam": print}
 
-    run = new_run(Jamming, faults="all,one-way")
-    run.reduce_faults({"crash"})
+    run = new_run(Jamming, faults="all,one-way", only_kinds={"crash"})
     assert run.kind_names() == {"crash", "jam", "one-way-in", "one-way-out"}
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.run_checks.record import TargetEnd, read_ending
+from jepsen_lite.run_checks.record import RunEnd, read_ending
 from tests.jepsen_lite.run.virtual import Virtual, now, run_virtually
 
 THREE_KILLS = "; recover 0; ".join(["kill n1 for=1"] * 3)
@@ -21,7 +21,7 @@ class Lagging(Virtual):
 
 def waits_of(target):
     """Return the seconds before each fault."""
-    faults = target.run.journal.closed
+    faults = target.progress.journal.closed
     ends = [0, *(one.end_ns for one in faults)]
     return [(one.begin_ns - end) / 1e9 for end, one in zip(ends, faults, strict=False)]
 
@@ -79,8 +79,8 @@ def test_the_pause_does_not_delay_the_operator(tmp_path):
 
 def test_the_load_before_the_first_fault_does_not_count(tmp_path):
     results = run_virtually(target := Virtual(), tmp_path, "wait 10; kill n1 for=1")
-    [fault] = target.run.journal.closed
+    [fault] = target.progress.journal.closed
     [load] = (check for check in results.checks if check.name == "load")
-    assert read_ending(tmp_path, TargetEnd).faults_begin_ns == fault.begin_ns
+    assert read_ending(tmp_path, RunEnd).faults_begin_ns == fault.begin_ns
     assert load.valid is Verdict.TRUE
     assert load.details["handled"] < len(target.added) - 100

@@ -11,7 +11,8 @@ from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.plan import REPLAY_ONCE
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.target_run import target_run
+from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks import check_run
 from tests.jepsen_lite.nemeses.fakes import FakeProcess
 from tests.jepsen_lite.run.sweep.model import LoopWithoutThreads, Network, now
@@ -26,19 +27,18 @@ class Process(FakeProcess):
     def prepare_kill(self): ...
 
 
-class VirtualRun(TargetRun):
+class VirtualSystem(TargetSystem):
     is_simulated = True
+    loop_for_hooks = nullcontext
 
-    def isolate(self, stack): ...
-
-    def start_cluster(self):
+    def start_cluster(self, folder):
         clock = SimpleNamespace(now=lambda: round(now() * 1e9))
-        return commands.CommandCluster.start(self.target, self.plan.nodes, self.folder, clock=clock)
+        return commands.CommandCluster.start(self.target, self.plan.nodes, folder, clock=clock)
 
 
 class Client:
     def __init__(self, target, node):
-        self.target, self.node, self.cluster = target, node.name, target.run.cluster
+        self.target, self.node, self.cluster = target, node.name, target.run.system.cluster
 
     async def add(self, element):
         await self.cluster.proxy.send(CLIENTS, self.node, "add")
@@ -58,7 +58,7 @@ class Virtual(Target):
     written_at = started_at = -100
 
     def own_run(self, plan):
-        self.added, self.run = [], VirtualRun(self, plan)
+        self.added, self.run = [], target_run(self, plan, VirtualSystem)
         return self.run
 
     async def commands(self, me, nodes):
@@ -78,12 +78,12 @@ def run_virtually(target, folder, schedule="", **given):
     if schedule:
         given |= {"replay": folder / "given.txt", "time_limit": REPLAY_ONCE}
         given["replay"].write_text(schedule.replace("; ", "\n"))
-    run = new_run(target, seed=1, **given)
+    run, target.progress = new_run(target, seed=1, **given), Progress()
     fakes = {
         "CommandProcess": Process,
         "open_network": lambda *_: nullcontext(Network()),
         "recorded": lambda *_: nullcontext(),
     }
     with patch.multiple(commands, **fakes), asyncio.Runner(loop_factory=LoopWithoutThreads) as loop:
-        loop.run(run.perform(folder, Progress()))
-    return check_run(folder, invariants=run.invariants)
+        loop.run(run.perform(folder, target.progress))
+    return check_run(folder, invariants=run.plan.invariants)

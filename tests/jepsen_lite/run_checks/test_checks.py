@@ -14,9 +14,8 @@ from huffleraft.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.machine.proxy import PeerConnection, ProxyReport
 from jepsen_lite.outcome.verdict import Verdict
-from jepsen_lite.run.stages import write_ending
 from jepsen_lite.run_checks import Results, check_run
-from jepsen_lite.run_checks.record import NoRecovery
+from jepsen_lite.run_checks.record import NoRecovery, write_ending
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands

@@ -9,9 +9,8 @@ from jepsen_lite import Verdict
 from jepsen_lite.nemeses import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import write_settings
-from jepsen_lite.run.stages import write_ending
 from jepsen_lite.run_checks import check_run
-from jepsen_lite.run_checks.record import FAULTS, HISTORY, TargetEnd
+from jepsen_lite.run_checks.record import FAULTS, HISTORY, RunEnd, write_ending
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok
 
 
@@ -33,7 +32,7 @@ def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, final=True,
     write_settings(folder, {"model": "set"})
     sound = {"healed_ns": 2, "settled_ns": 1, "faults_begin_ns": 0, "wants_faults": True}
     ending = {"nodes": ("n1",), **sound, **ending}
-    write_ending(folder, TargetEnd(seed=1, faults_seconds=1, responses_min=50, **ending))
+    write_ending(folder, RunEnd(seed=1, faults_seconds=1, responses_min=50, **ending))
     return check_run(folder)
 
 
@@ -132,7 +131,7 @@ def test_a_kind_of_operation_may_fail_for_a_while_after_a_fault(tmp_path):
         ({"gaps": (Gap(GapCode.NO_PEER_TRAFFIC, "halves"),)}, "no node sent anything"),
         ({"bit": False}, "no fault had an effect"),
         ({"settled_ns": None, "unready": "n2 is down"}, "faults were healed: n2 is down"),
-        ({"unread": {"n2": "no response"}}, "the final reads failed at n2 (no response)"),
+        ({"unread_nodes": {"n2": "no response"}}, "the final reads failed at n2 (no response)"),
         ({"unexpected_ends": ("n1 exited with code 3",)}, "n1 exited with code 3"),
         ({"cut_short": "the run was stopped"}, "the run was stopped"),
         ({"healed_ns": None}, "stopped before the run finished"),

@@ -13,7 +13,7 @@ from jepsen_lite.history import Event, EventType, Operation
 from jepsen_lite.nemeses import ActiveFault, FaultEffect, FaultRecord
 from jepsen_lite.nemeses.observer import Observer
 from jepsen_lite.run_checks import evidence
-from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.recovery import await_writes, count_writers
@@ -47,7 +47,7 @@ def fault_records(draw):
 
 def ending_with(**fields):
     usual = {"faults_begin_ns": 0, "healed_ns": 7, "settled_ns": 1, "responses_min": 1}
-    return TargetEnd(seed=1, nodes=NODES, faults_seconds=1, wants_faults=True, **usual | fields)
+    return RunEnd(seed=1, nodes=NODES, faults_seconds=1, wants_faults=True, **usual | fields)
 
 
 def operations_of(batches):

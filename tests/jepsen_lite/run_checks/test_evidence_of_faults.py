@@ -9,7 +9,7 @@ from jepsen_lite import Verdict
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.report.effects import describe_effect
 from jepsen_lite.run_checks.evidence import check_faults, check_load, check_recovery
-from jepsen_lite.run_checks.record import TargetEnd
+from jepsen_lite.run_checks.record import RunEnd
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 
 SECOND = 10**9
@@ -19,7 +19,7 @@ SECOND = 10**9
 def run(tmp_path):
     def run(faults, *, size=3, expected=None, **behavior):
         result = run_model(tmp_path, faults, Behavior(**behavior), size=size, expected=expected)
-        ending = TargetEnd(
+        ending = RunEnd(
             seed=1,
             nodes=(),
             faults_seconds=1,

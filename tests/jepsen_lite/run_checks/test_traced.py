@@ -3,7 +3,7 @@
 import pytest
 
 from jepsen_lite.outcome.verdict import Check, Verdict
-from jepsen_lite.run_checks.checks import results_of
+from jepsen_lite.run_checks.checks import with_doubts
 from jepsen_lite.run_checks.record import RunEnd
 
 
@@ -11,5 +11,5 @@ from jepsen_lite.run_checks.record import RunEnd
 @pytest.mark.parametrize("name", ["set", "alive", "availability", "progress", "recovery"])
 def test_only_failures_of_liveness_are_doubted_and_only_in_a_traced_run(name, traced):
     ending = RunEnd(seed=1, nodes=("n1",), faults_seconds=1, faults_begin_ns=0, traced=traced)
-    (check,) = results_of([Check(name, Verdict.FALSE, "it failed")], ending).checks
+    (check,) = with_doubts([Check(name, Verdict.FALSE, "it failed")], ending)
     assert check.valid is (Verdict.UNKNOWN if traced and name != "set" else Verdict.FALSE)

@@ -107,7 +107,7 @@ def test_pysyncobj_refuses_only_a_command_that_reached_no_log(error, raised):
 @pytest.mark.deep
 def test_postgres_is_checked_against_what_its_manual_promises():
     run = new_run("postgres", workload="list-append", options={"isolation": "REPEATABLE READ"})
-    assert run.model_options["consistency"] == "snapshot-isolation"
+    assert run.load.model_options["consistency"] == "snapshot-isolation"
     with pytest.raises(ValueError, match="read-committed, repeatable-read, serializable"):
         new_run("postgres", options={"isolation": "strict"})
 

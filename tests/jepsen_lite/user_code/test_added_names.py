@@ -121,7 +121,7 @@ def test_members_in_the_documented_form_are_used():
             yield len
 
     run = new_run(target := Mine())
-    assert (run.warnings, run.invariants) == ([], (len,))
+    assert (run.warnings, run.plan.invariants) == ([], (len,))
     for name in ADDED_TO_TARGET:
         assert getattr(added(target), name) == getattr(target, name)
     assert defines_added(target, "form_cluster")
@@ -141,7 +141,7 @@ def test_a_default_does_not_hide_the_member_of_a_mixin():
     class Mixin:
         expected_failures = (TimeoutError,)
 
-    target = new_run(type("Mine", (Plain, Mixin), {})).target
+    target = new_run(type("Mine", (Plain, Mixin), {})).system.target
     assert (target.expected_failures, added(target).expected_failures) == ((TimeoutError,), ())
 
 
@@ -164,7 +164,7 @@ def test_misshapen_invariants_are_a_mistake_unless_the_target_uses_them_itself(m
     with pytest.raises(TargetError):
         new_run(type("Mine", (Target,), members))
     run = new_run(type("Mine", (Target,), {**members, "audit": lambda self: self.invariants}))
-    assert run.invariants == ()
+    assert run.plan.invariants == ()
     assert "Mine.invariants is ignored" in run.warnings[0]
 
 
@@ -178,4 +178,4 @@ def test_a_client_that_was_complete_has_none_of_its_other_methods_called():
 def test_a_shipped_workload_does_not_displace_one_of_the_target(name):
     own = type("Own", (Set,), {"name": name})
     target = type("Mine", (Plain,), {"extra_workloads": lambda _: {name: own}})
-    assert new_run(target, workload=name).kind is own
+    assert new_run(target, workload=name).load.kind is own

@@ -224,24 +224,7 @@ class Cluster(BaseCluster):
         has caught up once it has applied the log up to that index. Return the elapsed nanoseconds,
         or None after a timeout of *within* seconds.
         """
-        since = self.now()
-        goal: int | None = None
-
-        def is_settled() -> bool:
-            nonlocal goal
-            leader = self._poller.leader()
-            if goal is None and leader is not None and leader.begin_ns >= since:
-                assert leader.status is not None
-                goal = leader.status.commit_index
-            return (
-                goal is not None
-                and self._poller.all_ready(since)
-                and self._applied(goal)
-                and self._all_vote()
-            )
-
-        settled = await self.until(is_settled, within)
-        return self.now() - since if settled else None
+        return await self._poller.settled(self.slowed(within))
 
     async def final_statuses(self) -> tuple[StatusSample, ...]:
         """Poll each running node for its status and state hash, and return the samples."""
@@ -430,21 +413,6 @@ class Cluster(BaseCluster):
 
     def _may_restart(self, node: str) -> bool:
         return node not in self.condemned and not self.nodes[node].has_left
-
-    def _all_vote(self) -> bool:
-        """Return whether the cluster's members are exactly the nodes in `nodes`, all as voters.
-
-        If the leader's configuration is unknown, return True.
-        """
-        config = self.configuration()
-        return config is None or set(config.voters) == config.named == set(self.nodes)
-
-    def _applied(self, index: int) -> bool:
-        latest = (self._poller.latest.get(node) for node in self.nodes)
-        return all(
-            sample is not None and sample.status is not None and sample.status.last_applied >= index
-            for sample in latest
-        )
 
 
 def forget(run_folder: Path) -> None:

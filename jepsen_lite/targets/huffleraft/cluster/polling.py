@@ -9,17 +9,15 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 import msgspec
 
 from jepsen_lite.machine.cluster.process import State
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connections, NoConnection
+from jepsen_lite.targets.huffleraft.clients.http_api import HttpResponse
 from jepsen_lite.targets.huffleraft.cluster.status import Status, StatusSample
 from jepsen_lite.targets.huffleraft.transport import Transport
-
-if TYPE_CHECKING:
-    from jepsen_lite.targets.huffleraft.cluster.process import NodeProcess
 
 POLL_SECONDS: Final = 0.2
 TIMEOUT_SECONDS: Final = 1.0
@@ -30,6 +28,21 @@ FRESH_NS: Final = 1_500_000_000
 _decoder = msgspec.json.Decoder(Status)
 
 
+class Pollable(Protocol):
+    """What the poller needs of a `NodeProcess`."""
+
+    node: str
+    port: int
+    boot: int
+
+    @property
+    def state(self) -> State:
+        """Whether the process is up, paused or down."""
+
+    async def status(self, connections: Connections, *, with_hash: bool) -> HttpResponse:
+        """Request `/v1/status` from the node."""
+
+
 class StatusPoller:
     """Polls the status of every running node and passes each sample to *on_sample*.
 
@@ -38,7 +51,7 @@ class StatusPoller:
 
     def __init__(
         self,
-        nodes: Mapping[str, NodeProcess],
+        nodes: Mapping[str, Pollable],
         now: Callable[[], int],
         on_sample: Callable[[StatusSample], None],
         *,
@@ -75,7 +88,7 @@ class StatusPoller:
             await _cancel_and_wait(task)
         await self._connections.close()
 
-    async def poll_now(self, process: NodeProcess, *, with_hash: bool) -> StatusSample:
+    async def poll_now(self, process: Pollable, *, with_hash: bool) -> StatusSample:
         """Poll the node of *process* immediately, then record and return the sample."""
         node = process.node
         sample = await self._poll(process, with_hash=with_hash)
@@ -95,6 +108,26 @@ class StatusPoller:
         except TimeoutError:
             return False
         return True
+
+    async def settled(self, within: float) -> int | None:
+        """Wait like `Cluster.settled`, for *within* seconds on this host."""
+        since = self._now()
+        goal: int | None = None
+
+        def is_settled() -> bool:
+            nonlocal goal
+            if (leader := self.leader()) is None or leader.status is None:
+                return False
+            if goal is None and leader.begin_ns >= since:
+                goal = leader.status.commit_index
+            if goal is None or not self.all_ready(since):
+                return False
+            config = leader.status.configuration
+            all_vote = config is None or set(config.voters) == config.named == set(self._nodes)
+            statuses = (self.latest[node].status for node in self._nodes)
+            return all_vote and all(status and status.last_applied >= goal for status in statuses)
+
+        return self._now() - since if await self.until(is_settled, within) else None
 
     def leader(self) -> StatusSample | None:
         """Return the latest sample of the leader with the highest term, or None if none is known.
@@ -142,7 +175,7 @@ class StatusPoller:
             and sample.status.boot == self._nodes[node].boot
         )
 
-    async def _poll(self, process: NodeProcess, *, with_hash: bool) -> StatusSample:
+    async def _poll(self, process: Pollable, *, with_hash: bool) -> StatusSample:
         """Request the node's status. If the request fails, return a sample that holds the error."""
         begin = self._now()
         status: Status | None = None
@@ -160,7 +193,7 @@ class StatusPoller:
             node=process.node, begin_ns=begin, end_ns=self._now(), status=status, error=error
         )
 
-    async def _follow(self, process: NodeProcess) -> None:
+    async def _follow(self, process: Pollable) -> None:
         poll = 0
         while True:
             if process.state is State.UP and process.port:

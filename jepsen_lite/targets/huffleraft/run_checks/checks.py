@@ -1,19 +1,18 @@
-"""Apply all checks to a run with huffleraft's own workload."""
+"""The checks of huffleraft's nodes, and those of its workload `mixed`."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from jepsen_lite.checkers import Violation, check_linearizable, mutation_score
 from jepsen_lite.checkers.invariants import Invariant
 from jepsen_lite.checkers.linearizability.registers import findings
+from jepsen_lite.history import History
 from jepsen_lite.outcome.verdict import Check, Verdict
-from jepsen_lite.run_checks.checks import results_of
 from jepsen_lite.run_checks.invariants import check_invariants
 from jepsen_lite.run_checks.power import check_return
-from jepsen_lite.run_checks.results import Results
 from jepsen_lite.targets.huffleraft.replicated_class.checker import check_calls
 from jepsen_lite.targets.huffleraft.run_checks.agreement import check_agreement
 from jepsen_lite.targets.huffleraft.run_checks.alive import check_alive
@@ -23,16 +22,32 @@ from jepsen_lite.targets.huffleraft.run_checks.members import check_members
 from jepsen_lite.targets.huffleraft.run_checks.once import check_once
 from jepsen_lite.targets.huffleraft.run_checks.progress import check_progress
 from jepsen_lite.targets.huffleraft.run_checks.proxied import check_proxied
-from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData
+from jepsen_lite.targets.huffleraft.run_checks.run_data import RunData, read_run_data
 from jepsen_lite.targets.huffleraft.run_checks.shared import check_shared
 
 MUTANTS: Final = 200
 
 
-def check_raft_run(
-    folder: Path, _settings: Mapping[str, object], invariants: Mapping[str, Invariant]
-) -> Results:
-    """Check the run in *folder*, and return the results.
+def check_nodes(run: RunData) -> tuple[Check, ...]:
+    """Return the checks that need no particular workload."""
+    checks = check_leaders, check_alive, check_progress, check_agreement, check_members
+    return tuple(check(run) for check in checks)
+
+
+def with_node_checks(folder: Path, history: History, general: Sequence[Check]) -> tuple[Check, ...]:
+    """Add `check_nodes` to the *general* checks. Of two with the same name, keep a failed one."""
+    checks = {check.name: check for check in general}
+    for check in check_nodes(read_run_data(folder, history)):
+        other = checks.setdefault(check.name, check)
+        if check.valid is Verdict.FALSE and other.valid is not Verdict.FALSE:
+            checks[check.name] = check
+    return tuple(checks.values())
+
+
+def check_mixed(
+    folder: Path, invariants: Mapping[str, Invariant]
+) -> tuple[tuple[Check, ...], Mapping[str, object] | None]:
+    """Return the checks of the run of `mixed` in *folder*, and its mutation score.
 
     If the history is linearizable, also check mutated copies of it, each with one stale read. The
     more copies the checker rejects, the more likely it would have noticed a real stale read.
@@ -48,17 +63,13 @@ def check_raft_run(
     checks = (
         *first,
         *filter(None, [check_return(run.ending)]),
-        check_leaders(run),
-        check_alive(run),
-        check_progress(run),
-        check_agreement(run),
-        check_members(run),
+        *check_nodes(run),
         check_load(run),
         check_proxied(run),
         *last,
         *check_invariants(folder, lambda: run.history, invariants),
     )
-    return results_of(checks, run.ending, mutation)
+    return checks, mutation
 
 
 def _check_linearizable(run: RunData) -> tuple[Check, Mapping[str, object] | None]:

@@ -17,6 +17,7 @@ from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.nemeses.quorum import Membership
 from jepsen_lite.run_checks.record import HISTORY, RunEnd, read_ending
 from jepsen_lite.support.clock import seconds
+from jepsen_lite.targets.huffleraft.cluster.config import ClusterConfig
 from jepsen_lite.targets.huffleraft.cluster.membership import memberships
 from jepsen_lite.targets.huffleraft.cluster.status import StatusSample, read_statuses
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
@@ -33,8 +34,15 @@ A lower median latency is raised to this value.
 SLOWDOWN_MAX: Final = 8.0
 
 
+class CaughtUp(msgspec.Struct, frozen=True):
+    """A wait for every member to catch up. *after_ns* is its length, or None if it was in vain."""
+
+    since_ns: int
+    after_ns: int | None
+
+
 class Ending(RunEnd, frozen=True, kw_only=True):
-    """The contents of `ending.json` for a run of huffleraft's own workload.
+    """The ending of any run, with the facts that only a run of huffleraft has.
 
     The cluster has recovered once every member is ready and has applied the leader's committed
     entries.
@@ -57,6 +65,18 @@ class Ending(RunEnd, frozen=True, kw_only=True):
     """The minimum load and faults for this run, or None if its schedule has no minimums."""
     chosen: tuple[str, ...] | None = None
     """The kinds that `--faults` selected, each of which must have an effect, or None by default."""
+    caught_up: CaughtUp | None = None
+    """The wait after the final reads of another workload, whose `settled_ns` is about requests."""
+
+
+def raft_ending(ending: RunEnd, config: ClusterConfig) -> Ending:
+    """Extend *ending* for a cluster that started with *config*."""
+    return Ending(
+        **msgspec.structs.asdict(ending),
+        founders=config.nodes,
+        election_timeout=config.election_timeout,
+        demands=None,
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,16 +97,7 @@ class RunData:
     @classmethod
     def read(cls, folder: Path) -> RunData:
         """Load *folder*. Raise OSError, ValueError or MalformedHistory if that fails."""
-        return cls(
-            folder=folder,
-            ending=read_ending(folder, Ending),
-            history=read_history(folder / HISTORY, KV),
-            shared=shared_operations(folder),
-            faults=read_faults(folder / "faults.jsonl"),
-            samples=read_statuses(folder),
-            processes=read_processes(folder),
-            proxy=_proxy_report(folder / PROXY),
-        )
+        return read_run_data(folder, read_history(folder / HISTORY, KV))
 
     @property
     def end_ns(self) -> int:
@@ -135,6 +146,20 @@ class RunData:
             path.parent.name: path.read_text(errors="replace")
             for path in sorted((self.folder / "nodes").glob("*/log"))
         }
+
+
+def read_run_data(folder: Path, history: History) -> RunData:
+    """Load *folder*, whose *history* may have any model."""
+    return RunData(
+        folder=folder,
+        ending=read_ending(folder, Ending),
+        history=history,
+        shared=shared_operations(folder),
+        faults=read_faults(folder / "faults.jsonl"),
+        samples=read_statuses(folder),
+        processes=read_processes(folder),
+        proxy=_proxy_report(folder / PROXY),
+    )
 
 
 def shared_operations(folder: Path) -> tuple[Operation, ...] | None:

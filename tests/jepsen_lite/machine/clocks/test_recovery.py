@@ -7,9 +7,8 @@ from jepsen_lite import Gap, GapCode, Verdict
 from jepsen_lite.nemeses import FaultRecord, Journal
 from jepsen_lite.nemeses.faults import ClockJump, PowerLoss
 from jepsen_lite.plan import write_settings
-from jepsen_lite.run.stages import write_ending
 from jepsen_lite.run_checks import check_run
-from jepsen_lite.run_checks.record import FAULTS, HISTORY, NoRecovery, TargetEnd
+from jepsen_lite.run_checks.record import FAULTS, HISTORY, NoRecovery, RunEnd, write_ending
 
 SECOND = 10**9
 HINT = "a clock jump may be the cause"
@@ -31,7 +30,7 @@ def check_recovery(folder, offset, was_read=True, **problem):
             journal.end(msgspec.structs.replace(record, **ended))
     known = {"seed": 1, "nodes": ("n1",), "faults_seconds": 1, "faults_begin_ns": 0}
     known |= {"responses_min": 1, "wants_faults": True, "healed_ns": 101 * SECOND, "settled_ns": 1}
-    write_ending(folder, TargetEnd(**known | problem))
+    write_ending(folder, RunEnd(**known | problem))
     return next(one for one in check_run(folder).checks if one.name == "recovery")
 
 

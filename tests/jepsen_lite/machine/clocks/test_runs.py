@@ -13,9 +13,9 @@ pytestmark = [pytest.mark.deep, pytest.mark.usefixtures("libfaketime")]
 
 @pytest.fixture(autouse=True)
 def short(monkeypatch):
-    monkeypatch.setattr("jepsen_lite.run.clock_trial.TRIAL_SECONDS", 0.1)
-    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 600)
+    monkeypatch.setattr("jepsen_lite.run.features.clocks.TRIAL_SECONDS", 0.1)
+    monkeypatch.setattr("jepsen_lite.run.target_load.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 600)
 
 
 def run(runs, target, **arguments):

@@ -13,10 +13,10 @@ from tests.jepsen_lite.run.toy.targets import Toy
 
 
 def test_only_a_run_that_asks_for_them_gets_disks():
-    assert new_run(Toy, faults="all").crash_model is None
-    assert new_run(Toy, faults="all,power-loss").crash_model == "ext4"
+    assert new_run(Toy, faults="all").system.crash_model is None
+    assert new_run(Toy, faults="all,power-loss").system.crash_model == "ext4"
     strict = new_run(Toy, faults="bit-flip", crash_model="strict")
-    assert strict.crash_model == "strict"
+    assert strict.system.crash_model == "strict"
     assert "--crash-model strict" in strict.plan.command()
 
 

@@ -31,9 +31,9 @@ class Journal(Toy):
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     require_disks()
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1200)
     # A journal has no replica to wait for, but a restart may need all of recovery_seconds.
-    monkeypatch.setattr("jepsen_lite.run.target_run.TargetRun.may_converge_late", lambda _: False)
+    monkeypatch.setattr("jepsen_lite.run.target_load.TargetLoad.may_converge_late", lambda _: False)
 
     def run(target, **arguments):
         return run_target(

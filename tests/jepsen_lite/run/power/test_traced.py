@@ -29,8 +29,8 @@ class Restarting(Journal):
 def run(tmp_path, monkeypatch):
     require_disks(traced=True)
     monkeypatch.setenv("JEPSEN_LITE_FUSE_DEVICE", "/nonexistent")
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
-    monkeypatch.setattr("jepsen_lite.run.target_run.TargetRun.may_converge_late", lambda _: False)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.target_load.TargetLoad.may_converge_late", lambda _: False)
     return lambda target, **more: run_target(target, seed=1, runs=tmp_path, time_limit=0.1, **more)
 
 

@@ -18,7 +18,8 @@ from jepsen_lite.machine.proxy.messages.tracer import Tracer
 from jepsen_lite.nemeses.messages.record import read_sweep
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.target_run import target_run
+from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks import check_run
 from jepsen_lite.user_code.roles import node_roles
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
@@ -199,22 +200,16 @@ class Model(Target):
         return SimpleNamespace(**{name: partial(self.cluster.call, name) for name in self.methods})
 
     def own_run(self, plan):
-        return ModelRun(self, plan)
+        return target_run(self, plan, ModelSystem)
 
 
-class ModelRun(TargetRun):
+class ModelSystem(TargetSystem):
     is_simulated = True
-
-    def isolate(self, stack): ...
-
-    def with_plan(self, plan):
-        run = ModelRun(self.target, plan, self.kind)
-        run.invariants = self.invariants
-        return run
+    loop_for_hooks = nullcontext
 
     @asynccontextmanager
-    async def start_cluster(self):
-        cluster = self.target.cluster = self.target.service(self.target, self.folder)
+    async def start_cluster(self, folder):
+        cluster = self.target.cluster = self.target.service(self.target, folder)
         await cluster.restart(cluster.nodes)
         cluster.spawn(cluster.beat("ping", 0.5))
         cluster.spawn(cluster.beat("probe", 5))
@@ -233,9 +228,11 @@ def sweep(folder, service, workload="counter", *, stop_at=None, invariants=(), w
     target.service, target.methods = service, METHODS.difference(without)
     faults = None if "replay" in given else "every-message"
     run = new_run(
-        target, workload=workload, **{"faults": faults, "seed": 1, "time_limit": 30, **given}
+        target,
+        workload=workload,
+        invariants=invariants,
+        **{"faults": faults, "seed": 1, "time_limit": 30, **given},
     )
-    run.invariants = invariants
     folder.mkdir(exist_ok=True)
     with asyncio.Runner(loop_factory=LoopWithoutThreads) as runner:
         if stop_at:
@@ -249,5 +246,5 @@ def sweep(folder, service, workload="counter", *, stop_at=None, invariants=(), w
         gaps={gap.code.value for gap in results.gaps if gap.effect.value != "informs"},
         record=read_sweep(folder),
         lines=[line for line in schedule if line.startswith("message")],
-        cluster=run.cluster,
+        cluster=run.system.cluster,
     )

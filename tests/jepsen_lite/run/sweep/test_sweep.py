@@ -7,6 +7,8 @@ import pytest
 
 from jepsen_lite.checkers.evidence import is_ok
 from jepsen_lite.nemeses.messages.record import Action
+from jepsen_lite.run.stop import Stop
+from jepsen_lite.run_checks.record import StopCode
 from jepsen_lite.workload.catalogue import WORKLOADS
 from tests.jepsen_lite.run.sweep import model
 from tests.jepsen_lite.run.sweep.model import Service, sweep
@@ -149,11 +151,10 @@ def test_a_sweep_that_is_cut_off_during_a_request_leaves_a_valid_history(
                 await asyncio.sleep(0.4)
             return await super().call(method, *arguments)
 
-    def cause(early, _):
-        early.has_only_timed_out = bool(requests)
-        return "it took too long" * bool(requests)
+    def cause(*_):
+        return Stop(StopCode.TOO_LONG, "it took too long") if requests else None
 
-    monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
-    monkeypatch.setattr("jepsen_lite.run.early_stop.EarlyStop._cause", cause)
+    monkeypatch.setattr("jepsen_lite.run.features.early_stop.FIRST_CHECK_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.features.early_stop.EarlyStop._cause", cause)
     run = sweep(tmp_path, Slow, "register")
     assert (run.verdict, run.gaps) == ("unknown", {"stopped"})

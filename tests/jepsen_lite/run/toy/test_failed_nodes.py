@@ -8,7 +8,9 @@ import pytest
 
 from jepsen_lite import Refused, Role, TargetError, Verdict, run_target
 from jepsen_lite.nemeses import read_faults
+from jepsen_lite.run.stop import Stop
 from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.record import StopCode
 from tests.jepsen_lite.run.toy.targets import Client, Toy
 
 pytestmark = pytest.mark.deep
@@ -16,9 +18,9 @@ pytestmark = pytest.mark.deep
 
 @pytest.fixture
 def run(tmp_path, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
-    monkeypatch.setattr("jepsen_lite.run.early_stop.FIRST_CHECK_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.target_load.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.features.early_stop.FIRST_CHECK_SECONDS", 0)
     monkeypatch.setattr("jepsen_lite.machine.cluster.supervisor.STABLE_SECONDS", 0)
 
     def run(target, **arguments):
@@ -59,7 +61,10 @@ def test_a_certain_violation_stops_the_faults_and_the_final_reads_follow(run):
 
 
 def test_keep_going_runs_to_the_end(run, monkeypatch):
-    monkeypatch.setattr("jepsen_lite.run.early_stop.EarlyStop._cause", lambda *_: "a violation")
+    monkeypatch.setattr(
+        "jepsen_lite.run.features.early_stop.EarlyStop._cause",
+        lambda *_: Stop(StopCode.VIOLATION, "a violation"),
+    )
     assert run(Toy()).verdict is Verdict.UNKNOWN
     assert run(Toy(), keep_going=True).passed
 

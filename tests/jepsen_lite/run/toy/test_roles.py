@@ -51,9 +51,9 @@ def test_a_stack_gets_graceful_restarts_instead_of_elections(tmp_path, monkeypat
         return False
 
     kinds = kinds_named(["graceful-restart", "freeze"], Shop())
-    monkeypatch.setattr("jepsen_lite.run.target_run.possible_faults", lambda *_: (kinds, ()))
-    monkeypatch.setattr("jepsen_lite.run.target_run.may_elect", may_elect)
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 1200)
+    monkeypatch.setattr("jepsen_lite.run.target_faults.possible_faults", lambda *_: (kinds, ()))
+    monkeypatch.setattr("jepsen_lite.run.features.elections.may_elect", may_elect)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 1200)
 
     result = run_target(Shop, faults="all", time_limit=0.1, runs=tmp_path)
 

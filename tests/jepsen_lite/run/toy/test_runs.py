@@ -29,9 +29,9 @@ SECONDS = 0.1
 
 MAIN = """
 import sys
-from jepsen_lite.run import target_run
+from jepsen_lite.run import target_load
 from jepsen_lite.cli import main
-target_run.WARM_UP_SECONDS = 0
+target_load.WARM_UP_SECONDS = 0
 try:
     main()
 finally:
@@ -41,13 +41,13 @@ finally:
 
 @pytest.fixture(autouse=True)
 def no_warm_up(monkeypatch):
-    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.target_load.WARM_UP_SECONDS", 0)
 
 
 @pytest.fixture
 def patient(monkeypatch):
     """Give a slow machine two minutes to reach the minimum load."""
-    monkeypatch.setattr("jepsen_lite.run.chaos_run.OVERTIME_FACTOR_MAX", 120 / SECONDS)
+    monkeypatch.setattr("jepsen_lite.run.chaos.OVERTIME_FACTOR_MAX", 120 / SECONDS)
 
 
 @contextmanager
@@ -180,7 +180,7 @@ def test_a_loss_is_inconclusive_if_a_node_that_may_have_the_writes_cannot_be_rea
     ],
 )
 def test_a_node_that_never_serves_again_is_not_a_standby(tmp_path, monkeypatch, refused, reason):
-    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 3)
+    monkeypatch.setattr("jepsen_lite.run.target_load.WARM_UP_SECONDS", 3)
 
     result = run_target(targets.NeverReturns(refused), time_limit=SECONDS, runs=tmp_path)
 

@@ -2,14 +2,13 @@
 
 import asyncio
 
-import msgspec
 import pytest
 
 from jepsen_lite import Verdict
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.stages import write_ending
 from jepsen_lite.run_checks import check_run
+from jepsen_lite.run_checks.record import RunEnd, read_ending, write_ending
 from tests.jepsen_lite.run.toy.targets import LateReplica
 
 pytestmark = pytest.mark.deep
@@ -17,7 +16,7 @@ pytestmark = pytest.mark.deep
 
 def stopped_run(folder, monkeypatch, target, workload="set"):
     """Perform a run that is stopped, as by Ctrl-C, once it has acknowledged writes."""
-    monkeypatch.setattr("jepsen_lite.run.target_run.WARM_UP_SECONDS", 0)
+    monkeypatch.setattr("jepsen_lite.run.target_load.WARM_UP_SECONDS", 0)
     run = new_run(target, workload=workload, faults="none", time_limit=3600)
 
     async def perform():
@@ -29,7 +28,6 @@ def stopped_run(folder, monkeypatch, target, workload="set"):
         await performing
 
     asyncio.run(perform())
-    return run
 
 
 def test_a_stopped_run_still_waits_for_the_replicas(tmp_path, monkeypatch):
@@ -48,9 +46,9 @@ def test_an_aborted_run_accuses_only_replicas_that_may_never_lag(
 ):
     target = LateReplica(stale_reads=10**9)
     target.recovery_seconds = 1
-    run = stopped_run(tmp_path, monkeypatch, target, workload)
+    stopped_run(tmp_path, monkeypatch, target, workload)
     assert check_run(tmp_path).valid is Verdict.FALSE
 
-    write_ending(tmp_path, msgspec.structs.replace(run.ending(), healed_ns=None))
+    write_ending(tmp_path, read_ending(tmp_path, RunEnd).adding(healed_ns=None))
 
     assert check_run(tmp_path).valid is verdict

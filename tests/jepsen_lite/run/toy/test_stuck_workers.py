@@ -6,7 +6,7 @@ import pytest
 
 from jepsen_lite import Role, Verdict, run_target
 from jepsen_lite.nemeses import read_faults
-from jepsen_lite.run_checks.record import TargetEnd, read_ending
+from jepsen_lite.run_checks.record import RunEnd, read_ending
 from tests.jepsen_lite.run.toy.targets import Toy
 
 
@@ -47,6 +47,6 @@ def test_a_stuck_worker_is_named_and_its_jobs_are_not_called_lost(tmp_path, admi
     result = run_target(Hanging(admits_it), replay=schedule, runs=tmp_path / "runs")
 
     assert result.verdict is Verdict.UNKNOWN, result
-    assert read_ending(result.folder, TargetEnd).stuck_workers == ("n2",)
+    assert read_ending(result.folder, RunEnd).stuck_workers == ("n2",)
     assert "n2 is a stuck worker" in result.check("recovery").message
     assert [fault.kind for fault in read_faults(result.folder / "faults.jsonl")] == ["hang"]

@@ -18,7 +18,6 @@ from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import can_cut_during_removal
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
 from jepsen_lite.targets.huffleraft.plan import Plan, command
-from jepsen_lite.targets.huffleraft.run import MixedRun
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 
 
@@ -46,7 +45,7 @@ def test_every_fault_that_mixed_accepts_keeps_its_checks_without_naming_it(base,
     monkeypatch.setattr(f"{choose_faults.__module__}.beyond_the_machine", lambda *_: {})
 
     for name in {*MIXED.names()} - {"none", "loss", "break-disk"}:
-        assert new_run("huffleraft", faults=base + name).workload == "mixed", name
+        assert new_run("huffleraft", faults=base + name).plan.workload == "mixed", name
 
 
 @pytest.mark.parametrize(
@@ -61,7 +60,7 @@ def test_every_fault_that_mixed_accepts_keeps_its_checks_without_naming_it(base,
 def test_a_command_that_only_register_accepts_gets_it_and_passes_only_in_part(arguments):
     run = new_run("huffleraft", **arguments)
 
-    assert run.workload == "register"
+    assert run.plan.workload == "register"
     assert [gap.code for gap in run.gaps] == [GapCode.PARTLY_CHECKED]
     assert new_run("huffleraft", workload="register", **arguments).gaps == []
     with pytest.raises(InvalidPlan):
@@ -90,7 +89,7 @@ def test_a_planted_bug_is_a_gap_until_it_is_caught(workload):
 def test_mixed_is_kept_if_it_is_named_or_needed(arguments):
     run = new_run("huffleraft", **arguments)
 
-    assert isinstance(run, MixedRun)
+    assert run.plan.workload == "mixed"
     assert ",".join(run.plan.faults) == arguments["faults"]
 
 

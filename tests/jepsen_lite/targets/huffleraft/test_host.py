@@ -14,10 +14,11 @@ from jepsen_lite.report import write_report
 from jepsen_lite.targets.huffleraft.cluster import ClusterConfig
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.host_speed import RATE_MIN, SLOWNESS_MAX, Host
-from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
+from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from tests.jepsen_lite.machine.cluster.three import stand_ins
 from tests.jepsen_lite.report.runs import make_run, stale_read
+from tests.jepsen_lite.targets.huffleraft.settings import write_plan
 
 pytestmark = pytest.mark.anyio
 
@@ -90,7 +91,7 @@ def test_what_was_made_of_a_run_for_its_machine_is_stored_and_told(tmp_path: Pat
     folder = make_run(tmp_path / "run", stale_read(seen="new"))
     machine = msgspec.structs.replace(QUICK, start_seconds=15.0, answers_a_second=80)
     for config, is_told in ((USUAL, False), (USUAL.suited(machine.slowness, machine.rate), True)):
-        write_plan(Plan(seed=3), folder, config, machine, clients=1, demands=None)
+        write_plan(Plan(seed=3), folder, config, machine)
 
         told = tomllib.loads((folder / "run.toml").read_text())
         assert told["machine"] == msgspec.structs.asdict(machine)

@@ -16,9 +16,10 @@ from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
 from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
-from jepsen_lite.targets.huffleraft.plan import Plan, command, write_plan
+from jepsen_lite.targets.huffleraft.plan import Plan, command
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
+from tests.jepsen_lite.targets.huffleraft.settings import write_plan
 
 REASON = "/dev/fuse is missing; load the module fuse."
 POWER_LOSSES = MIXED.kinds(["power-loss"])
@@ -37,7 +38,7 @@ def without_disks(monkeypatch):
 
 
 def plan_of(**arguments):
-    return new_run("huffleraft", seed=1, **arguments).plan
+    return new_run("huffleraft", seed=1, **arguments).system.plan
 
 
 def test_the_default_run_has_every_power_loss_under_the_strict_model(with_disks):
@@ -109,7 +110,7 @@ def test_asking_for_what_a_run_cannot_do_is_an_error(without_disks, arguments, m
 def test_a_recorded_power_loss_is_replayed_as_a_kill(with_disks, tmp_path):
     make_run(tmp_path, stale_read(seen="old"))
     plan = Plan(seed=1, faults=("power-loss", "pause"))
-    write_plan(plan, tmp_path, plan.config, clients=3, demands=None)
+    write_plan(plan, tmp_path)
     record = read_faults(tmp_path / "faults.jsonl")[0]
     (tmp_path / "faults.jsonl").unlink()
     journal = Lines(tmp_path / "faults.jsonl")

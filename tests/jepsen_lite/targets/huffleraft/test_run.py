@@ -32,7 +32,7 @@ from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.targets.huffleraft.canaries.context import CanaryRun
 from jepsen_lite.targets.huffleraft.nemeses import injected
 from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.run import perform
+from jepsen_lite.targets.huffleraft.run import RaftFaults, perform
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
 
 pytestmark = pytest.mark.anyio
@@ -93,12 +93,12 @@ def test_a_bug_is_found_where_all_speak_tls_and_no_secret_is_left(tmp_path, monk
         clients = tomllib.loads((folder / "run.toml").read_text())["clients"]
         return any((one["process"] % clients, one["type"]) == (with_token, "ok") for one in events)
 
-    async def after_the_token(run, nemesis):
+    async def after_the_token(_faults, live, _nemesis, proceed):
         """Wait, because this short run kills all nodes at once and may end when they are back."""
-        await run.cluster.until(has_served_the_token, 30)
-        return await nemesis.run()
+        await live.cluster.until(has_served_the_token, 30)
+        return await proceed()
 
-    monkeypatch.setattr("jepsen_lite.targets.huffleraft.run.MixedRun.inject", after_the_token)
+    monkeypatch.setattr(RaftFaults, "around_faults", after_the_token)
 
     with pytest.raises(SystemExit):
         main(["run", *options, "--tls", "--plant", "forgotten-vote"])

@@ -6,6 +6,7 @@ and not for a time, so the verdict does not depend on the speed of the machine.
 
 import asyncio
 import json
+from contextlib import nullcontext
 from itertools import count, permutations
 from random import Random
 
@@ -17,7 +18,7 @@ from jepsen_lite.history import EventType
 from jepsen_lite.machine.proxy import Fate, Link
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks.record import HISTORY
-from jepsen_lite.targets.maelstrom.target import MaelstromRun
+from jepsen_lite.targets.maelstrom.run import MaelstromFaults, MaelstromLoad
 from jepsen_lite.workload.clients import Request
 from jepsen_lite.workload.clients.request import REFUSED
 from tests.support.planted import first_in_ci
@@ -29,17 +30,14 @@ POLL_SECONDS = 0.05
 
 
 class Steps:
-    """The steps of a scenario. Its requests are recorded in the history of *run*."""
+    """The steps of a scenario. Its requests are recorded in the history of *live*."""
 
-    def __init__(self, run):
-        self._cluster, self._recorder = run.cluster, run.recorder
-        self._load = run._load
+    def __init__(self, live, load):
+        self._cluster, self._recorder = live.cluster, live.recorder
+        self._load = load.bound
         self._rolls = Random(0)
         self._processes = count(1_000_000)  # the final reads use low numbers
         self._cut = []
-
-    async def perform(self, scenario):
-        await scenario(self)
 
     def draw(self, f=None):
         """Return the workload's next random request, or the next one that is named *f*."""
@@ -91,8 +89,9 @@ def play(run, monkeypatch):
     """Return a function like `run`, whose first argument is the scenario."""
 
     def play(scenario, *arguments, **keywords):
+        monkeypatch.setattr(MaelstromLoad, "at_work", lambda *_: nullcontext())
         monkeypatch.setattr(
-            MaelstromRun, "inject_under_load", lambda self: Steps(self).perform(scenario)
+            MaelstromFaults, "inject", lambda self, live, _: scenario(Steps(live, self._load))
         )
         return run(*arguments, **keywords)
 

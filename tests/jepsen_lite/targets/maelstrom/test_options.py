@@ -43,13 +43,13 @@ def test_the_latency_is_the_mean_of_every_distribution(name):
 def test_the_defaults_are_those_of_maelstrom():
     run = plan(workload="broadcast")
 
-    assert (run.plan.nodes, run.plan.rate, run.faults) == (5, 5, ())
-    assert (run.target.settle_seconds, run.target.operation_seconds) == (10, 5)
+    assert (run.plan.nodes, run.plan.rate, run.faults.kinds) == (5, 5, ())
+    assert (run.system.target.settle_seconds, run.system.target.operation_seconds) == (10, 5)
 
 
 @pytest.mark.parametrize("concurrency, each", [("4n", 4), ("10", 2), (11, 3)])
 def test_the_concurrency_is_spread_over_the_nodes(concurrency, each):
-    assert plan({"concurrency": concurrency}).target.clients_per_node == each
+    assert plan({"concurrency": concurrency}).system.target.clients_per_node == each
 
 
 @pytest.mark.parametrize(
@@ -112,7 +112,7 @@ def test_the_figures_of_a_set():
 
 
 def test_the_sizes_and_rates_of_the_gossip_glomers_challenges_are_accepted():
-    assert plan(nodes=25, rate=1000).rate_limit()
+    assert plan(nodes=25, rate=1000).load.rate_limit()
     with pytest.raises(ValueError, match="at most 10000 per second"):
         plan(rate=20_000)
 
@@ -143,7 +143,7 @@ def test_an_element_is_known_from_the_first_read_that_returns_it():
     ],
 )
 def test_only_echo_requires_availability_by_default(options, workload, faults, share):
-    assert plan(options, workload=workload, faults=faults).availability() == share
+    assert plan(options, workload=workload, faults=faults).faults.availability() == share
 
 
 @pytest.mark.parametrize("share", ["most", "1.5", "-0.1", "nan"])

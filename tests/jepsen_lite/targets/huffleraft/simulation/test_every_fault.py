@@ -17,8 +17,9 @@ from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.kinds import TRANSFER_LEADER
 from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
-from jepsen_lite.targets.huffleraft.plan import Plan, write_plan
+from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.targets.huffleraft.target import Huffleraft
+from tests.jepsen_lite.targets.huffleraft.settings import write_plan
 from tests.jepsen_lite.targets.huffleraft.simulation.test_runs import run
 from tests.support.planted import first_in_ci
 
@@ -50,7 +51,7 @@ def names_of(plan):
 @pytest.mark.parametrize("name", sorted(CATALOGUE.keys() - {"loss", "every-message"}))
 def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machine, tmp_path, name):
     plan = Plan(seed=1, faults=[name])
-    write_plan(plan, tmp_path, plan.config, clients=3, demands=None)
+    write_plan(plan, tmp_path)
     needs_real_nodes = CATALOGUE[name].needs_disks or name in {
         "clock-jump",
         "restart-in-the-past",

@@ -20,7 +20,7 @@ from jepsen_lite.targets.huffleraft.cluster.process import DISK_FAILED
 from jepsen_lite.targets.huffleraft.nemeses import run_nemesis
 from jepsen_lite.targets.huffleraft.nemeses.kinds import BREAK_DISK
 from jepsen_lite.targets.huffleraft.plan import Plan
-from jepsen_lite.targets.huffleraft.run import clients_of
+from jepsen_lite.targets.huffleraft.run import clients_at_work
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
     Simulations,
@@ -86,7 +86,7 @@ def test_the_command_in_the_report_repeats_the_run(tmp_path: Path) -> None:
 
 
 async def break_disks(context: RunContext) -> None:
-    async with clients_of(context.plan, context.cluster, context.recorder, activity=None).at_work():
+    async with clients_at_work(context.plan, context.cluster, context.recorder, activity=None):
         outcome = await run_nemesis(
             context.cluster, context.journal, seed=1, time_limit=2, kinds=(BREAK_DISK,)
         )

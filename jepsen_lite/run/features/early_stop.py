@@ -6,19 +6,23 @@ import asyncio
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from math import inf
-from typing import Any, Final, TypeVar
+from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.nemeses import Journal
-from jepsen_lite.run.stages import unless_stopped
+from jepsen_lite.nemeses import Nemesis, NemesisOutcome
+from jepsen_lite.plan import RunPlan
+from jepsen_lite.run.components import Component, Inject, Live, System
+from jepsen_lite.run.stop import Stop, stopped_after, watched
 from jepsen_lite.run_checks import early
+from jepsen_lite.run_checks.record import StopCode
 from jepsen_lite.support.clock import seconds
-
-Result = TypeVar("Result")
+from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import added
 
 POLL_SECONDS: Final = 0.2
 
@@ -31,55 +35,52 @@ AFTER_CRASH_SECONDS: Final = 20.0
 _TOO_LONG: Final = (
     "the faults were cut off because they took too long (--keep-going continues them)"
 )
-STOPPED_AFTER: Final = "the faults were stopped after {} (--keep-going continues them)"
 
 
-@dataclass
-class EarlyStop:
+def seconds_after_crash(plan: RunPlan, target: Target) -> float:
+    """Return how long the faults continue after a node of *target* has crashed."""
+    if "crash" in added(target).expected_failures:
+        return inf
+    return 0 if plan.thorough else AFTER_CRASH_SECONDS
+
+
+@dataclass(frozen=True)
+class EarlyStop(Component):
     """Watches a run. *after_crash* is how many seconds the faults may continue after a crash."""
 
-    cluster: BaseCluster
-    journal: Journal
-    after_crash: float
-    deadline_ns: float = inf
-    """After this time, the faults stop in any case, when the next one begins."""
-    reason: str = ""
-    """Why the faults were stopped, or "" if they were not."""
-    has_only_timed_out: bool = False
-    """Whether they were stopped by the deadline, and not because the system failed."""
-    is_simulated: bool = False
+    plan: RunPlan
+    system: System
+    after_crash: float = 0
     is_checked: Callable[[], bool] = lambda: False
     """Returns whether the current fault checks the history by itself, and must not be cut off."""
 
-    async def guard(self, injecting: Coroutine[Any, Any, Result]) -> Result | None:
-        """Return the result of *injecting*, or cancel it, set `reason` and return None."""
-        stop = asyncio.Event()
-        watching = asyncio.create_task(self._watch(stop))
-        try:
-            return await unless_stopped(injecting, stop)
-        finally:
-            watching.cancel()
-            await asyncio.wait([watching])
+    async def around_faults(self, live: Live, nemesis: Nemesis, proceed: Inject) -> NemesisOutcome:
+        """Stop the faults after a violation, a crash or too much time, unless they keep going."""
+        if self.plan.keep_going:
+            return await proceed()
+        return await watched(proceed(), partial(self._watch, live))
 
-    async def _watch(self, stop: asyncio.Event) -> None:
+    async def _watch(self, live: Live) -> Stop:
+        deadline_ns = live.cluster.now() + self.plan.faults_seconds_max * 1e9
         await asyncio.sleep(FIRST_CHECK_SECONDS)
-        checker = _simulated_checker if self.is_simulated else _checker
-        with checker(self.cluster) as has_violation:
-            while not (cause := self._cause(has_violation)):  # noqa: ASYNC110
+        checker = _simulated_checker if self.system.is_simulated else _checker
+        with checker(live.cluster) as has_violation:
+            while not (stop := self._cause(live, has_violation, deadline_ns)):  # noqa: ASYNC110
                 await asyncio.sleep(POLL_SECONDS)
-        self.reason = cause
-        stop.set()
+        return stop
 
-    def _cause(self, has_violation: Callable[[], bool]) -> str:
+    def _cause(
+        self, live: Live, has_violation: Callable[[], bool], deadline_ns: float
+    ) -> Stop | None:
         if has_violation() and not self.is_checked():
-            return STOPPED_AFTER.format("the first violation")
+            return Stop(StopCode.VIOLATION, stopped_after("the first violation"))
         # Wait for a later fault to begin, because the current one may still explain the crash.
-        latest = (*self.journal.closed[-1:], *self.journal.active)
-        for crash in self.cluster.unexpected_ends[:1]:
+        latest = (*live.journal.closed[-1:], *live.journal.active)
+        for crash in live.cluster.unexpected_ends[:1]:
             if any(seconds(one.begin_ns - crash.time_ns) > self.after_crash for one in latest):
-                return STOPPED_AFTER.format(f"the crash of {crash.node}")
-        self.has_only_timed_out = any(fault.begin_ns > self.deadline_ns for fault in latest)
-        return _TOO_LONG if self.has_only_timed_out else ""
+                return Stop(StopCode.CRASH, stopped_after(f"the crash of {crash.node}"))
+        is_overdue = any(fault.begin_ns > deadline_ns for fault in latest)
+        return Stop(StopCode.TOO_LONG, _TOO_LONG) if is_overdue else None
 
 
 @contextmanager

@@ -1,0 +1,114 @@
+"""The place of the fault `every-message` in a run. `jepsen_lite.run.sweep` has its trials."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from jepsen_lite.nemeses import Nemesis, NemesisOutcome
+from jepsen_lite.nemeses.every_message import SWEEP
+from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.plan import REPLAY, InvalidPlan, RunPlan
+from jepsen_lite.run.components import Component, Inject, Live, Perform
+from jepsen_lite.run.features.final_reads import FinalReads
+from jepsen_lite.run.features.recovery import Recovery
+from jepsen_lite.run.planned import PlannedRun
+from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stop import Stop
+from jepsen_lite.run.sweep.checkpoint import Checkpoints
+from jepsen_lite.run.sweep.confirmation import confirm
+from jepsen_lite.run.sweep.control import discard
+from jepsen_lite.run.sweep.sweep import Sweep
+from jepsen_lite.run.target_faults import TargetFaults
+from jepsen_lite.run.target_load import TargetLoad
+from jepsen_lite.run.target_system import TargetSystem
+from jepsen_lite.run_checks.record import HISTORY, RunEnd
+
+
+@dataclass
+class Sweeping(Component):
+    """Performs the trials of *faults*. *again* plans the run that confirms a culprit."""
+
+    system: TargetSystem
+    load: TargetLoad
+    faults: TargetFaults
+    again: Callable[[RunPlan], PlannedRun]
+    sweep: Sweep | None = None
+    _gaps: list[Gap] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        if self.system.plan.network != "proxy":
+            raise InvalidPlan(f"the fault {SWEEP.name} needs --network proxy")
+
+    def is_active(self) -> bool:
+        """Return whether trials are in progress."""
+        return self.sweep is not None and self.sweep.is_active
+
+    async def around_run(self, folder: Path, progress: Progress, proceed: Perform) -> None:
+        """Start again if the control trial fails. Afterwards, confirm a trial that did harm."""
+        kept, discarded = set(folder.glob("*")), None  # noqa: ASYNC240
+        try:
+            await proceed()
+        except Exception as error:
+            if not (self.sweep and self.sweep.is_active and self.sweep.suspects_final):
+                raise
+            discarded = discard(folder, kept, error)
+        if discarded:
+            self._gaps.append(discarded)
+            progress.say("a trial without a fault has failed; starting again on a new cluster")
+            await proceed()
+        if self.sweep and not self.faults.replay:
+            await confirm(self.sweep, self._repeat, self.system.replay_command(self.system.plan))
+
+    async def before_faults(self, live: Live) -> None:
+        """Create `sweep`, and let the faults use it."""
+        system, load = self.system, self.load
+        checkpoints = Checkpoints(
+            load.bound,
+            live.recorder,
+            live.cluster.run_folder / HISTORY,
+            load.kind.model,
+            load.model_options,
+            system.plan.invariants,
+            system.target.recovery_seconds,
+            sends_final=self.sweep is None,  # Otherwise, they have broken the first cluster.
+        )
+        self.sweep = Sweep(
+            system.plan,
+            system.cluster,
+            load.stepper(SWEEP.name),
+            load.activity,
+            checkpoints,
+            live.journal,
+            live.progress,
+        )
+        self.faults.substitutes[SWEEP] = replace(SWEEP, series=self.sweep.take_turn)
+        if self.faults.replay:
+            self.faults.replay.play_trial = self.sweep.play
+
+    async def around_faults(self, live: Live, nemesis: Nemesis, proceed: Inject) -> NemesisOutcome:
+        """Begin with the control trial, if the cluster allows trials."""
+        if self.sweep and any(kind.name in {SWEEP.name, REPLAY} for kind in nemesis.kinds):
+            await self.sweep.begin(nemesis.gate)
+        return await proceed()
+
+    async def after_faults(self, live: Live, nemesis: Nemesis, stop: Stop | None) -> None:
+        """Note what the trials have not reached, unless they were stopped."""
+        if self.sweep and not stop:
+            self._gaps += self.sweep.gaps()
+
+    def report(self, ending: RunEnd) -> RunEnd:
+        """Add the gaps. The trials have a file of their own."""
+        return ending.adding(self._gaps)
+
+    def obstacle(self, live: Live, ending: RunEnd) -> Gap | None:
+        """Return why the messages were out of reach."""
+        return self.sweep.obstacle(ending.gaps) if self.sweep else None
+
+    async def _repeat(self, plan: RunPlan, folder: Path, progress: Progress) -> Sweep | None:
+        """Perform *plan* on a new cluster, without the last stages, and return its sweep."""
+        run = self.again(plan)
+        run.features = [one for one in run.features if not isinstance(one, Recovery | FinalReads)]
+        await run.perform(folder, progress)
+        return next(one.sweep for one in run.features if isinstance(one, Sweeping))

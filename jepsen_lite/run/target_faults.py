@@ -1,0 +1,218 @@
+"""Which faults the run of any `Target` injects, and what they have reached."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, kinds_named
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.catalogue import unselected
+from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP, changes_clocks, with_unread_jumps
+from jepsen_lite.nemeses.every_message import SWEEP
+from jepsen_lite.nemeses.graceful import forced_exits
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.nemeses.kinds import Kind
+from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.nemeses.messages.lines import MESSAGE
+from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.obstacles import OBSTACLES
+from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
+from jepsen_lite.nemeses.reelections import longer_absences
+from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
+from jepsen_lite.nemeses.schedules.reading import read_schedule
+from jepsen_lite.nemeses.table import ALL, EVERYTHING, NONE
+from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import InvalidPlan, RunPlan
+from jepsen_lite.run.background import LIMITS_FOR_JOBS
+from jepsen_lite.run.chaos import Chaos
+from jepsen_lite.run.components import Live
+from jepsen_lite.run.stop import Stop
+from jepsen_lite.run.target_load import TargetLoad
+from jepsen_lite.run.target_system import TargetSystem
+from jepsen_lite.run_checks.evidence import under_faults_ns
+from jepsen_lite.run_checks.record import RunEnd
+from jepsen_lite.target import Target
+from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.catalogue.jobs import Jobs
+
+RESPONSES_MIN: Final = 50
+RESPONSES_SHARE: Final = 0.05
+"""To pass, the system must handle this share of the requests that the rate limit allows.
+
+It must also handle at least `RESPONSES_MIN` requests.
+"""
+
+NO_LEADER: Final = Gap(
+    GapCode.NO_FAILOVER,
+    "faults aimed at a leader",
+    "the target does not define leader()",
+    "define it if the system has a leader",
+)
+NO_FAILOVER: Final = Gap(GapCode.NO_FAILOVER, "failover")
+
+
+class TargetFaults(Chaos):
+    """The constructor raises `InvalidPlan` if the plan's faults do not suit the target."""
+
+    def __init__(self, system: TargetSystem, load: TargetLoad) -> None:
+        plan, target, replay = system.plan, system.target, None
+        if plan.replay is not None:
+            steps = read_schedule(plan.replay, system.names(), target)
+            replay = Replay(steps, system.names(), target)
+        super().__init__(plan, system, replay)
+        self._target, self._load = target, load
+        try:
+            self.kinds, self.left_out = ((replay.kind,), ()) if replay else self.choose()
+        except ValueError as error:
+            raise InvalidPlan(str(error)) from None
+        if plan.only_kinds:
+            self.kinds = _reduced(self.kinds, plan, target)
+        self.substitutes: dict[Kind, Kind] = {}
+        """The versions of some `kinds` that a feature has bound to the running cluster."""
+        self._steps: tuple[str, ...] = ()
+        self._by_role: dict[str, int] = {}
+
+    def choose(self) -> tuple[tuple[Kind, ...], tuple[Gap, ...]]:
+        """See `possible_faults`."""
+        return possible_faults(self.plan, self._target)
+
+    def kind_names(self) -> frozenset[str]:
+        """Return the names of `kinds`."""
+        return frozenset(kind.name for kind in self.kinds)
+
+    @property
+    def jumps_clocks(self) -> bool:
+        """Whether the nodes need clocks of their own."""
+        return CLOCK_JUMP.name in self.replay.verbs if self.replay else changes_clocks(self.kinds)
+
+    @property
+    def sweeps(self) -> bool:
+        """Whether some faults are trials at single messages."""
+        return MESSAGE in self.replay.verbs if self.replay else SWEEP in self.kinds
+
+    def watch_load(self, live: Live) -> Callable[[], bool]:
+        """Return a predicate that is true once the system has handled enough requests, or none."""
+        recorder = live.recorder
+        goal = recorder.responses + _responses_min(self.plan)
+
+        def is_enough() -> bool:
+            is_hopeless = recorder.responses == 0 and recorder.total >= RESPONSES_MIN
+            since_ns = under_faults_ns(live.journal.closed, self.begin_ns)
+            is_stalled = recorder.has_stalled_since(since_ns)
+            return is_hopeless or (recorder.responses >= goal and not is_stalled)
+
+        return is_enough
+
+    def new_nemesis(self, live: Live, most: float, is_enough: Callable[[], bool]) -> Nemesis:
+        """Return a nemesis at whose gate every node must show that it works."""
+        target = self._target
+        return Nemesis(
+            live.cluster,
+            live.journal,
+            [self.substitutes.get(kind, kind) for kind in self.kinds],
+            seed=self.plan.seed,
+            time_limit=self.plan.time_limit,
+            pace=Pace.lasting(target.fault_seconds),
+            most=most,
+            policy=ReplayPolicy(live.cluster) if self.replay else None,
+            is_enough=is_enough,
+            activity=self._load.activity,
+            expected=Expectations(
+                added(target).failover_seconds if added(target).failover else None,
+                target.recovery_seconds,
+                self._load.readiness.serving,
+                operation_seconds=target.operation_seconds,
+                health=self._load.health,
+            ),
+        )
+
+    def note_outcome(self, outcome: NemesisOutcome) -> None:
+        """Also require an effect of each fault that was asked for by name."""
+        super().note_outcome(outcome)
+        plan, target, missed = self.plan, self._target, self.without_effect
+        if not (self.stop or self.replay):
+            missed = missed or named_without_effect(plan, target, outcome.faults)
+        if self.jumps_clocks and not self.stop:
+            missed = with_unread_jumps(missed, outcome.faults)
+        if not self.replay:
+            known = (*plan.gaps, *self.left_out, *self.gaps)
+            explained = {gap.subject for gap in known if gap.code in OBSTACLES}
+            others = unselected(kinds_named(plan.faults, target), target)
+            self.gaps += (gap for gap in others if gap.subject not in explained)
+            excused = explained & {kind.name for kind in dispensable_faults(plan, target)}
+            missed = tuple(name for name in missed if name not in excused)
+            self._steps = outcome.steps
+        self.without_effect = missed
+
+    async def after_faults(self, live: Live, nemesis: Nemesis, stop: Stop | None) -> None:
+        """Record the leaders, roles and links that the faults missed."""
+        plan, faults, roles = self.plan, live.journal.closed, live.cluster.roles
+        self._by_role = faults_by_role(faults, roles)
+        if not plan.wants_faults:
+            return
+        has_failed_over = added(self._target).failover and nemesis.outcome().leader_changes
+        if plan.nodes > 1 and not (live.cluster.names_leader and has_failed_over):
+            self.gaps.append(NO_FAILOVER if live.cluster.names_leader else NO_LEADER)
+        if stop:
+            return
+        self.gaps += (*missed_roles(faults, roles), *forced_exits(faults), *longer_absences(faults))
+        if not self.replay:  # A schedule chooses its own links.
+            self.gaps += missed_links(faults, roles, await live.cluster.proxy.report(), plan.nodes)
+            if issubclass(self._load.kind, Jobs):
+                self.gaps += LIMITS_FOR_JOBS
+
+    def report(self, ending: RunEnd) -> RunEnd:
+        """Add the least load for a pass, and how to count the faults."""
+        ending = super().report(ending).adding(responses_min=_responses_min(self.plan))
+        return ending.adding(faults_by_role=self._by_role, steps=self._steps)
+
+
+def _responses_min(plan: RunPlan) -> int:
+    return max(RESPONSES_MIN, int(RESPONSES_SHARE * plan.rate * plan.time_limit))
+
+
+def _reduced(kinds: Sequence[Kind], plan: RunPlan, target: Target) -> tuple[Kind, ...]:
+    """Reduce each group that has some of `plan.only_kinds` to those, and to the target's own."""
+    kept = {*plan.only_kinds, *target.extra_faults()}
+    for group in plan.faults:
+        members = {kind.name for kind in kinds_named([group], target)}
+        if members.isdisjoint(plan.only_kinds):
+            kept |= members
+    return tuple(kind for kind in kinds if kind.name in kept)
+
+
+def possible_faults(plan: RunPlan, target: Target) -> tuple[tuple[Kind, ...], tuple[Gap, ...]]:
+    """Return the kinds to inject, and gaps for the dispensable ones that the machine lacks."""
+    dispensable = dispensable_faults(plan, target)
+    gaps = beyond_the_machine(dispensable, dispensable)
+    kinds = tuple(kind for kind in kinds_named(plan.faults, target) if kind.name not in gaps)
+    return kinds, BUILT_IN.grouped(
+        gap for name, gap in gaps.items() if BUILT_IN[name].variant_of not in gaps
+    )
+
+
+def dispensable_faults(plan: RunPlan, target: Target) -> list[Kind]:
+    """Return the kinds that `everything` adds to `all`, unless *plan* also asks for them."""
+    names = [ALL if name == EVERYTHING else name for name in plan.faults]
+    required = {kind.name for kind in kinds_named(names, target)}
+    return [
+        kind
+        for kind in kinds_named(plan.faults, target)
+        if not (kind.name in required or (kind.needs_disks and plan.crash_model))
+    ]
+
+
+def named_without_effect(
+    plan: RunPlan, target: Target, faults: Sequence[FaultRecord]
+) -> tuple[str, ...]:
+    """Return the names in *plan* for which none of *faults* had an effect."""
+    effective = {name for one in faults if one.did_bite for name in (one.track, one.kind)}
+    return tuple(
+        name
+        for name in plan.faults
+        if name not in {ALL, NONE}
+        and not any(
+            {kind.track.value, kind.name} & effective for kind in kinds_named([name], target)
+        )
+    )
