@@ -171,7 +171,7 @@ class GapCode(StrEnum):
         "undecided",
         _VOIDS,
         "a check could not reach a verdict",
-        "remove the cause that the check names, and run the test again",
+        "shorten the test if the check ran out of time or memory, and otherwise read the logs",
     )
 
     NO_EVIDENCE = (

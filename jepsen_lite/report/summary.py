@@ -124,7 +124,7 @@ def _proof(data: ReportData, finding: Finding) -> Iterator[Line]:
     for one in proof:
         who = f"process {one.process}" + (f" at {node_of(one)}" if node_of(one) else "")
         what = f"{clip(describe_request(one), 100)}: {clip(describe_result(one), 100)}"
-        events.append((one.invoke.time, f"{who}: {what} (line {one.invoked_at})", topic))
+        events.append((one.invoke.time, f"{who}: {what} (history line {one.invoked_at})", topic))
     yield from (Line("", its_topic) for *_, its_topic in events)
     for time, text, its_topic in sorted(events, key=lambda event: event[0]):
         yield Line(f"  {seconds(time, 3):>10}  {text}", its_topic)

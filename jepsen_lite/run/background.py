@@ -40,6 +40,7 @@ the others have finished `STANDBY_JOBS` jobs for each worker."""
 _IDLE: Final = "no work was seen, which is normal only for a standby"
 _STOPPED: Final = "it finished some jobs and then no more for a long time, so it may be stuck"
 _IDLE_REMEDY: Final = "read the log, unless this is a standby"
+_JOBS_REMEDY: Final = "list the finished jobs by node.name, or define ready() if it takes no jobs"
 LIMITS_FOR_JOBS: Final = (
     Gap(
         GapCode.METHOD_LIMIT,
@@ -295,7 +296,8 @@ class Background:
         is_only_worker = has_jobs and len(callers) == 1 and not self._workers
         if not (self.has_ready or is_only_worker):
             known = self._job_nodes()
-            self.narrow(node for node in callers if node not in known)
+            unproven = [node for node in callers if node not in known]
+            self.narrow(unproven, remedy=_JOBS_REMEDY if has_jobs else "")
 
     def narrow(self, nodes: Iterable[str], reason: str = "", remedy: str = "") -> None:
         """Record that *nodes* went through a gate without showing that they work."""

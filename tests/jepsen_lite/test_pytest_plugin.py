@@ -280,7 +280,7 @@ def test_real_runs_under_xdist_and_inside_an_event_loop(pytester):
         [
             "*_ test_forgetful _*",
             "* missing *",
-            "* add *: ok (line *)",
+            "* add *: ok (history line *)",
             "report: file://*/report.html",
             "seed: 7",
             "repeat: pytest *::test_forgetful --jepsen-seed=7 -p *",

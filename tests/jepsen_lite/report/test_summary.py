@@ -104,7 +104,7 @@ def test_a_violation_omits_what_follows_from_stopping_but_not_another_problem(ru
     summary = summarize(run, failed(lost(run)), *STOPPED, unread, gaps=[no_turn])
 
     assert summary.count("1 write was lost") == 1
-    assert "add 1: ok (line 1)" in summary
+    assert "add 1: ok (history line 1)" in summary
     assert "not tested" not in summary
     for output in (summary, (FOLDER / "report.html").read_text()):
         assert "n3 was not read" in output

@@ -13,9 +13,13 @@ from huffleraft.codec.peer_messages import HashRequest
 from huffleraft.runtime.findings import Findings, compare
 from jepsen_lite.history import Event, EventType
 from jepsen_lite.machine.proxy import PeerConnection, ProxyReport
+from jepsen_lite.nemeses import Journal
+from jepsen_lite.nemeses.faults import PowerLoss
+from jepsen_lite.nemeses.journal import FaultRecord
+from jepsen_lite.outcome.gaps import UNSEEN_SYNCS
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.run_checks import Results, check_run
-from jepsen_lite.run_checks.record import NoRecovery, write_ending
+from jepsen_lite.run_checks.record import FAULTS, NoRecovery, write_ending
 from jepsen_lite.support.jsonl import Lines
 from jepsen_lite.targets.huffleraft.cluster.status import Configuration
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
@@ -328,3 +332,12 @@ def test_progress_accuses_a_healed_cluster_that_cannot_change_its_members(tmp_pa
 
     assert verdicts(results)["progress"] is Verdict.FALSE
     assert verdicts(results)["members"] is Verdict.FALSE
+
+
+def test_a_loss_under_mixed_is_doubted_if_the_disks_may_have_missed_a_sync(tmp_path: Path) -> None:
+    folder, fault = tmp_path / "run", PowerLoss(("n1",), 0)
+    assert judged(folder, stale_read(seen="old"), ENDING.adding([UNSEEN_SYNCS])).findings
+    with Journal(folder / FAULTS) as journal:
+        journal.begin(FaultRecord(99, "power-loss", "processes", (), (), (), 0, "", fault=fault))
+
+    assert check_run(folder).valid is Verdict.UNKNOWN

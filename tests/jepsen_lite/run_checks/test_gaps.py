@@ -9,7 +9,7 @@ from jepsen_lite import Gap, GapCode, GapEffect, Verdict
 from jepsen_lite.plan import write_settings
 from jepsen_lite.report.summary import report_run
 from jepsen_lite.run_checks import Check, Results, check_run
-from jepsen_lite.run_checks.record import ENDING
+from jepsen_lite.run_checks.record import ENDING, RunEnd, read_ending
 from tests.jepsen_lite.run_checks.test_evidence import check
 
 NO_DISKS = Gap(GapCode.MACHINE_CANNOT, "power-loss")
@@ -135,3 +135,14 @@ def test_a_run_that_stored_sentences_keeps_its_verdict(tmp_path, fields, code, u
     assert results.gaps[0].code == code
     assert [each.name for each in results.checks if each.valid is Verdict.UNKNOWN] == unknown
     assert results.valid is (Verdict.UNKNOWN if unknown else Verdict.TRUE)
+
+
+@pytest.mark.parametrize("unwritten, stop", [("why", "no-recovery"), ("", "unrecorded")])
+def test_an_ending_without_a_stop_code_gets_one(tmp_path, unwritten, stop):
+    old = {"seed": 1, "nodes": ["n1"], "faults_seconds": 1, "faults_begin_ns": 0, "gaps": []}
+    old |= {"cut_short": "why", "unwritten": unwritten, "unread": {"n1": "no response"}}
+    (tmp_path / ENDING).write_text(json.dumps(old))
+
+    ending = read_ending(tmp_path, RunEnd)
+
+    assert (ending.stop, ending.unread_nodes) == (stop, old["unread"])
