@@ -55,13 +55,11 @@ class Family:
         self, command: Sequence[str], preexec_fn: Callable[[], object] | None = None, **options: Any
     ) -> asyncio.subprocess.Process:
         """Start *command*. The *options* are those of `asyncio.create_subprocess_exec`."""
-        if self._tag is None and (tag := new_tag()) is not None:
-            write_tag(self._tag_file, tag)
-            self._tag = tag
+        tag = self.tag()
 
         def prepare() -> None:
-            if self._tag is not None:
-                set_tag(self._tag)
+            if tag is not None:
+                set_tag(tag)
             if preexec_fn is not None:
                 preexec_fn()
 
@@ -71,14 +69,25 @@ class Family:
             # terminal does not reach it. This also gets it a fair share of the CPU, because
             # Linux's autogroup scheduling divides the CPU equally among sessions.
             start_new_session=True,
-            preexec_fn=prepare if self._tag or preexec_fn else None,
+            preexec_fn=prepare if tag or preexec_fn else None,
             **options,
         )
-        self._groups.append(process.pid)
-        if (stat := read_stat(process.pid)) is not None:
+        self.adopt(process.pid)
+        return process
+
+    def tag(self) -> int | None:
+        """Return the tag that a new member must set, or None if this system has no tags."""
+        if self._tag is None and (tag := new_tag()) is not None:
+            write_tag(self._tag_file, tag)
+            self._tag = tag
+        return self._tag
+
+    def adopt(self, pid: int) -> None:
+        """Add the new process *pid*, which has the `tag` and a session of its own."""
+        self._groups.append(pid)
+        if (stat := read_stat(pid)) is not None:
             self._known[stat.pid] = stat.birth
             self._since = self._since or stat.birth
-        return process
 
     def members(self) -> list[ProcessStat]:
         """Return the family's living processes, oldest first."""

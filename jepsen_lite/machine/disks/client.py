@@ -31,7 +31,7 @@ from jepsen_lite.machine.disks.commands import Command, Response
 from jepsen_lite.machine.disks.global_syncs import watching_children
 from jepsen_lite.machine.disks.mounts import show_siblings
 from jepsen_lite.machine.disks.unseen import flush_mappings, is_written_outside
-from jepsen_lite.machine.disks.values import DiskCounts, FlippedBit, Losses, Trouble
+from jepsen_lite.machine.disks.values import DiskCounts, Entrance, FlippedBit, Losses, Trouble
 from jepsen_lite.machine.namespaces.obstacles import fuse_device
 from jepsen_lite.plan import CrashModel
 from jepsen_lite.support.folders import reclaim
@@ -114,6 +114,13 @@ class Disks:
             options += [option for option in command[1:end] if option.startswith("--net=")]
             command = command[end + 1 :]
         return [*options, f"--wd={directory}", "--", *command]
+
+    def entrance(self, node: str) -> Entrance | None:
+        """Return how a forked process gets the disk of *node*, or None if the tracer is gone."""
+        if not self.is_traced:
+            show_siblings(self.pid, self._directories[node])
+        prefix = tuple(map(os.fsencode, self._prefixes[node]))
+        return None if self._tracer_failure else Entrance(prefix, self.is_traced)
 
     async def write_back(self) -> None:
         """Make everything that has been written to any disk durable."""

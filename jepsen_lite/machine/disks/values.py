@@ -119,3 +119,10 @@ class DiskCounts(msgspec.Struct, frozen=True, omit_defaults=True):
     """The features that the tracer has refused to the node, such as io_uring."""
     untraced: tuple[str, ...] = ()
     """The first file that changed while the node ran, without a call that the tracer saw."""
+
+
+class Entrance(msgspec.Struct, frozen=True):
+    """The way to a disk. *prefix* has the words that would come before a command."""
+
+    prefix: tuple[bytes, ...]
+    is_traced: bool

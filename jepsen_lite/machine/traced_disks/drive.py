@@ -14,6 +14,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from jepsen_lite.machine import forking
+from jepsen_lite.machine.cluster.process_state import read_stat
 from jepsen_lite.machine.disks import copying
 from jepsen_lite.machine.disks.drive import IMAGES_MAX
 from jepsen_lite.machine.disks.model import Disk, Snapshot
@@ -32,6 +34,16 @@ _CLOCK_REALTIME_COARSE: Final = 5
 def file_time_ns() -> int:
     """Return a time that no later change of a file precedes. Their times lag the usual clock."""
     return time.clock_gettime_ns(_CLOCK_REALTIME_COARSE)
+
+
+def _starter_of(pid: int) -> int | None:
+    """Return the parent of process *pid*, or the owner of the fork server that has created it."""
+    while (stat := read_stat(pid)) is not None:
+        pid = stat.parent
+        words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+        if words[1:3] != [b"-m", forking.SERVER.encode()]:
+            return pid
+    return None
 
 
 class TracedDrive:
@@ -66,7 +78,7 @@ class TracedDrive:
         with suppress(OSError), self.listener.accept()[0] as peer:  # It may have been killed.
             credentials = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
             (pid,) = _CREDENTIALS.unpack(credentials)
-            if b"\nPPid:\t%d\n" % os.getppid() in Path(f"/proc/{pid}/status").read_bytes():
+            if _starter_of(pid) == os.getppid():
                 self._attach(pid)
                 peer.send(b".")
 

@@ -6,17 +6,12 @@ site-packages, so it and its imports may use only the standard library.
 
 from __future__ import annotations
 
-import ctypes
 import os
 import signal
-import socket
 import sys
 from pathlib import Path
-from typing import Final
 
-from jepsen_lite.machine.tracing.filter import enter
-
-_SET_PTRACER: Final = 0x5961_6D61
+from jepsen_lite.machine.tracing.tracee import be_traced
 
 
 def prefix(address: str, directory: Path) -> tuple[str, ...]:
@@ -33,16 +28,10 @@ def prefix(address: str, directory: Path) -> tuple[str, ...]:
 def main() -> None:
     """Do what the words of `prefix` ask for."""
     tracer, address, directory, *command = sys.argv[1:]
-    # Yama otherwise lets only an ancestor attach. Without Yama, this call fails, and is not needed.
-    ctypes.CDLL(None).prctl(_SET_PTRACER, int(tracer), 0, 0, 0)
     try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.connect(f"\0{address}")
-            if not connection.recv(1):
-                sys.exit("jepsen-lite: the tracer could not attach to this node")
         os.chdir(directory)
         _undo_start_of_python()
-        enter()
+        be_traced(int(tracer), address)
         os.execvp(command[0], command)  # noqa: S606  # the target has chosen it
     except OSError as error:
         sys.exit(f"jepsen-lite: cannot start {command[0]} under the tracer: {error}")

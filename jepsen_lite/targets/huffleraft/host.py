@@ -12,7 +12,7 @@ import asyncio
 import sys
 import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -21,6 +21,7 @@ from typing import Final
 import msgspec
 
 from jepsen_lite.history import EventType
+from jepsen_lite.machine.forking.client import open_fork_servers
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.targets.huffleraft.clients.pinned import PinnedClient
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig, forget
@@ -37,6 +38,15 @@ MEASURE_SECONDS: Final = 1.0
 CLIENTS: Final = 12
 KEY: Final = "machine"
 """The key that clients write to measure throughput. It never appears in a history or a check."""
+
+NODE_IMPORTS: Final = (
+    "huffleraft.cli.serve.commands",
+    "huffleraft.cli.serve.node",
+    "huffleraft.raftstore.store",
+    "pydantic.main",  # typer loads it while it parses the options
+    "uvloop",
+)
+"""Importing these is most of a node's start, and a default run has about 50 restarts."""
 
 
 @asynccontextmanager
@@ -60,14 +70,23 @@ async def start_adapted_cluster(
         return
     chosen, decisive = config, None
     for trial in range(1, TRIALS + 1):
-        async with Cluster.start(chosen, folder) as cluster:
+        async with AsyncExitStack() as after_stop, Cluster.start(chosen, folder) as cluster:
             host = await measure(cluster)
             if host.suits(chosen) or trial == TRIALS:
+                if can_fork(chosen):
+                    servers = open_fork_servers("huffleraft", NODE_IMPORTS)
+                    cluster.fork_servers = await after_stop.enter_async_context(servers)
                 await cluster.ready(READY_SECONDS)
                 yield cluster, decisive or host
                 return
         forget(folder)
         chosen, decisive = config.suited(host.slowness, host.rate), host
+
+
+def can_fork(config: ClusterConfig) -> bool:
+    """Return whether the nodes run plain huffleraft, in the environment of this process."""
+    has_other_code = config.program or config.plant or config.replicated_class
+    return sys.platform == "linux" and not (has_other_code or config.tls or config.clock_jumps)
 
 
 async def measure(cluster: Cluster) -> Host:

@@ -7,6 +7,7 @@ import os
 import shutil
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from typing import IO, Final, Self
 
@@ -22,6 +23,7 @@ from jepsen_lite.machine.cluster.leftovers import HARNESS, recorded
 from jepsen_lite.machine.cluster.process import LOG_LINES, State
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, SIGKILL, UnexpectedEnd
 from jepsen_lite.machine.disks.client import DISKS_LOG, Disks, open_disks
+from jepsen_lite.machine.forking.client import ForkServers
 from jepsen_lite.machine.proxy.network import Network
 from jepsen_lite.run_checks.record import NoRecovery
 from jepsen_lite.support.clock import RunClock
@@ -69,6 +71,8 @@ class Cluster(BaseCluster):
         """The nodes that were killed permanently. They stay down, and `retire` removes them."""
         self.no_recovery: NoRecovery | None = None
         """The first node that did not come back after a power loss."""
+        self.fork_servers: ForkServers | None = None
+        """If set, nodes are forked from these instead of being executed."""
         self._founding = founding(self.addresses)
         self._number = config.size
         self._attached: set[str] = set()
@@ -365,6 +369,9 @@ class Cluster(BaseCluster):
                 process.data_dir.with_name(TRACE).touch()
             await self.disks.attach(node, process.data_dir)
             self._attached.add(node)
+        if self.fork_servers is not None:
+            disk = self.disks.entrance(node) if self.disks else None
+            process.fork = partial(self.fork_servers.spawn, disk=disk)
         await process.start(self.config.start_seconds)
         await self.proxy.point(node, process.port)
 

@@ -6,13 +6,14 @@ import asyncio
 import re
 import shutil
 import signal
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any, ClassVar, Final, Self
 
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import Phase, ProcessEvent, UnexpectedEnd
 from jepsen_lite.machine.cluster.process_state import birth_of
+from jepsen_lite.machine.forking.client import ForkedProcess
 from jepsen_lite.nemeses.faults.members import LEFT
 from jepsen_lite.nemeses.faults.raft import DISK_FAILED
 from jepsen_lite.targets.huffleraft.clients.connection import Connections
@@ -62,6 +63,8 @@ class NodeProcess(BaseProcess):
         """Whether a disk failure was injected. If so, the exit code `DISK_FAILED` is expected."""
         self.command = command
         """A function that returns the node's command line for a given data directory."""
+        self.fork: Callable[..., Awaitable[ForkedProcess]] | None = None
+        """`ForkServers.spawn` with the node's disk, or None to execute the command."""
         self._ready: asyncio.Future[None] | None = None
 
     @property
@@ -128,13 +131,18 @@ class NodeProcess(BaseProcess):
 
         The coroutine resolves the future *ready* when the node prints its `ready` line.
         """
+        command = self.command(self.data_dir)
+        process: asyncio.subprocess.Process | ForkedProcess
         with self.log.open("ab") as log:
-            process = await self._family.spawn(
-                self.command(self.data_dir),
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=asyncio.subprocess.PIPE,
-                stderr=log,
-            )
+            if self.fork is not None:
+                process = await self.fork(command[command.index("serve") :], self._family, log)
+            else:
+                process = await self._family.spawn(
+                    command,
+                    stdin=asyncio.subprocess.DEVNULL,
+                    stdout=asyncio.subprocess.PIPE,
+                    stderr=log,
+                )
         self._on_started(process.pid, birth_of(process.pid))
         return self._monitor(process, ready)
 
@@ -175,7 +183,7 @@ class NodeProcess(BaseProcess):
         return await connections.exchange(self.address, request)
 
     async def _monitor(
-        self, process: asyncio.subprocess.Process, ready: asyncio.Future[None]
+        self, process: asyncio.subprocess.Process | ForkedProcess, ready: asyncio.Future[None]
     ) -> None:
         """Copy the process's stdout to the log, watch for its `ready` line, and record its exit."""
         assert process.stdout is not None
