@@ -33,7 +33,12 @@ def doctor() -> int:
     for kind in NETWORKS:
         show(kind, asyncio.run(trials.try_network(kind)), "partitions and delays work")
     show("disks", disks.why_unavailable(), "power loss and disk faults work")
-    show("ptrace", tracing.obstacle(), "power loss works even without the disks")
+    show(
+        "ptrace",
+        tracing.obstacle(),
+        "power loss works even without the disks, but only with --thorough or if you name it, "
+        "as in --faults all,power-loss",
+    )
     show("clocks", clocks.why_unavailable(), "clock jumps work")
     show("crash tests", *_try_crash_tests())
     print("Machine")
