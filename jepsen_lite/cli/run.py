@@ -313,7 +313,7 @@ async def _perform_with_status(chosen: "AnyRun", folder: Path, console: "Console
     from jepsen_lite.run.progress import Display  # noqa: PLC0415
 
     with console.status("starting") as status:
-        await _perform_on(Display(console.print, status.update), chosen, folder)
+        await _perform_on(Display(console.print, status.update, console.print), chosen, folder)
 
 
 async def _perform_on(display: "Display", chosen: "AnyRun", folder: Path) -> None:
@@ -328,7 +328,7 @@ async def _perform_on(display: "Display", chosen: "AnyRun", folder: Path) -> Non
     """
     from jepsen_lite.run.progress import Progress  # noqa: PLC0415
 
-    progress = Progress(say=display.say)
+    progress = Progress(say=display.say, announce=display.announce)
     running = asyncio.current_task()
     assert running is not None, "a coroutine always runs in a task"
 

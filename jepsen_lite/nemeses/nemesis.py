@@ -16,21 +16,22 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from math import inf
 from random import Random
-from statistics import fmean
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.proxy import CLIENTS
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.duration import Traits, last_turn_ends, round_seconds, turn_seconds
 from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Kind, View
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.nemeses.observer import Expectations, Observer
 from jepsen_lite.nemeses.obstacles import why_unusable
 from jepsen_lite.nemeses.policy import ATTEMPTS, Policy
-from jepsen_lite.nemeses.rounds import FaultQueue, Pace, PlannedFault, fault_rounds
+from jepsen_lite.nemeses.rounds import FaultQueue, Pace, PlannedFault, fault_rounds, usual_turn
 from jepsen_lite.nemeses.series import Series
-from jepsen_lite.nemeses.stages import run_stages, stages_of
+from jepsen_lite.nemeses.stages import run_stages
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.nemeses.turns import TargetPolicy
@@ -45,9 +46,6 @@ MOST: Final = 1.5
 IDLE_SECONDS: Final = 0.1
 
 NO_TRAFFIC: Final = "no request was in flight on the public ports"
-
-SERIES_LENGTH: Final = 2.0
-"""Roughly how long a timed series takes, as a multiple of an ordinary fault and its gap."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +113,7 @@ class Nemesis:
         self._seed = seed
         self._pace = pace
         self._begin = cluster.now()
-        self._time_limit = time_limit
+        self.time_limit = time_limit
         self._most = most
         self._is_enough = is_enough
         self._active: dict[Track, Kind] = {}
@@ -170,36 +168,51 @@ class Nemesis:
             steps=tuple(sorted(injected - {kind.name for kind in self._kinds})),
         )
 
-    def first_round_seconds(self) -> float:
-        """Estimate how long it takes to inject each kind once, if no faults overlap."""
-        nodes = tuple(self._cluster.nodes)
-        view = View(nodes, nodes, nodes[0] if self._cluster.names_leader else None)
-        total = 0.0
+    def expected_seconds(self, schedule: float | None = None) -> tuple[float, float]:
+        """Estimate the least and the most that `run` takes. They differ only for `every-message`.
+
+        *schedule* is the duration of the schedule, if the only kind is one that replays it.
+        """
+        cluster, policy, limit = self._cluster, self._policy, self.time_limit
+        nodes = tuple(cluster.nodes)
+        view = View(nodes, nodes, nodes[0] if cluster.names_leader else None)
+        system = Traits(view, policy.may_elect, cluster.restart_seconds)
+        turns = {}
         for kind in self._kinds:
-            usual = PlannedFault(kind, fmean(self._pace.fault), fmean(self._pace.calm), 0)
-            turn = self._policy.adapted(usual, is_first=True)
-            stages = (one for one in stages_of(turn.kind, view, Random(0)) if not one.fallback)
-            length = SERIES_LENGTH if kind.series else sum(one.length for one in stages)
-            total += length * (turn.seconds + turn.calm)
-        return total
+            turn = policy.adapted(usual_turn(kind, self._size, self._pace), is_first=True)
+            turns[kind] = turn_seconds(turn, system) if schedule is None else schedule + turn.calm
+        owed = {
+            kind: time
+            for kind, time in turns.items()
+            if policy.is_owed(kind, had_effect=False, attempts=0, is_overdue=False)
+        }
+
+        def may_overlap(one: Kind, other: Kind) -> bool:
+            return not (one.alone or other.alone) and policy.may_begin(one, [other])
+
+        least = max(round_seconds(owed, may_overlap), last_turn_ends(turns, limit))
+        if all(kind.name != EVERY_MESSAGE for kind in turns):
+            return least, least
+        return least, round_seconds(owed, may_overlap) + self._most * limit
 
     def _elapsed(self) -> float:
         """Return the time since the nemesis started, as a multiple of the time limit."""
-        return seconds(self._cluster.now() - self._begin) / self._time_limit
+        return seconds(self._cluster.now() - self._begin) / self.time_limit
 
     async def _run_track(self, track: Track, queue: FaultQueue) -> None:
         """Inject the faults of one track, one at a time, until no more are needed."""
         while needed := self._needed(track):
             planned = await self._next(queue, needed)
+            turn = self._policy.adapted(planned, is_first=not self._attempts[planned.kind.name])
             try:
-                had_effect = await self._inject(planned)
+                had_effect = await self._inject(turn)
             finally:
                 async with self._undone:
                     self._active.pop(track, None)
                     self._undone.notify_all()
             if not had_effect:
                 queue.put_back(planned)
-            await self._policy.rest(planned)
+            await self._policy.rest(turn)
 
     def _needed(self, track: Track) -> frozenset[str]:
         """Return the names of the kinds of fault on *track* that should still be injected."""
@@ -254,7 +267,6 @@ class Nemesis:
 
     async def _inject(self, planned: PlannedFault) -> bool:
         """Inject and undo one planned fault, and return whether it had its effect."""
-        planned = self._policy.adapted(planned, is_first=not self._attempts[planned.kind.name])
         kind, policy = planned.kind, self._policy
         if kind.name not in self._needed(kind.track):
             return True  # the time limit passed while this fault was waiting for its turn

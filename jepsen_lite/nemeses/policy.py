@@ -30,6 +30,8 @@ class Policy:
     def __init__(self, cluster: BaseCluster) -> None:
         self.cluster = cluster
         self.size = len(cluster.nodes)
+        self.may_elect = self.size > 1
+        """Whether the system may replace a leader that has failed."""
 
     def view(self) -> View:
         """Return the state of the cluster, from which a fault's targets are chosen."""

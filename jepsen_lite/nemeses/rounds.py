@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from random import Random
+from statistics import fmean
 from typing import Final
 
 from jepsen_lite.nemeses.kinds import Kind, fits
@@ -141,13 +142,23 @@ def _paired(order: list[Kind]) -> list[Kind]:
     return order
 
 
-def _planned(kind: Kind, rng: Random, size: int, pace: Pace) -> PlannedFault:
+def usual_turn(kind: Kind, size: int, pace: Pace) -> PlannedFault:
+    """Return a turn of *kind* whose fault and gap have their average lengths."""
+    lengths, gaps = _ranges(kind, size, pace)
+    return PlannedFault(kind, fmean(lengths), fmean(gaps), roll=0)
+
+
+def _ranges(kind: Kind, size: int, pace: Pace) -> tuple[tuple[float, float], tuple[float, float]]:
     lengths = pace.outage if kind.breaks_quorum(size) else pace.fault
-    if kind.momentary:
-        lengths = (0.0, 0.0)
+    gaps = pace.rest if kind.track is Track.MEMBERS else pace.calm
+    return (0.0, 0.0) if kind.momentary else lengths, gaps
+
+
+def _planned(kind: Kind, rng: Random, size: int, pace: Pace) -> PlannedFault:
+    lengths, gaps = _ranges(kind, size, pace)
     return PlannedFault(
         kind,
         seconds=round(rng.uniform(*lengths), 2),
-        calm=round(rng.uniform(*(pace.rest if kind.track is Track.MEMBERS else pace.calm)), 2),
+        calm=round(rng.uniform(*gaps), 2),
         roll=rng.getrandbits(32),
     )

@@ -44,7 +44,7 @@ class TargetPolicy(Policy):
         # Without `leader()`, only the nodes of a role that can form a majority may hold elections.
         sizes = Counter(role for role in cluster.roles.values() if role.failover)
         has_voters = not cluster.roles or max(sizes.values(), default=0) > 2
-        self._may_elect = fails_over and (cluster.names_leader or has_voters)
+        self.may_elect = fails_over and (cluster.names_leader or has_voters)
 
     def rank(self, kind: Kind) -> int:
         """Return the position of *kind* in the first round."""
@@ -53,7 +53,7 @@ class TargetPolicy(Policy):
     def adapted(self, planned: PlannedFault, *, is_first: bool) -> PlannedFault:
         """Spread the fault over the nodes, and leave out what earlier faults have done."""
         kind, is_brief = planned.kind, is_first and self._is_crowded
-        if kind is catalogue.CHURN and not self._may_elect:
+        if kind is catalogue.CHURN and not self.may_elect:
             kind = replace(kind, series=churn_without_elections)
         elif kind.series is None:
             kind = replace(kind, stages=partial(self._stages, kind, is_brief=is_brief))
@@ -121,7 +121,7 @@ class TargetPolicy(Policy):
 
     def _elections_needed(self) -> int:
         """Return how many elections `kill-all` lacks. Those since all nodes were down count."""
-        if not self._may_elect:
+        if not self.may_elect:
             return 0
         led, deposed = 0, Counter[str]()
         for one in self._journal.closed:

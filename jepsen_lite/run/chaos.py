@@ -14,6 +14,7 @@ from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.nemeses.schedules.writing import schedule_of
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import TIME_LIMIT, RunPlan
+from jepsen_lite.run.announcement import announcement
 from jepsen_lite.run.components import Component, Faults, Inject, Live, System
 from jepsen_lite.run.stop import Stop, stop_of, unless_stopped
 from jepsen_lite.run_checks.record import STOPPED, RunEnd, StopCode
@@ -53,6 +54,7 @@ class Chaos(Faults):
                 return
         live.progress.phase = "faults" if self.plan.wants_faults else "load"
         nemesis = self._begin(live)
+        live.progress.announce(announcement(nemesis, live.cluster, self.replay))
         try:
             self.stop = await stop_of(_run(nemesis, live, components))
         finally:

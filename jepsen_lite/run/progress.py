@@ -20,6 +20,8 @@ class Display:
     """Prints a line."""
     show: Callable[[str], None] = field(default=lambda _status: None)
     """Replaces the live status."""
+    announce: Callable[[str], None] = field(default=lambda _duration: None)
+    """Prints how long a run will take. A thorough test has its own estimate instead."""
 
 
 @dataclass(slots=True)
@@ -36,6 +38,8 @@ class Progress:
     stop: asyncio.Event = field(default_factory=asyncio.Event)
     """Set this event to stop early. The faults are undone, and the run can still be checked."""
     labels: NodeLabels = field(default_factory=NodeLabels)
+    announce: Callable[[str], None] = field(default=lambda _duration: None)
+    """Called before the first fault, with a sentence on how long the run will take."""
 
     def line(self) -> str:
         """Return the status line: the phase, operation counts, active faults and current leader."""

@@ -64,7 +64,10 @@ class Readiness:
 
     async def set_up(self, within: float) -> str:
         """Wait until the new nodes are ready, set up the workload, and wait until they serve."""
-        return await self._become_ready(within, set_up=True)
+        begin_ns = self._cluster.now()
+        problem = await self._become_ready(within, set_up=True)
+        self._cluster.restart_seconds = (self._cluster.now() - begin_ns) / 1e9
+        return problem
 
     async def serving(self, within: float, *, under_load: bool = False) -> str:
         """Wait until the nodes are ready, serve and listen. *under_load* means that clients run."""

@@ -70,6 +70,8 @@ class BaseCluster(ABC):
         """The nodes whose disks have misbehaved. They may stop, or refuse to start."""
         self.excused_ends: list[UnexpectedEnd] = []
         """The exits of `damaged` nodes, which do not count against the system."""
+        self.restart_seconds = 0.0
+        """Roughly how long restarted nodes take until they serve, judging by their first start."""
         self.may_exit = False
         """Whether a fault gives every node a good reason to exit at the moment."""
         self.losing_power = asyncio.Lock()

@@ -48,6 +48,9 @@ NODE_IMPORTS: Final = (
 )
 """Importing these is most of a node's start, and a default run has about 50 restarts."""
 
+FORKED_SHARE: Final = 0.2
+"""Roughly the share of a start that remains if the node is forked."""
+
 
 @asynccontextmanager
 async def start_adapted_cluster(
@@ -73,7 +76,9 @@ async def start_adapted_cluster(
         async with AsyncExitStack() as after_stop, Cluster.start(chosen, folder) as cluster:
             host = await measure(cluster)
             if host.suits(chosen) or trial == TRIALS:
+                cluster.restart_seconds = host.start_seconds
                 if can_fork(chosen):
+                    cluster.restart_seconds *= FORKED_SHARE
                     servers = open_fork_servers("huffleraft", NODE_IMPORTS)
                     cluster.fork_servers = await after_stop.enter_async_context(servers)
                 await cluster.ready(READY_SECONDS)

@@ -55,7 +55,7 @@ class ModelSystem(FakeCluster):
         self.behavior, self.actual, self.named = behavior, behavior.first, behavior.first
         self.activity = Activity(self.now, lambda _, outcome: outcome.type is EventType.OK)
         self.acknowledged, self.only_reads = [], []
-        self._leaderless = 0.0
+        self._leaderless, self.restart_seconds = 0.0, behavior.start
 
     def leader(self):
         if self.behavior.invents_leader:
@@ -118,8 +118,19 @@ class ModelSystem(FakeCluster):
                 self.activity.received(process, node, WRITE, Outcome(type=kind, error="timeout"))
 
 
-def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None, roles=(), replay=None):
-    """Run one round of *faults* in virtual time, and return what happened."""
+def run_model(
+    folder,
+    faults,
+    behavior,
+    *,
+    size=3,
+    seed=1,
+    expected=None,
+    roles=(),
+    replay=None,
+    time_limit=0.01,
+):
+    """Run at least one round of *faults* in virtual time, and return what happened."""
 
     async def main():
         names = tuple(f"n{number + 1}" for number in range(size))
@@ -139,11 +150,12 @@ def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None, roles=
                 [replay.kind] if replay else kinds_named(faults, target),
                 policy=replay and ReplayPolicy(system),
                 seed=seed,
-                time_limit=0.01,
+                time_limit=time_limit,
                 pace=Pace.lasting(3),
                 activity=system.activity,
                 expected=expected or Expectations(),
             )
+            estimate, _ = nemesis.expected_seconds(replay and replay.seconds)
             try:
                 await asyncio.wait_for(nemesis.run(), 3600)
             except ClusterNotReady as error:
@@ -157,6 +169,7 @@ def run_model(folder, faults, behavior, *, size=3, seed=1, expected=None, roles=
             unbitten=nemesis.outcome().unbitten,
             steps=nemesis.outcome().steps,
             stuck=stuck,
+            expected_seconds=1 + estimate,
             seconds=system.now() / 1e9,
             acknowledged=system.acknowledged,
             only_reads=system.only_reads,

@@ -270,7 +270,8 @@ def test_a_long_first_round_is_announced(tmp_path):
         process.terminate()
         output, _ = process.communicate()
 
-    assert "once can take about 1370 s" in output
+    # The fault and its gap take 1,372 s, and the checks get a tenth of that.
+    assert re.search(r"this run should take about 15\d\d s, because its faults do not", output)
 
 
 def test_the_example_in_the_docs_loses_writes(tmp_path):
