@@ -32,6 +32,9 @@ from jepsen_lite.targets.huffleraft.nemeses.members import WantedMembers
 LEADER_SECONDS: Final = 5.0
 """How long to wait for an election. A fault that needs a leader is postponed after this time."""
 
+BRIEF_GAP_SHARE: Final = 0.2
+"""This leaves a few heartbeats, in which a node that has returned hears from the leader."""
+
 NO_RETURN: Final = "a node did not come back after a power loss"
 
 
@@ -40,6 +43,7 @@ class RaftPolicy(Policy):
 
     *owed* names the kinds that must have an effect, even after the time limit. If *wants_snapshots*
     is true, no node is removed before it has installed one. See `run_nemesis` for *recovers*.
+    *is_crowded* shortens the gaps of a first round that would far exceed the time limit.
     """
 
     cluster: Cluster
@@ -52,6 +56,7 @@ class RaftPolicy(Policy):
         owed: Collection[str],
         wants_snapshots: bool,
         recovers: bool,
+        is_crowded: bool = False,
     ) -> None:
         super().__init__(members.cluster)
         self.size = members.cluster.config.size
@@ -59,7 +64,15 @@ class RaftPolicy(Policy):
         self._journal = journal
         self._owed = owed
         self._installs = SnapshotInstalls() if wants_snapshots else None
-        self._recovers = recovers
+        self._recovers = recovers or is_crowded  # A short gap has no room for an election.
+        self._is_crowded = is_crowded
+
+    def adapted(self, planned: PlannedFault, *, is_first: bool) -> PlannedFault:
+        """Shorten the gap after a fault in a crowded round. The fault itself keeps its length."""
+        kind = planned.kind
+        in_first_round = is_first or (kind.outdates and self._without_snapshot())
+        is_brief = self._is_crowded and in_first_round and kind.track is not Track.MEMBERS
+        return replace(planned, calm=planned.calm * BRIEF_GAP_SHARE) if is_brief else planned
 
     def view(self) -> View:
         """Add what the nodes' statuses and the journal show."""

@@ -18,7 +18,11 @@ from jepsen_lite.nemeses.series import Series
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses.effects import fell_behind
-from jepsen_lite.targets.huffleraft.nemeses.kinds import ALL_KINDS
+from jepsen_lite.targets.huffleraft.nemeses.kinds import (
+    ALL_KINDS,
+    DEFAULT_KINDS,
+    DEFAULT_POWER_LOSSES,
+)
 from jepsen_lite.targets.huffleraft.nemeses.member_changes import (
     can_cut_during_removal,
     change_members,
@@ -111,6 +115,7 @@ class RaftNemesis(Nemesis):
             owed={kind.name for kind in owed},
             wants_snapshots=any(kind.outdates for kind in kinds),
             recovers=recovers,
+            is_crowded={*DEFAULT_KINDS, *DEFAULT_POWER_LOSSES} <= set(owed),
         )
         during_cut = can_cut_during_removal(kinds, policy.size)
 

@@ -11,6 +11,7 @@ from jepsen_lite.machine.cluster.process_events import UnexpectedEnd, read_proce
 from jepsen_lite.nemeses import FaultEffect, fault_names, machine, read_faults
 from jepsen_lite.nemeses.catalogue import CHURN, FREEZE
 from jepsen_lite.nemeses.kinds import View
+from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.replay import TimedFault, recorded_plan, recorded_steps, replay
 from jepsen_lite.support.clock import RunClock
 from jepsen_lite.targets.huffleraft.cluster import Cluster, ClusterConfig
@@ -101,6 +102,17 @@ def test_a_series_that_should_depose_the_leader_counts_only_if_it_did(cluster, k
 
     assert not policy.is_satisfied(kind, [failed])
     assert policy.is_satisfied(kind, [failed, deposed])
+
+
+@pytest.mark.parametrize("is_crowded", [False, True])
+@pytest.mark.parametrize("is_first", [False, True])
+def test_only_a_crowded_first_round_has_shorter_gaps(cluster, is_crowded, is_first):
+    options = {"owed": (), "wants_snapshots": False, "recovers": False, "is_crowded": is_crowded}
+    policy = RaftPolicy(WantedMembers(cluster), None, **options)
+
+    turn = policy.adapted(PlannedFault(FREEZE, seconds=3, calm=2, roll=0), is_first=is_first)
+
+    assert (turn.seconds, turn.calm < 2) == (3, is_crowded and is_first)
 
 
 def test_a_transfer_sometimes_names_a_follower_that_is_under_a_fault():
