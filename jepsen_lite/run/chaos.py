@@ -54,9 +54,8 @@ class Chaos(Faults):
                 return
         live.progress.phase = "faults" if self.plan.wants_faults else "load"
         nemesis = self._begin(live)
-        live.progress.announce(announcement(nemesis, live.cluster, self.replay))
         try:
-            self.stop = await stop_of(_run(nemesis, live, components))
+            self.stop = await stop_of(_run(nemesis, live, components, self.replay))
         finally:
             self._write_schedule(live)
         self.note_outcome(nemesis.outcome())
@@ -101,9 +100,16 @@ class Chaos(Faults):
         (live.cluster.run_folder / SCHEDULE).write_text(text, encoding="utf-8", errors="replace")
 
 
-async def _run(nemesis: Nemesis, live: Live, components: Sequence[Component]) -> None:
+async def _run(
+    nemesis: Nemesis, live: Live, components: Sequence[Component], replay: Replay | None
+) -> None:
     """Run *nemesis*. Raise `Stop` if the user or one of *components* stops it."""
-    proceed: Inject = nemesis.run
+
+    async def announce_and_run() -> NemesisOutcome:
+        live.progress.announce(announcement(nemesis, live.cluster, replay))
+        return await nemesis.run()
+
+    proceed: Inject = announce_and_run
     for component in reversed(components):
         proceed = partial(component.around_faults, live, nemesis, proceed)
     if await unless_stopped(proceed(), live.progress.stop) is None:

@@ -12,7 +12,7 @@ from jepsen_lite.machine.tracing.tracee import be_traced
 
 
 def enter(disk: Entrance) -> None:
-    """Do what the disk's prefix does, but keep the working directory. No thread may have started."""
+    """Do what its prefix does, but keep the working directory. No thread may have started."""
     words = [os.fsdecode(word) for word in disk.prefix]
     if disk.is_traced:
         *_, tracer, address, _directory = words
