@@ -43,7 +43,7 @@ class RaftPolicy(Policy):
 
     *owed* names the kinds that must have an effect, even after the time limit. If *wants_snapshots*
     is true, no node is removed before it has installed one. See `run_nemesis` for *recovers*.
-    *is_crowded* shortens the gaps of a first round that would far exceed the time limit.
+    *is_crowded* saves time in a first round that would far exceed the time limit.
     """
 
     cluster: Cluster
@@ -65,13 +65,13 @@ class RaftPolicy(Policy):
         self._owed = owed
         self._installs = SnapshotInstalls() if wants_snapshots else None
         self._recovers = recovers or is_crowded  # A short gap has no room for an election.
-        self._is_crowded = is_crowded
+        self.is_crowded = is_crowded
 
     def adapted(self, planned: PlannedFault, *, is_first: bool) -> PlannedFault:
         """Shorten the gap after a fault in a crowded round. The fault itself keeps its length."""
         kind = planned.kind
         in_first_round = is_first or (kind.outdates and self._without_snapshot())
-        is_brief = self._is_crowded and in_first_round and kind.track is not Track.MEMBERS
+        is_brief = self.is_crowded and in_first_round and kind.track is not Track.MEMBERS
         return replace(planned, calm=planned.calm * BRIEF_GAP_SHARE) if is_brief else planned
 
     def view(self) -> View:

@@ -14,7 +14,7 @@ from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.nemesis import MOST, Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.rounds import Pace
-from jepsen_lite.nemeses.series import Series
+from jepsen_lite.nemeses.series import Series, severed
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.targets.huffleraft.cluster import Cluster
 from jepsen_lite.targets.huffleraft.nemeses.effects import fell_behind
@@ -172,7 +172,9 @@ async def _outdate(kind: Kind, policy: RaftPolicy, series: Series) -> None:
         return
     assert not isinstance(aimed.fault, MemberChange), "membership changes are never undone"
     cluster, target = policy.cluster, set(aimed.target)
-    async with series.fault(kind.name, aimed.fault, aimed.target) as active:
+    # Held entries that arrive late can spare the node its snapshot, which costs another turn.
+    fault = severed(aimed.target[0], series) if policy.is_crowded else aimed.fault
+    async with series.fault(kind.name, fault, aimed.target) as active:
         await series.hold(1)
         await cluster.until(
             lambda: target & set(cluster.nodes) <= set(fell_behind(active, cluster)),
