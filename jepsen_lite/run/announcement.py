@@ -10,9 +10,9 @@ from jepsen_lite.nemeses import Nemesis
 from jepsen_lite.nemeses.schedules.playing import Replay
 from jepsen_lite.support.clock import seconds
 
-ENDING_SECONDS: Final = 3.0
+ENDING_SECONDS: Final = 5.0
 ENDING_SHARE: Final = 0.1
-"""The final reads and the checks take `ENDING_SECONDS`, and this share of the time under load."""
+"""Loading, final reads and checks take `ENDING_SECONDS`, and this share of the time under load."""
 
 
 def announcement(nemesis: Nemesis, cluster: BaseCluster, replay: Replay | None) -> str:

@@ -37,6 +37,6 @@ def test_the_estimate_includes_slow_restarts(tmp_path):
 )
 def test_the_announcement_adds_the_start_and_the_checks(faults, text):
     nemesis = SimpleNamespace(time_limit=60, expected_seconds=lambda _schedule: faults)
-    cluster = SimpleNamespace(now=lambda: 5 * 10**9)
+    cluster = SimpleNamespace(now=lambda: 4 * 10**9)
 
     assert announcement(nemesis, cluster, None) == f"this run should take {text}"
