@@ -123,10 +123,10 @@ class Huffleraft(Target):
         return run
 
     def _register_run(self, plan: RunPlan, refusal: str) -> PlannedRun:
-        """Return a run of `register`, which reports the checks that it lacks as a gap."""
+        """Return a run of `register`, whose lack of transactions, watches and leases is a gap."""
         reason = f"the workload is register, because {WORKLOAD} refused the command ({refusal})"
         remedy = "pass --workload register if you do not need them"
-        gap = Gap(GapCode.PARTLY_CHECKED, "transactions, watches and leases", reason, remedy)
+        gap = Gap(GapCode.PARTLY_CHECKED, f"the operations of {WORKLOAD}", reason, remedy)
         return self._catalogue_run(replace(plan, workload="register", gaps=(*plan.gaps, gap)))
 
     def _mixed_plan(self, plan: RunPlan) -> Plan:

@@ -10,7 +10,7 @@ A node reads JSON messages from its stdin and writes them to its stdout. The har
 - `base` is the workloads' base class, and `kafka` is the workload that needs its own module.
 - `cluster` starts the nodes, and `mistakes` describes what they do wrong.
 - `figures` computes the message counts and the latencies.
-- `options` validates the user's choices, and `target` connects all this to the runner.
+- `options` validates the user's choices, `target` takes them, and `run` assembles a run.
 """
 
 from jepsen_lite.targets.maelstrom.target import Maelstrom

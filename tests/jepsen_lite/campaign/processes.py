@@ -23,9 +23,9 @@ ENDLESS = ("--seed=1", "--time-limit=3600")
 _TOY = f"""
 import sys
 sys.path.append({str(Path(__file__).parents[3])!a})
-from jepsen_lite.run.target_run import TargetRun
+from jepsen_lite.run.target_load import TargetLoad
 from tests.jepsen_lite.run.toy.targets import Exiting, Toy
-TargetRun.may_converge_late = lambda _: False
+TargetLoad.may_converge_late = lambda _: False
 class Mine(Toy): pass
 """
 

@@ -93,7 +93,7 @@ def test_every_challenge_is_accepted(plan, command, challenge):
 
     assert (chosen.target, chosen.workload) == ("maelstrom", given["-w"])
     assert (chosen.nodes, chosen.rate, chosen.faults) == expected[:3]
-    assert (run.target.clients_per_node, run.availability()) == expected[3:]
+    assert (run.system.target.clients_per_node, run.faults.availability()) == expected[3:]
     assert chosen.time_limit == float(given["--time-limit"])
     assert chosen.consistency == given.get("--consistency-models")
     assert float(chosen.options.get("latency", 0)) == float(given.get("--latency", 0))
@@ -123,7 +123,7 @@ def test_both_spellings_give_the_same_run(plan, theirs, ours):
 
 def test_the_sizes_shape_the_transactions(plan):
     run = plan(f"test {TXN} --key-count 1 --max-txn-length 9 --max-writes-per-key 3")
-    workload, rolls = run.kind(), Random(0)
+    workload, rolls = run.load.kind(), Random(0)
     transactions = [workload.request(rolls).value for _ in range(100)]
     writes = [step[1:] for steps in transactions for step in steps if step[0] == "w"]
 
