@@ -181,19 +181,23 @@ class Nemesis:
         for kind in self._kinds:
             turn = policy.adapted(usual_turn(kind, self._size, self._pace), is_first=True)
             turns[kind] = turn_seconds(turn, system) if schedule is None else schedule + turn.calm
-        owed = {
-            kind: time
-            for kind, time in turns.items()
-            if policy.is_owed(kind, had_effect=False, attempts=0, is_overdue=False)
-        }
 
         def may_overlap(one: Kind, other: Kind) -> bool:
             return not (one.alone or other.alone) and policy.may_begin(one, [other])
 
-        least = max(round_seconds(owed, may_overlap), last_turn_ends(turns, limit))
+        def owed_seconds(*, is_overdue: bool) -> float:
+            owed = {
+                kind: time
+                for kind, time in turns.items()
+                if policy.is_owed(kind, had_effect=False, attempts=0, is_overdue=is_overdue)
+            }
+            return round_seconds(owed, may_overlap)
+
+        overtime = min(owed_seconds(is_overdue=False), last_turn_ends(turns, self._most * limit))
+        least = max(last_turn_ends(turns, limit), overtime, owed_seconds(is_overdue=True))
         if all(kind.name != EVERY_MESSAGE for kind in turns):
             return least, least
-        return least, round_seconds(owed, may_overlap) + self._most * limit
+        return least, owed_seconds(is_overdue=True) + self._most * limit
 
     def _elapsed(self) -> float:
         """Return the time since the nemesis started, as a multiple of the time limit."""
