@@ -42,6 +42,21 @@ class InvalidPlan(ValueError):  # noqa: N818  # our style omits the Error suffix
     """An argument of a run is invalid, such as the name of its workload."""
 
 
+@dataclass(frozen=True, slots=True)
+class SweepShare:
+    """Lets several runs divide the trials of `every-message` for one workload.
+
+    Each cluster shows slightly different messages, so the runs do not get fixed shares. Instead,
+    a run claims each trial in the folder *claims*, which the first one creates.
+    """
+
+    claims: Path
+    time_limit: float
+    """The limit of the whole test, from which each run's budget for required trials follows."""
+    only_brief: bool = False
+    """Whether this run leaves the holds and the kills to others."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunPlan:
     """The arguments of `run_target`, with the defaults filled in."""
@@ -80,6 +95,7 @@ class RunPlan:
     """Whether the user did not ask for these faults, so that they may be left out."""
     faults_seconds_max: float = math.inf
     """The faults are cut off after this time, which voids the run."""
+    sweep_share: SweepShare | None = None
 
     @property
     def wants_faults(self) -> bool:
@@ -98,6 +114,7 @@ class RunPlan:
             only_kinds=frozenset(),
             is_optional=False,
             faults_seconds_max=math.inf,
+            sweep_share=None,
         )
 
     def settings(self) -> dict[str, object]:

@@ -88,6 +88,16 @@ class Trial(msgspec.Struct, frozen=True, kw_only=True):
     end_ns: int
 
 
+class Coverage(msgspec.Struct, frozen=True, kw_only=True):
+    """What a sweep had to do and has done. The names mean the same on every cluster."""
+
+    required: frozenset[str] = frozenset()
+    optional: frozenset[str] = frozenset()
+    done: frozenset[str] = frozenset()
+    missed: frozenset[str] = frozenset()
+    """The required trials whose message did not come again."""
+
+
 class SweepRecord(msgspec.Struct, kw_only=True):
     """The *trials* that hit their message, out of those that were *planned*."""
 
@@ -102,6 +112,7 @@ class SweepRecord(msgspec.Struct, kw_only=True):
     """Whether that trial alone also broke a new cluster, or None if that was not tried."""
     is_final_suspect: bool = False
     """Whether the workload's own final requests may have caused whatever went wrong."""
+    coverage: Coverage = Coverage()
 
 
 def write_sweep(folder: Path, record: SweepRecord) -> None:
