@@ -3,6 +3,7 @@
 import pytest
 
 from tests.verification.core_simulator.progress import run_progress
+from tests.verification.node_simulator.limits import LEASES_AT_ONCE
 from tests.verification.progress.excuses import Excuse
 from tests.verification.search.testing import search
 
@@ -42,6 +43,10 @@ FAILED_SEEDS = {
     "the responses that waited for a slow install blocked a slow link": (
         "progress-hosts --seed 453036726",
         "running copy",
+    ),
+    "a check assumed that the leader is the first to apply a lease's grant": (
+        "nodes --seed 411929438",
+        LEASES_AT_ONCE,
     ),
     "a simulated disk became full during a slow start": ("chaos --seed 1989945144", "faults"),
 }
