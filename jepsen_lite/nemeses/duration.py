@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.kinds import Kind, View
 from jepsen_lite.nemeses.rounds import PlannedFault
@@ -30,6 +31,20 @@ class Traits:
     view: View
     holds_elections: bool
     restart_seconds: float
+    recovery_seconds: float
+
+
+class Timing:
+    """The terms of `Row.seconds`: counts of nodes, and the seconds of each kind of step."""
+
+    def __init__(self, system: Traits, fault: float) -> None:
+        self.nodes, self.elects = len(system.view.nodes), system.holds_elections
+        self.leaders = 1 if system.view.leader else self.nodes
+        """How many nodes may be the leader."""
+        self.fault, self.gate, self.recovery = fault, GATE_SECONDS, system.recovery_seconds
+        self.election = ELECTION_SHARE * fault * self.elects + GATE_SECONDS
+        self.restart = system.restart_seconds + GATE_SECONDS
+        self.loss = POWER_OFF_SECONDS + self.restart
 
 
 def round_seconds(first: Mapping[Kind, float], may_overlap: Callable[[Kind, Kind], bool]) -> float:
@@ -67,28 +82,5 @@ def turn_seconds(turn: PlannedFault, system: Traits) -> float:
 
 
 def _series_seconds(name: str, fault: float, system: Traits) -> float:
-    """Add up the steps of a series. One that is not listed counts as two ordinary faults."""
-    nodes, elects = len(system.view.nodes), system.holds_elections
-    leaders = 1 if system.view.leader else nodes  # An unknown leader may be any node.
-    election = ELECTION_SHARE * fault * elects + GATE_SECONDS
-    restart = system.restart_seconds + GATE_SECONDS
-    loss = POWER_OFF_SECONDS + restart
-    return {
-        "lost-response": min(nodes, 2) * (fault / 3 + GATE_SECONDS),
-        "late-request": fault * (0.75 if nodes == 1 else 1.8 if leaders == 1 else 2.5),
-        "cut-mid-request": (nodes / 5 + leaders * min(0.7, 2 / nodes)) * fault + election,
-        "kill-mid-request": (nodes + leaders * (nodes > 2)) * (fault / 8 + restart),
-        "crash": (3 + 2 * elects) * restart + 2 * election,
-        "freeze": max(leaders, 2) * fault / 2 + 2 * election,
-        "churn": 3 * fault + 7 * election + 2 * restart if elects else nodes * fault / 3,
-        "graceful-restart": nodes * (fault / 6 + restart),
-        "lagging-leader": 6 * fault + election,
-        "rival-leaders": 2.5 * fault + 9 * election,
-        "clock-jump": 4.3 * fault + elects * (3.5 * fault + 5 * election),
-        "restart-in-the-past": 2 * fault + restart,
-        "power-loss-one": 2 * loss,
-        "power-loss-majority": loss,
-        "power-loss-all": 2 * loss + elects * restart,
-        "power-loss-partitioned": fault / 4 + loss + restart,
-        "power-loss-restarting": 3 * loss,
-    }.get(name, 2 * fault)
+    estimate = next((row.seconds for row in BUILT_IN if row.name == name), None)
+    return estimate(Timing(system, fault)) if estimate else 2 * fault

@@ -99,6 +99,7 @@ class Nemesis:
         self._journal = journal
         activity = activity or Activity(cluster.now, lambda *_: False)
         expected = expected or Expectations()
+        self._recovery_seconds = expected.recovery_seconds
         self._observer = Observer(cluster, activity, expected)
         self.gate = Gate(cluster, journal, activity, expected)
         self._coverage = SyncCoverage(cluster, activity)
@@ -176,7 +177,7 @@ class Nemesis:
         cluster, policy, limit = self._cluster, self._policy, self.time_limit
         nodes = tuple(cluster.nodes)
         view = View(nodes, nodes, nodes[0] if cluster.names_leader else None)
-        system = Traits(view, policy.may_elect, cluster.restart_seconds)
+        system = Traits(view, policy.may_elect, cluster.restart_seconds, self._recovery_seconds)
         turns = {}
         for kind in self._kinds:
             turn = policy.adapted(usual_turn(kind, self._size, self._pace), is_first=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum
 from pkgutil import resolve_name
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
+    from jepsen_lite.nemeses.duration import Timing
     from jepsen_lite.nemeses.kinds import Kind
 
 ALL: Final = "all"
@@ -84,6 +85,7 @@ class Row:
     - *crowds*: a first round with all such kinds has many similar faults. A fault then keeps only
       the share *brief* of its length, but still waits in full for a failover and for writes.
     - *spread* is set if it hits one node, and should reach each node in time.
+    - *seconds* estimates one turn of a series. By default, that is as long as two faults.
 
     `--thorough`, whose first look has the kinds of the lowest ranks:
 
@@ -116,6 +118,7 @@ class Row:
     crowds: bool = False
     brief: float = 1
     spread: Spread | None = None
+    seconds: Callable[[Timing], float] | None = None
     is_main: bool = False
     before_messages: bool = False
     follows: str | None = None
