@@ -164,4 +164,8 @@ BUILT_IN: Final = FaultTable(
     Row("every-message", "every_message:SWEEP",
         "Each kind of operation is repeated with one fault at each of its messages.",
         needs=(Need.PROXY, Need.CUTS), only_by_name=True, action="every_message:AtMessage"),
+    Row("outage", "outage:OUTAGE",
+        "A role that others call dies silently and stays away, while a caller restarts.",
+        least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS), follows="kill", action="outage:Outage",
+        risk="a caller that hangs or gives up reconnecting goes unnoticed"),
 )  # fmt: skip

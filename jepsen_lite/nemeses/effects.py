@@ -50,6 +50,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `election_ns` is how long the fault waited for a new leader before its length began to count.
     - `only_reads` is true if only the workload's readers sent requests, provided that it has any.
     - `writes_missed` counts the writes that were acknowledged while a follower was cut off.
+    - `half_open` counts the connections whose callers were not told that their server had died.
+    - `exited` lists the nodes that exited by themselves while their dependency was away.
     """
 
     bytes_held: int | None = None
@@ -87,6 +89,8 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     election_ns: int | None = None
     only_reads: bool | None = None
     writes_missed: int | None = None
+    half_open: int | None = None
+    exited: tuple[str, ...] | None = None
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:

@@ -7,8 +7,10 @@ what the previous fault did, for example by restarting a worker that is stuck.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager, suppress
 from functools import partial
+from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS
@@ -17,6 +19,9 @@ from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.plan import REPLAY
 from jepsen_lite.workload.activity import Activity
+
+LULL_SECONDS: Final = (0.3, 5.0)
+"""How long a lull waits after the last job, and at most for the jobs."""
 
 
 class WorkUnfinished(ClusterNotReady):
@@ -77,6 +82,8 @@ class Gate:
                     return False
                 raise WritesStopped(activity.explain(f"{problem} {_after(kind)}"))
         await self._check(_after(kind))
+        if not journal.active:
+            cluster.supervisor.excused.clear()
         return True
 
     async def recheck(self, when: str) -> None:
@@ -100,6 +107,17 @@ class Gate:
     async def drain(self) -> str:
         """Wait only for the outstanding jobs, which needs no clients. Return the problem, or ""."""
         return await self._health.drain() if self._health else ""
+
+    @asynccontextmanager
+    async def lull(self) -> AsyncIterator[None]:
+        """Pause the clients, and enter the block once the workers have run out of jobs."""
+        least, most = LULL_SECONDS
+        async with self._expected.pause_clients():
+            if not self._journal.active:  # Overlapping faults of a schedule keep their timing.
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self.drain(), most)
+                await asyncio.sleep(least)
+            yield
 
     async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
         """Return those of *nodes* that are running, but have not finished starting."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
@@ -49,6 +49,9 @@ class Expectations:
     await_ready: Callable[[float], Awaitable[str]] | None = None
     operation_seconds: float = field(default=1.0, kw_only=True)
     health: Health | None = field(default=None, kw_only=True)
+    pause_clients: Callable[[], AbstractAsyncContextManager[object]] = field(
+        default=nullcontext, kw_only=True
+    )
 
 
 class Observer:
@@ -67,6 +70,11 @@ class Observer:
     def operation_seconds(self) -> float:
         """How long a client waits for a response."""
         return self._expected.operation_seconds
+
+    @property
+    def recovery_seconds(self) -> float:
+        """How long the system may take to work again after a fault."""
+        return self._expected.recovery_seconds
 
     @property
     def expects_failover(self) -> bool:

@@ -86,9 +86,11 @@ class Series:
         injection = Injection(self.cluster, still_down, keep_down, custom)
         with self.observer.only_reads() if only_reads else nullcontext():
             unstarted = await self.gate.unstarted(target or fault.stopped_nodes)
-            async with inject(
-                fault, injection, self.journal, name, self.rng, target, self.witness
-            ) as active:
+            injecting = inject(fault, injection, self.journal, name, self.rng, target, self.witness)
+            lull = self.gate.lull() if await fault.needs_lull(self.cluster) else nullcontext()
+            async with AsyncExitStack() as stack:
+                async with lull:
+                    active = await stack.enter_async_context(injecting)
                 note(active, unstarted=unstarted or None, only_reads=only_reads or None)
                 self.observer.probe_killed(active)
                 self._active += 1

@@ -76,7 +76,7 @@ class Row:
     - *only_by_name* keeps it out of `everything` too.
     - *variant_of* names a kind that covers about the same ground. If *is_synonym* is true, the two
       are identical, so `everything` leaves this one out.
-    - *risk* is what a run misses without its group, where that may surprise the user.
+    - *risk* is what a run misses without it or its group, where that may surprise the user.
 
     Turns:
 
@@ -229,7 +229,7 @@ class FaultTable:
         return tuple(dict.fromkeys(largest_group.get(name, name) for name in names))
 
     def _with_risk(self, gap: Gap) -> Gap:
-        risk = next((row.risk for row in self if gap.subject in row.groups), None)
+        risk = next((row.risk for row in self if gap.subject in (row.groups or (row.name,))), None)
         if risk and gap.code in {GapCode.NOT_SELECTED, GapCode.MACHINE_CANNOT}:
             return replace(gap, reason=f"{gap.reason}, so {risk}")
         return gap

@@ -31,7 +31,9 @@ _EFFECTS: Final = {
 
 _WHEN_FALSE: Final = {"failover": "no other node took over", "served": "writes stopped"}
 
-_PARTS_OF_OTHERS: Final = frozenset({"new_term", "old_term", "after_ms", "meanwhile", "links_hit"})
+_PARTS_OF_OTHERS: Final = frozenset(
+    {"new_term", "old_term", "after_ms", "meanwhile", "links_hit", "half_open", "exited"}
+)
 _FOR_SCHEDULES: Final = frozenset({"election_ns", "only_reads"})
 _DISKS_AND_CLOCKS: Final = frozenset(
     {"off_ns", "losses", "disk_writes", "disk_calls", "flipped", "clock_readings", "gap"}

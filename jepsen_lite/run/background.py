@@ -48,20 +48,8 @@ LIMITS_FOR_JOBS: Final = (
         "a fault waits for the outstanding jobs, unless it overlaps another",
         "write a schedule with both faults for --replay",
     ),
-    Gap(
-        GapCode.METHOD_LIMIT,
-        "a long outage",
-        "a fault lasts about fault_seconds, so a worker may give up reconnecting only later",
-        "raise the target's fault_seconds above the time for which its workers retry",
-    ),
-    Gap(
-        GapCode.METHOD_LIMIT,
-        "a half-open connection",
-        "a connection that a fault breaks is always reset, so no worker waits on it forever",
-        "check that the workers reconnect after a read timeout or a failed TCP keepalive",
-    ),
 )
-"""The well-known ways to lose a job or a worker that ordinary faults do not try."""
+"""The well-known ways to lose a job that no kind of fault tries."""
 _OVERLOADED: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the jobs between faults",

@@ -124,6 +124,7 @@ class TargetFaults(Chaos):
                 self._load.readiness.serving,
                 operation_seconds=target.operation_seconds,
                 health=self._load.health,
+                pause_clients=lambda: self._load.stepper("lull").paused(),
             ),
         )
 

@@ -63,7 +63,9 @@ def check_load(
     when = "during the faults" if ending.wants_faults else "after the warm-up"
     counted = f"the system handled {handled} of {len(during)} requests {when}"
     served = len(ending.with_clients or ending.nodes)
-    addressed = len(during) * ending.writers / served if ending.writers else len(during)
+    excuses = [one for one in faults if one.fault and one.fault.excuses_failures]
+    due = sum(not any(fault.is_on(one.invoke.time) for fault in excuses) for one in during)
+    addressed = due * ending.writers / served if ending.writers else due
     least = max(ending.responses_min, int(HANDLED_SHARE_MIN * addressed))
     if stop := interruption(ending):
         check = check_with_gaps("load", [stop], details=details)

@@ -7,11 +7,14 @@ thorough run.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, listed
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.support.values import join_names
+
+_IF_SLOW: Final = "raise the target's recovery_seconds if it is only slow"
 
 
 def check_crashes(ending: RunEnd) -> Check:
@@ -36,7 +39,7 @@ def check_missing(ending: RunEnd) -> Check:
         message = f"{join_names(workers, 'and')} {stuck}: {summary}"
     if is_no_rejoin_a_finding(ending):
         return _failed("recovery", "no-rejoin", f"{message}.", log)
-    remedy = f"see nodes/{ending.missing[0]}/log in the run's folder"
+    remedy = f"see nodes/{ending.missing[0]}/log in the run's folder, and {_IF_SLOW}"
     return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
 
 
@@ -56,4 +59,8 @@ def _failed(name: str, kind: str, message: str, log: Sequence[str]) -> Check:
     advice = f'If the system does this by design, add "{kind}" to the target\'s expected_failures.'
     if kind == "no-rejoin":
         advice += " The verdict is then unknown."
+        log = (
+            *log,
+            "If it is only slow, raise the target's recovery_seconds, which sets this wait.",
+        )
     return Check(name, Verdict.FALSE, message, {}, (Finding(kind, message, (), (*log, advice)),))

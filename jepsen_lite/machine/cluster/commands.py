@@ -68,8 +68,8 @@ class CommandCluster(BaseCluster):
         super().__init__(run_folder, network, clock)
         self.target = target
         self.operator = Operator(self, target)
-        if "crash" in added(target).expected_failures:
-            self.supervisor = Supervisor(self._start_now)
+        expects_crashes = "crash" in added(target).expected_failures
+        self.supervisor = Supervisor(self._start_now, only_excused=not expects_crashes)
         self._starting = {name: asyncio.Lock() for name in names}
         self.names_leader = defines(target, "leader")
         self.can_replace = defines(target, "add_member") and defines(target, "remove_member")

@@ -276,7 +276,7 @@ class BaseCluster(ABC):
         """Record that a node has exited by itself."""
         if end.node in self.damaged:
             self.excused_ends.append(end)
-        elif not self.may_exit:
+        elif not (self.may_exit or end.node in self.supervisor.excused):
             self.unexpected_ends.append(end)
 
     def _may_restart(self, node: str) -> bool:  # noqa: ARG002  # subclasses need it

@@ -11,6 +11,9 @@ from typing import Final
 BACKOFF_SECONDS: Final = (0.25, 0.5, 1.0, 2.0, 4.0)
 """The delays before the restarts of a node that keeps crashing. The last one is repeated."""
 
+EXCUSED_SECONDS: Final = 1.0
+"""The delay before an excused node is restarted. It does not grow, so recovery is not delayed."""
+
 STABLE_SECONDS: Final = 10.0
 """A node that has stayed up this long has got over its earlier crashes."""
 
@@ -42,14 +45,30 @@ class _Service:
 
 
 class Supervisor:
-    """Calls *start* for each node that has crashed. Without *start*, it does nothing."""
+    """Calls *start* for each node that has crashed. Without *start*, it does nothing.
 
-    def __init__(self, start: Callable[[str], Awaitable[object]] | None = None) -> None:
+    If *only_excused* is true, it restarts only the nodes in `excused`.
+    """
+
+    def __init__(
+        self, start: Callable[[str], Awaitable[object]] | None = None, *, only_excused: bool = False
+    ) -> None:
         self._start = start
         self._services: defaultdict[str, _Service] = defaultdict(_Service)
-        self.is_active = start is not None
+        self._only_excused = only_excused
+        self.excused: dict[str, int] = {}
+        """The nodes that may exit because a dependency is away, and how often each one has."""
         self.failure: Exception | None = None
         """What a restart has raised, such as a mistake in the target."""
+
+    @property
+    def is_active(self) -> bool:
+        """Whether a node that has exited may come back."""
+        return self._start is not None and (bool(self.excused) or not self._only_excused)
+
+    def excuse(self, nodes: Iterable[str]) -> None:
+        """Restart *nodes* without counting their exits as crashes, until `excused` is cleared."""
+        self.excused = dict.fromkeys(nodes, 0) | self.excused
 
     def note_start(self, node: str) -> None:
         """Note that *node* is being started, by anyone. That ends a `hold`."""
@@ -64,10 +83,13 @@ class Supervisor:
 
     def note_crash(self, node: str) -> None:
         """Restart *node* after a delay that grows with each crash in a row."""
-        if self.is_active:
+        if self.is_active and (node in self.excused or not self._only_excused):
             service = self._services[node]
             service.note_exit()
-            service.crashes += 1
+            if node in self.excused:
+                self.excused[node] += 1
+            else:
+                service.crashes += 1
             if service.restart is None or service.restart.done():
                 service.restart = asyncio.create_task(self._bring_up(node))
 
@@ -109,7 +131,7 @@ class Supervisor:
 
     async def stop(self) -> None:
         """Restart no node from now on."""
-        self.is_active = False
+        self._start = None
         restarts = [one.restart for one in self._services.values() if one.restart]
         for restart in restarts:
             restart.cancel()
@@ -119,7 +141,8 @@ class Supervisor:
         assert self._start is not None, "only an active supervisor restarts nodes"
         service = self._services[node]
         while service.is_down() and self.failure is None:
-            await asyncio.sleep(BACKOFF_SECONDS[min(service.crashes, len(BACKOFF_SECONDS)) - 1])
+            backoff = BACKOFF_SECONDS[min(service.crashes, len(BACKOFF_SECONDS)) - 1]
+            await asyncio.sleep(EXCUSED_SECONDS if node in self.excused else backoff)
             if service.is_down() and not service.is_held:
                 service.is_starting = True
                 try:

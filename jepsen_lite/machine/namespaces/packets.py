@@ -12,8 +12,19 @@ from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.namespaces.namespace import PACKET_BYTES_MAX, Namespace
-from jepsen_lite.machine.namespaces.segments import as_reset, has_data, opens_connection, segment_of
+from jepsen_lite.machine.namespaces.segments import (
+    Flow,
+    as_reset,
+    flow_of,
+    has_data,
+    opens_connection,
+    opposite,
+    reset_for,
+    segment_of,
+    stray_syn,
+)
 from jepsen_lite.machine.proxy.callers import Address
+from jepsen_lite.machine.proxy.half_open import LATE_ACK_SECONDS
 from jepsen_lite.machine.proxy.links import CLIENTS, Link
 from jepsen_lite.machine.proxy.stream import LinkState
 
@@ -59,11 +70,41 @@ class Router:
         self._stalled: set[tuple[Link, bytes]] = set()
         """The link and the two ports of each TCP connection that is stalled."""
         self._routes: dict[bytes, tuple[str, Callable[[bytes], int]]] = {}
+        self._forgotten: dict[Flow, float] = {}
+        """The flows whose targets know nothing of them, and when a bare ACK first gets a reset."""
 
     def attach(self, node: str, namespace: Namespace) -> None:
         """Route packets from and to the *namespace* of *node*."""
         self._routes[socket.inet_aton(namespace.host)] = node, partial(os.write, namespace.device)
         asyncio.get_running_loop().add_reader(namespace.device, self._route, node, namespace.device)
+
+    def leave_half_open(self, flow: Flow) -> None:
+        """Drop what the target of *flow* sends, and reset its source when that sends again."""
+        self._forgotten[flow] = asyncio.get_running_loop().time() + LATE_ACK_SECONDS
+
+    def reset(self, flow: Flow) -> None:
+        """Reset both ends of *flow*. Only their own packets have the sequence numbers for that."""
+        for one in (flow, opposite(flow)):
+            self._forgotten[one] = 0
+            self._deliver(stray_syn(one))
+
+    def _deliver(self, packet: bytes) -> None:
+        _, send = self._routes[packet[_DESTINATION]]
+        with suppress(OSError):
+            send(packet)
+
+    def _intercept(self, packet: bytes, segment: bytes) -> bool:
+        """Return whether *packet* belongs to a forgotten connection, and reply to it if so."""
+        flow = flow_of(packet, segment)
+        if opens_connection(segment):  # The ports are being used again.
+            self._forgotten.pop(flow, None)
+            self._forgotten.pop(opposite(flow), None)
+        if flow not in self._forgotten:
+            return opposite(flow) in self._forgotten
+        is_due = has_data(segment) or asyncio.get_running_loop().time() >= self._forgotten[flow]
+        if is_due and (reset := reset_for(packet, segment)):
+            self._deliver(reset)
+        return True
 
     def _route(self, source: str, device: int) -> None:
         packet = os.read(device, PACKET_BYTES_MAX)
@@ -76,6 +117,8 @@ class Router:
         """Drop the later packets of a stalled connection. TCP sends them again."""
         if (segment := segment_of(packet)) is None:
             carry_datagram(link, packet, send)
+            return
+        if self._forgotten and self._intercept(packet, segment):
             return
         connection = link.link, segment[:4]
         link.connections += opens_connection(segment)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import socket
+from collections.abc import Iterator, Sequence
 from functools import partial
 from ipaddress import IPv4Address
 from typing import Final
 
 from jepsen_lite.machine.namespaces.namespace import Namespace, gain_privileges
 from jepsen_lite.machine.namespaces.packets import Router, UdpRelay
+from jepsen_lite.machine.namespaces.segments import Flow, flow_between
 from jepsen_lite.machine.proxy.callers import Address, Caller
 from jepsen_lite.machine.proxy.commands import Placement
 from jepsen_lite.machine.proxy.links import CLIENTS
@@ -60,6 +62,29 @@ class NamespaceServer(ProxyServer):
         super()._withdraw(node)
         for relay in self._relays.pop(node, ()):
             relay.close()
+
+    def _vanish(self, nodes: Sequence[str]) -> int:
+        flows = list(self._calls_to(nodes))
+        for flow in flows:
+            self._router.leave_half_open(flow)
+        return len(flows)
+
+    def _disconnect(self, node: str) -> int:
+        flows = list(self._calls_to([node]))
+        for flow in flows:
+            self._router.reset(flow)
+        return len(flows) + super()._disconnect(node)
+
+    def _calls_to(self, nodes: Sequence[str]) -> Iterator[Flow]:
+        """Yield the TCP connections that *nodes* have accepted from other nodes."""
+        others = {one.host for name, one in self._namespaces.items() if name not in nodes}
+        for node in nodes:
+            sockets = self._sockets[node].open_sockets()
+            tcp = [one for one in sockets if one.protocol == socket.IPPROTO_TCP]
+            ports = {*self._numbers, *(one.local[1] for one in tcp if one.remote is None)}
+            for one in tcp:
+                if one.remote and one.remote[0] in others and one.local[1] in ports:
+                    yield flow_between(one.remote, one.local)
 
     def _listener(self, node: str, address: Address) -> Address | None:
         return address if self._sockets[node].is_listening(address) else None

@@ -47,6 +47,20 @@ class Withdraw(msgspec.Struct, tag="withdraw", frozen=True):
     node: str
 
 
+class Vanish(msgspec.Struct, tag="vanish", frozen=True):
+    """Leave the connections from other nodes to *nodes* half open. *nodes* are about to die."""
+
+    number: int
+    nodes: tuple[str, ...]
+
+
+class Disconnect(msgspec.Struct, tag="disconnect", frozen=True):
+    """Reset the connections that others have opened to *node*, and close its public ports."""
+
+    number: int
+    node: str
+
+
 class Cut(msgspec.Struct, tag="cut", frozen=True):
     """Cut these links, so that they hold all traffic."""
 
@@ -137,6 +151,8 @@ Command: TypeAlias = (
     | Starting
     | Running
     | Withdraw
+    | Vanish
+    | Disconnect
     | Cut
     | Heal
     | Delay
@@ -190,6 +206,7 @@ class Response(msgspec.Struct, frozen=True, omit_defaults=True):
 
     `error` explains why the command failed, if it did. `placement` responds to `Add`,
     `bypasses` to `Watch`, `messages` to `Traced`, and `caught` to `Caught` and `ReleaseTrap`.
+    `connections` counts those that `Vanish` or `Disconnect` has hit.
     """
 
     number: int
@@ -199,6 +216,7 @@ class Response(msgspec.Struct, frozen=True, omit_defaults=True):
     bypasses: tuple[Bypass, ...] = ()
     messages: tuple[Message, ...] = ()
     caught: MessageKey | None = None
+    connections: int = 0
 
 
 LINE_BYTES_MAX: Final = 16 << 20

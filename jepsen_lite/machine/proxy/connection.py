@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from jepsen_lite.machine.proxy.callers import GONE, Address, Arrival, Caller, Identify
+from jepsen_lite.machine.proxy.half_open import on_next_segment
 from jepsen_lite.machine.proxy.links import Link, PeerConnection
 from jepsen_lite.machine.proxy.messages.tracer import Tracer
 from jepsen_lite.machine.proxy.stream import LinkState, Stream
@@ -85,12 +86,18 @@ class ProxiedConnection:
         self._node_socket: asyncio.Transport | None = None
         self._opening = bytearray()
         self._opening_ended = False
+        self._is_half_open = False
         self._caller: Caller | None = None
         self._forward: Stream | None = None
         self._backward: Stream | None = None
         self._tap: Tap  # It is created with the streams.
         self._connecting: asyncio.Task[None] | None = None
         self._deadline: asyncio.TimerHandle | None = None
+
+    @property
+    def link(self) -> Link | None:
+        """The link from the caller to the node, once the caller is known."""
+        return None if self._caller is None else Link(self._caller.source, self._target)
 
     def accept(self) -> asyncio.Protocol:
         """Return the asyncio protocol for the caller's socket."""
@@ -117,6 +124,22 @@ class ProxiedConnection:
                 stream.abandon()
         self._network.connections.discard(self)
 
+    def leave_half_open(self) -> bool:
+        """Forward nothing more, and reset the caller when it sends again. Return whether it waits.
+
+        A caller whose data has not arrived does not wait, because TCP would send that data again.
+        """
+        forward, backward, caller = self._forward, self._backward, self._caller_socket
+        if not (forward and backward and caller):
+            return False
+        if forward.holds or forward.is_done or backward.is_done:
+            return False
+        self._is_half_open = True
+        forward.abandon()
+        backward.abandon()
+        on_next_segment(caller, self.reset)
+        return True
+
     # Events on the caller's socket.
 
     def _accepted(self, transport: asyncio.Transport) -> None:
@@ -127,7 +150,9 @@ class ProxiedConnection:
         self.identify()
 
     def _from_caller(self, data: bytes) -> None:
-        if self._forward is not None:
+        if self._is_half_open:
+            self.reset()
+        elif self._forward is not None:
             self._tap.feed(self._forward, data, is_caller=True)
         elif self._caller is None:
             self._opening += data
@@ -138,6 +163,9 @@ class ProxiedConnection:
 
         If *lost* is true, the caller's socket has closed entirely.
         """
+        if self._is_half_open:
+            self.reset()
+            return
         if self._forward is None:
             self._opening_ended = True
             if lost or not self._network.may_identify_later:
@@ -234,7 +262,7 @@ class ProxiedConnection:
 
     def _close_when_done(self) -> None:
         """Close both sockets once both streams have finished."""
-        if self._forward is None or self._backward is None:
+        if self._forward is None or self._backward is None or self._is_half_open:
             return
         if self._forward.is_done and self._backward.is_done:
             for transport in (self._caller_socket, self._node_socket):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Protocol, runtime_checkable
 
+from jepsen_lite.machine.proxy.commands import Bypass
 from jepsen_lite.machine.proxy.links import Disturbance, Fate, Link, ProxyReport
 from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Party, Release
 
@@ -64,6 +65,34 @@ class DisturbableNetwork(Protocol):
 
     async def disturb(self, links: Iterable[Link], how: Disturbance | None) -> ProxyReport:
         """Treat the messages on *links* as *how* says. None ends that, and every stall."""
+        ...
+
+
+@runtime_checkable
+class BreakableNetwork(Protocol):
+    """The optional methods of a network that can break all connections to a node."""
+
+    async def vanish(self, nodes: Iterable[str]) -> int:
+        """Leave the connections from other nodes to *nodes* half open, and return their number.
+
+        A caller hears nothing more, until its next data or keepalive probe gets a reset.
+        """
+        ...
+
+    async def disconnect(self, node: str) -> int:
+        """Reset the connections that others have opened to *node*, and return their number.
+
+        Its public ports stay closed until it starts again.
+        """
+        ...
+
+
+@runtime_checkable
+class BypassableNetwork(Protocol):
+    """The optional method of a network that the nodes may get around."""
+
+    async def bypasses(self) -> tuple[Bypass, ...]:
+        """Return the ways around it that the nodes have used since the first call."""
         ...
 
 

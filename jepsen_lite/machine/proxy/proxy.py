@@ -18,6 +18,7 @@ from jepsen_lite.machine.proxy.commands import (
     Command,
     Cut,
     Delay,
+    Disconnect,
     Disturb,
     EndTrace,
     Heal,
@@ -28,6 +29,7 @@ from jepsen_lite.machine.proxy.commands import (
     Response,
     Trace,
     Traced,
+    Vanish,
     Withdraw,
     encoder,
     response_decoder,
@@ -116,6 +118,15 @@ class ProxyProcess:
     async def withdraw(self, node: str) -> None:
         """Refuse new connections to *node*, which is down."""
         await self._command(lambda number: Withdraw(number, node))
+
+    async def vanish(self, nodes: Iterable[str]) -> int:
+        """Leave the connections from other nodes to *nodes* half open, and return their number."""
+        chosen = tuple(nodes)
+        return (await self._command(lambda number: Vanish(number, chosen))).connections
+
+    async def disconnect(self, node: str) -> int:
+        """Reset the connections that others have opened to *node*, and return their number."""
+        return (await self._command(lambda number: Disconnect(number, node))).connections
 
     async def cut(self, links: Iterable[Link]) -> ProxyReport:
         """Cut *links*, so that all data sent over them is held back.

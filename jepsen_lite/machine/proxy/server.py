@@ -15,6 +15,7 @@ from jepsen_lite.machine.proxy.commands import (
     Command,
     Cut,
     Delay,
+    Disconnect,
     Disturb,
     EndTrace,
     Heal,
@@ -29,6 +30,7 @@ from jepsen_lite.machine.proxy.commands import (
     Trace,
     TraceCommand,
     Traced,
+    Vanish,
     Watch,
     Withdraw,
 )
@@ -86,6 +88,11 @@ class ProxyServer:
                 self._running(self._require_node(node), sessions)
             case Withdraw(_, node):
                 self._withdraw(self._require_node(node))
+            case Vanish(number, nodes):
+                count = self._vanish([self._require_node(node) for node in nodes])
+                return Response(number, connections=count)
+            case Disconnect(number, node):
+                return Response(number, connections=self._disconnect(self._require_node(node)))
             case Watch(number):
                 return Response(number, bypasses=self._watch())
             case Trace() | Traced() | Caught() | ReleaseTrap() | EndTrace():
@@ -177,6 +184,20 @@ class ProxyServer:
     def _withdraw(self, node: str) -> None:
         for port in self._ports[node]:
             port.refuse()
+
+    def _vanish(self, nodes: Sequence[str]) -> int:
+        others = self.placements.keys() - nodes
+        links = {Link(other, node) for other in others for node in nodes}
+        return sum(one.leave_half_open() for one in self._network.connections if one.link in links)
+
+    def _disconnect(self, node: str) -> int:
+        for port in self._ports[node]:
+            port.refuse()
+        links = {Link(end, node) for end in (*self.placements, CLIENTS) if end != node}
+        connections = [one for one in self._network.connections if one.link in links]
+        for connection in connections:
+            connection.reset()
+        return len(connections)
 
     def _require_node(self, node: str) -> str:
         if node not in self.placements:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from random import Random
-from typing import ClassVar, Self
+from typing import TYPE_CHECKING, ClassVar, Self
 
 import msgspec
 
@@ -20,6 +20,9 @@ from jepsen_lite.nemeses.faults.line import Line, Subject
 from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.target import Target
+
+if TYPE_CHECKING:
+    from jepsen_lite.machine.cluster.interface import BaseCluster
 
 
 class Action(msgspec.Struct, frozen=True, tag=True):
@@ -51,6 +54,10 @@ class Action(msgspec.Struct, frozen=True, tag=True):
     def decided(self, rng: Random) -> Self:
         """Return the action with its random choices made, so that the journal has them."""
         return self
+
+    async def needs_lull(self, cluster: BaseCluster) -> bool:
+        """Return whether it must begin while the clients rest and the workers are idle."""
+        return False
 
     @abstractmethod
     async def apply(self, injection: Injection) -> None:
@@ -119,6 +126,8 @@ class Action(msgspec.Struct, frozen=True, tag=True):
 
     uses_disks: ClassVar[bool] = False
     """True if it depends on the model of `jepsen_lite.machine.disks`."""
+    excuses_failures: ClassVar[bool] = False
+    """True if it lasts so long that the requests that fail meanwhile are no sign of a low load."""
     state: ClassVar[str | None] = None
     """The style in `report.lanes` for its nodes, unless they are just down, paused or cut off."""
 

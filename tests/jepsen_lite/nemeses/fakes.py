@@ -38,6 +38,12 @@ class FakeNetwork:
     async def withdraw(self, node):
         self.up.discard(node)
 
+    async def vanish(self, nodes):
+        return sum(link.target in nodes for link in self.counts)
+
+    async def disconnect(self, _node):
+        return 0
+
     async def cut(self, links):
         return await self._set(dict.fromkeys(links, 1), "bytes_held")
 

@@ -119,8 +119,9 @@ def test_a_built_in_kind_that_the_target_replaces_is_reported():
 def test_unselected_faults_are_listed_by_group(target, faults, expected):
     gaps = unselected(kinds_named(faults, target), target)
 
+    last = ["outage"] * (faults != "everything")
     for_leader = ["reelection"] * (target is WITH_LEADER and faults != "everything")
-    assert subjects(gaps, "not-selected") == [*expected, *for_leader]
+    assert subjects(gaps, "not-selected") == [*expected, *for_leader, *last]
     assert all(("missing fsync" in gap.reason) == (gap.subject == "power-loss") for gap in gaps)
 
 

@@ -57,6 +57,7 @@ def test_each_kind_of_the_catalogue_is_accepted_and_can_be_shrunk(capable_machin
         "clock-jump",
         "restart-in-the-past",
         "graceful-restart",
+        "outage",
         "lost-response",
         "late-request",
     }
