@@ -34,6 +34,11 @@ _REPLICAS: Final = Lag(
     "writes",
     "if the replicas can lag for longer, raise the target's recovery_seconds or settle_seconds",
 )
+_CACHES: Final = Lag(
+    "caches or replicas",
+    "writes",
+    "if a value may stay stale for longer, shorten its TTL or raise the target's recovery_seconds",
+)
 _WORKERS: Final = Lag(
     "workers", "jobs", "if a job or its retry can take longer, raise the target's recovery_seconds"
 )
@@ -100,6 +105,14 @@ CHECKERS: Final = (
         planter="jepsen_lite.checkers.sensitivity.registers:Registers",
         lag_explains=(),
         signs=("put", "append", "delete", "cas", "write"),
+    ),
+    Checker(
+        name="eventual-register",
+        function="jepsen_lite.checkers.eventual_register:check",
+        planter="jepsen_lite.checkers.sensitivity.registers:EventualRegisters",
+        lag_explains=("lost", "stale", "diverged"),
+        signs=(),
+        lag=_CACHES,
     ),
     Checker(
         name="kv-append",

@@ -27,6 +27,7 @@ WORKLOAD_CLASSES: Final[Mapping[str, str]] = {
     "queue": "jepsen_lite.workload.catalogue.queues:Queue",
     "lock": "jepsen_lite.workload.catalogue.lock:Lock",
     "list-append": "jepsen_lite.workload.catalogue.list_append:ListAppend",
+    "eventual-register": "jepsen_lite.workload.catalogue.eventual_register:EventualRegister",
     "jobs": "jepsen_lite.workload.catalogue.jobs:Jobs",
     "jobs-at-most-once": "jepsen_lite.workload.catalogue.jobs:JobsAtMostOnce",
     "jobs-exactly-once": "jepsen_lite.workload.catalogue.jobs:JobsExactlyOnce",

@@ -206,10 +206,16 @@ def _check_and_print(
     return result.valid.exit_code
 
 
+def _has_strict_registers(history: "History") -> bool:
+    from jepsen_lite.history.models import MODELS  # noqa: PLC0415
+
+    return history.model in MODELS.values()
+
+
 def _blames_null_read(history: "History", result: Check) -> bool:
     """Return whether the proof of a finding about a register ends with a read of null."""
     lines = {line for finding in result.findings for line in finding.operations[-1:]}
-    if not lines or history.model.free_form:
+    if not lines or not _has_strict_registers(history):
         return False
     blamed = (one.completion for one in history.operations if one.invoked_at in lines)
     return any(event and event.f == "read" and event.value is None for event in blamed)
@@ -342,7 +348,7 @@ def _print_result(history: "History", result: Check, *, as_json: bool, is_partia
         print(json.dumps(result.to_json() | {"operations": counts}))
         return
     counted = f"{ok + failed:,} of {total:,} operations completed: {ok:,} ok and {failed:,} failed."
-    if not history.model.free_form:  # Scripts rely on one line, which starts with the verdict.
+    if _has_strict_registers(history):  # Scripts rely on one line, which starts with the verdict.
         sentences = [line for line in _describe(result) if not line.startswith(" ")]
         if is_partial and result.valid is Verdict.UNKNOWN:
             sentences = ["Unknown: the check has a gap, and --fail-on-gaps accepts none."]

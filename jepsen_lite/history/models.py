@@ -110,6 +110,9 @@ REGISTER: Final = Model("register", frozenset({"read", "write"}), keyed=False)
 CAS_REGISTER: Final = Model("cas-register", frozenset({"read", "write", "cas"}), keyed=False)
 KV: Final = Model("kv", frozenset({"read", "write", "cas", "delete"}), keyed=True)
 
+EVENTUAL_REGISTER: Final = Model("eventual-register", REGISTER.functions, keyed=True)
+"""Registers by key whose reads may lag. This model only defines which events are well formed."""
+
 KV_APPEND: Final = Model(
     "kv-append", frozenset({"get", "put", "append"}), keyed=True, free_form=True
 )

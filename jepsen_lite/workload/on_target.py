@@ -71,6 +71,8 @@ class TargetWorkload:
         self._results: set[int] = set()
         """A hash of each result in the latest round of final reads."""
         self._rounds = 0
+        self.used_keys: set[object] = set()
+        """The keys of the requests since the last interim reads."""
         self.final_requests: Sequence[Request] = ()
         """If there are any, `read_finally` sends these, and does not call `final` again."""
 
@@ -88,6 +90,8 @@ class TargetWorkload:
         )
 
     async def _perform(self, call: Call, request: Request) -> Outcome:
+        if isinstance(request.key, str | int):
+            self.used_keys.add(request.key)
         return await self.workload.perform(call, request)
 
     async def set_up(self) -> None:
@@ -262,6 +266,7 @@ class TargetWorkload:
         """
         first = self._unused_process(recorder) + INTERIM_GENERATION * recorder.processes
         await self._send_to_every_node(recorder, within, requests, first, {INTERIM: number})
+        self.used_keys.clear()
         return frozenset(self._results)
 
     def _unused_process(self, recorder: Recorder) -> int:

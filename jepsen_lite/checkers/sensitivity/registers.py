@@ -1,4 +1,4 @@
-"""Damage to a linearizable register: a lost write, a repeated write and a stale read."""
+"""Damage to a register: a lost write, a repeated write and a stale read."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
-from jepsen_lite.checkers.evidence import end_of, is_failed, is_ok
+from jepsen_lite.checkers.evidence import end_of, is_failed, is_final, is_ok, last_at_each_node
 from jepsen_lite.checkers.sensitivity.planting import (
     LOST,
     REPEATED,
@@ -69,6 +69,23 @@ class Registers(Planter):
             for read in self._readers[_written(write)]
             if write.invoked_at < end_of(read) and read.invoked_at < replaced_at
         ]
+
+
+class EventualRegisters(Planter):
+    """The excerpt has the writes of one key, and its last final read at each node."""
+
+    writes = ("write",)
+
+    def site(self, write: Operation) -> Site:
+        """Show the value before *write* instead of its own, or let one node keep it for good."""
+        earlier = [one for one in self.successful("write") if end_of(one) < write.invoked_at]
+        old = argument(earlier[-1]) if earlier else None
+        finals = last_at_each_node(filter(is_final, self.successful("read")))
+        damage = {
+            LOST: _showing([read for read in finals if result(read) == argument(write)], old),
+            "stale copies": _showing(finals[-1:], old),
+        }
+        return Site([*filter(self.is_write, self.operations), *finals], damage)
 
 
 def _written(write: Operation) -> object:

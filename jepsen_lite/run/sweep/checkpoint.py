@@ -24,7 +24,7 @@ from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.recorder import FINAL, INTERIM
 
 KEYS_REREAD: Final = 5
-"""How many of the first and of the last keys are read again. The run's end reads all the others."""
+"""How many of the first and of the last keys are read again even if nothing has used them."""
 
 
 @dataclass
@@ -99,9 +99,10 @@ class Checkpoints:
         return False
 
     def _new_requests(self) -> Sequence[Request]:
-        """Return the final requests, without most of those for keys that have been read before."""
+        """Return the final requests, without most keys that were unused since the last time."""
         requests = self.requests = tuple(self.load.workload.final())
         middle = {one.key for one in requests[KEYS_REREAD:-KEYS_REREAD]} - {None}
+        middle -= self.load.used_keys
         skipped, self._keys = middle & self._keys, {one.key for one in requests}
         return [one for one in requests if one.key not in skipped]
 

@@ -80,9 +80,7 @@ class Register(Workload):
     async def perform(self, call: Call, request: Request) -> Outcome:
         """Call `read`, `write` or `cas`."""
         if request.f == "read":
-            value = await call("read", request.key)
-            if value is not None and not isinstance(value, str):
-                raise wrong_result("read", value, "a string or None")
+            value = await read_string(call, request)
             if value is not None and self.__in_flight.get(request.key) == value:
                 del self.__in_flight[request.key]
                 self.__to_overwrite.append(request.key)
@@ -107,6 +105,14 @@ class Register(Workload):
     def final(self) -> Iterable[Request]:
         """Return a read of every key that may have been written."""
         return [Request("read", key) for key in self._keys]
+
+
+async def read_string(call: Call, request: Request) -> str | None:
+    """Call `read` with the key of *request*, and return its result."""
+    value = await call("read", request.key)
+    if value is not None and not isinstance(value, str):
+        raise wrong_result("read", value, "a string or None")
+    return value
 
 
 class _Mixer(Mixer):

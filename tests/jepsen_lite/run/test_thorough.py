@@ -15,7 +15,7 @@ from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
-from jepsen_lite.workload.catalogue import Queue, Register, Set, SetFull
+from jepsen_lite.workload.catalogue import EventualRegister, Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
 from tests.jepsen_lite.report.reading import fits_a_screen
 from tests.jepsen_lite.run.toy.targets import Toy
@@ -359,6 +359,7 @@ class AtLeastOnce(Queue):
     "first, others",
     [
         (Register, ("set", "queue")),
+        (EventualRegister, ("set", "queue")),
         (Set, ("register", "queue")),
         (SetFull, ("register", "queue")),
         (AtLeastOnce, ("register", "set")),

@@ -18,6 +18,7 @@ class Op:
     extra: dict = field(default_factory=dict)
     start: int = 0
     end: int = 0
+    key: str | None = None
 
     @property
     def ok(self):
@@ -67,6 +68,7 @@ def history_of(operations, model):
             process=process,
             type=EventType(kind),
             f=operations[process].f,
+            key=operations[process].key,
             value=value,
             time=0,
             error=error,

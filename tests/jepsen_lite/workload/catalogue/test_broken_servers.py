@@ -56,6 +56,7 @@ TRANSACTIONS = {
 # at the isolation levels which allow that anomaly.
 ALLOWED = {
     "register": {},
+    "eventual-register": {ReadsThePast: EVENTUAL[ReadsThePast]},
     "set": EVENTUAL | IDEMPOTENT,
     "set-full": IDEMPOTENT,
     "bank": {ReadsThePast: "a read may return any consistent snapshot"},

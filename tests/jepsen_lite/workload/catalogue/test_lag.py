@@ -150,6 +150,17 @@ def test_lag_never_explains_a_count_that_the_adds_cannot_reach(early, last):
     assert is_certain_violation(check, resolve_model("g-counter", {})) is is_out_of_reach
 
 
+@pytest.mark.parametrize("other", [5, 12])
+def test_final_counts_are_said_to_agree_only_if_they_are_equal(other):
+    adds = Op("add", 5), Op("add", 7, type="info")
+
+    check = judge("g-counter", in_sequence(*adds, final("n1", 12), final("n2", other)))
+
+    assert check.valid is Verdict.TRUE
+    assert ("agreed" if other == 12 else "ranged from 5 to 12") in check.message
+    assert ("agreement between the nodes" in [gap.subject for gap in check.gaps]) is (other == 5)
+
+
 @pytest.mark.parametrize("polled, is_certain", [([], False), ([[1, 1]], True)])
 def test_lag_explains_a_short_log_but_not_a_hole_in_it(polled, is_certain):
     sends = [Op("send", {"key": "k", "msg": offset}, offset) for offset in range(2)]
