@@ -8,11 +8,15 @@ OLD_PYSYNCOBJ = Path("build/pysyncobj-0.3.15")
 NEW_PYSYNCOBJ = Path("build/pysyncobj-current")
 OLD_CELERY = Path("build/celery-5.3.6")
 NEW_CELERY = Path("build/celery-5.7.0")
+TASKIQ = Path("build/taskiq-redis-1.2.4")
+SAQ = Path("build/saq-0.26.4")
 LIBRARIES = {
     OLD_PYSYNCOBJ: "pysyncobj==0.3.15",
     NEW_PYSYNCOBJ: "pysyncobj",
     OLD_CELERY: "celery==5.3.6 kombu==5.3.5 redis==5.0.1",
     NEW_CELERY: "celery==5.7.0 kombu==5.7.0 redis==8.2.1",
+    TASKIQ: "taskiq==0.13.0 taskiq-redis==1.2.4 redis==8.2.1",
+    SAQ: "saq==0.26.4 redis==7.4.1",
 }
 """The requirements to install into each folder."""
 
@@ -122,6 +126,18 @@ def _celery(name, arguments, library=NEW_CELERY, **expected):
     )
 
 
+def _job_defect(target, schedule, library):
+    """Return a case in which a schedule of examples/job_defects leaves a job unfinished."""
+    return Case(
+        f"jobs-{target.lower()}",
+        f"examples/job_defects/target.py:{target}",
+        f"--replay examples/job_defects/{schedule}",
+        ("unfinished",),
+        library=library,
+        server="redis",
+    )
+
+
 _KILL_ALL = "--faults kill-all --time-limit 20"
 _LOST = ("lost",)
 _LOST_OR_DOWN = ("lost", "no-recovery")
@@ -131,6 +147,7 @@ _EVERYSEC = "--nodes 1 --option appendfsync=everysec --option repair=true"
 _HUFFLERAFT = "--workload set --nodes 3 --crash-model strict"
 _JOURNAL = "examples/embedding/target.py:Board"
 _QUEUE = "examples/postgres_jobs/target.py:PostgresJobs"
+_CACHE = "examples/redis_cache/target.py:RedisCache"
 
 JOBS = (
     Case("jobs-postgres-default", _QUEUE, ""),
@@ -144,6 +161,8 @@ JOBS = (
         seeds=4,
         once=True,  # In some runs, only one worker hangs.
     ),
+    _job_defect("Saq", "repeated-kills.txt", SAQ),
+    _job_defect("Taskiq", "lost-delivery.txt", TASKIQ),
     _celery("no-faults", "--faults none --time-limit 10"),
 )
 
@@ -195,6 +214,9 @@ POWER_LOSS = (  # etcd 3.4.3 loses a write in only some power losses, so its run
 )
 
 CASES = (  # The longest ones start first.
+    Case("cache-default", _CACHE, ""),
+    Case("cache-messages", _CACHE, "--faults every-message"),
+    Case("cache-no-retry", _CACHE, "--option retry=false --faults every-message", _LOST),
     *JOBS,
     Case("etcd-default", "etcd", "--time-limit 30 --rate 40", seeds=5),
     Case(
