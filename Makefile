@@ -214,7 +214,7 @@ crash-defects: with-test ## check that crash tests find the defects of seven oth
 		--editable . --requirement examples/crash_defects/requirements.txt
 	build/crash-defects/bin/python -m tests.end_to_end.crash_defects $(ARGS)
 
-detection: with-test ## measure how often the chaos suite catches each bug of seven small services; not part of CI (JOBS=)
+detection: with-test ## measure how often the chaos suite catches each bug of nine small services; not part of CI (JOBS=)
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)
 
 embeddings: with-embeddings ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)

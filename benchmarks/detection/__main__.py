@@ -1,4 +1,4 @@
-"""Measure how often jepsen-lite catches each bug of seven small services.
+"""Measure how often jepsen-lite catches each bug of nine small services.
 
 The exit code is 1 if the aim is missed, and 130 after Ctrl-C. See benchmarks/detection/README.md.
 """
@@ -89,8 +89,12 @@ def plan(
     else:
         controls = [one for one in CONTROLS if any(case.needs == one.needs for case in cases)]
         planned += [(case, first + n) for n in range(min(seeds, correct)) for case in controls]
-    # The Raft service comes last, and its longest runs start first.
-    return sorted(planned, key=lambda run: (run[0].service == "raft", not run[0].slow_failover))
+    return sorted(planned, key=lambda run: _start_order(run[0]))
+
+
+def _start_order(case: Case) -> tuple[bool, ...]:
+    """Return a key that puts long runs first: those without a bug, and those that wait a lot."""
+    return case.bug is not None, not case.slow_failover, case.service not in {"feed", "workers"}
 
 
 def _new_folder(runs: Path) -> Path:

@@ -97,6 +97,15 @@ _ORDINARY: dict[str, dict[host.Bug, str]] = {
         "swap-assumed-won": "After an error, a server takes another's equal update for its own.",
         "period-reopened": "The numbering starts over whenever the second differs.",
     },
+    "feed": {
+        "reconnect-keeps-cache": "A listener that reconnects keeps its cache.",
+    },
+    "workers": {
+        "poll-without-timeout": "A worker waits for the broker without a timeout.",
+        "retries-exhausted": "A worker stops reconnecting after 20 s, but does not exit.",
+        "start-not-retried": "A worker whose first request fails never tries again.",
+        "reclaim-needs-traffic": "An overdue job is queued again only when another is taken.",
+    },
 }
 
 RAFT_CASES = (

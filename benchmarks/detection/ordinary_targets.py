@@ -74,6 +74,17 @@ class _ShopClient(_CounterClient, _PairClient, _IdsClient):
     pass
 
 
+class _WorkersClient(Connection):
+    def submit(self, job: int) -> None:
+        self.call("submit", job)
+
+    def finished(self) -> Any:
+        return self.call("finished")
+
+    def pending(self) -> Any:
+        return self.call("pending")
+
+
 class _Ordinary(Target):
     """A service with one *bug*, or none."""
 
@@ -160,3 +171,19 @@ class Shop(_Ordinary):
     _service, _client = "shop", _ShopClient
     workload = "counter"
     roles = (Role("app", nodes=2), Role("store", clients=False, failover=False))
+
+
+class Feed(_Ordinary):
+    """Two application servers whose caches may lag, and a database."""
+
+    _service, _client = "feed", _CacheClient
+    workload = "eventual-register"
+    roles = (Role("app", nodes=2), Role("database", clients=False, failover=False))
+
+
+class Workers(_Ordinary):
+    """Two workers and a broker."""
+
+    _service, _client = "workers", _WorkersClient
+    workload = "jobs"
+    roles = (Role("worker", nodes=2, clients=False, after="broker"), Role("broker", failover=False))

@@ -61,6 +61,29 @@ class Client(Connection):
         return bool(self.call("cas", key, old, new))
 
 
+class AppendingClient(Client):
+    """Also keeps a set and a counter, each as a list of numbers in one key."""
+
+    def add(self, element: int) -> None:
+        """Add *element* to the set."""
+        self.call("append", "set", f" {element}")
+
+    def elements(self) -> list[int]:
+        """Return the set."""
+        return self._numbers("set")
+
+    def increment(self, amount: int) -> None:
+        """Add *amount* to the counter."""
+        self.call("append", "counter", f" {amount}")
+
+    def count(self) -> int:
+        """Return the counter."""
+        return sum(self._numbers("counter"))
+
+    def _numbers(self, key: str) -> list[int]:
+        return [int(word) for word in (self.read(key) or "").split()]
+
+
 class Service(Target):
     """The service with one *bug*, or none. With *slow_failover*, an election takes 10 seconds."""
 
@@ -102,6 +125,14 @@ class Service(Target):
                 if status["leader"] == node.name:
                     leaders[status["term"]] = node
         return leaders[max(leaders)] if leaders else None
+
+
+class ThreeWorkloads(Service):
+    """The same service, with a client for `register`, `set` and `counter`."""
+
+    def client(self, node: Node) -> Client:
+        """Connect to *node*."""
+        return AppendingClient(node)
 
 
 class RefusingService(Service):

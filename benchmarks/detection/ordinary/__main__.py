@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import get_args
 
-from benchmarks.detection.ordinary import cache, ids, jobs, ledger, pair, shop
+from benchmarks.detection.ordinary import cache, feed, ids, jobs, ledger, pair, shop, workers
 from benchmarks.detection.ordinary.host import Bug, Host
 from benchmarks.detection.ordinary.rpc import Server
 from benchmarks.detection.service.journal import Journal
@@ -20,6 +20,8 @@ SERVERS: dict[str, dict[str, type[Server]]] = {
     "pair": {"replica": pair.Replica, "monitor": pair.Monitor},
     "ids": {"generator": ids.Generator},
     "shop": {"app": shop.App, "store": shop.Store},
+    "feed": {"app": feed.App, "database": feed.Database},
+    "workers": {"worker": workers.Worker, "broker": workers.Broker},
 }
 """The class of each role of each service."""
 

@@ -15,6 +15,11 @@ from benchmarks.detection.ordinary.host import Host
 TIMEOUT = 0.5
 """The seconds that a node waits for another."""
 
+POLL_SECONDS = 1.0
+"""How long a server holds a long poll."""
+
+RETRY_SECONDS = 0.2
+
 
 class RefusedError(Exception):
     """The request had no effect, and never will."""
@@ -60,7 +65,7 @@ class Connection:
         self._host, self._peer = host, peer
         self._streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
 
-    async def call(self, *request: object, timeout: float = TIMEOUT) -> Any:
+    async def call(self, *request: object, timeout: float | None = TIMEOUT) -> Any:
         """Send *request* once, and return its result."""
         if self._streams is None:
             try:

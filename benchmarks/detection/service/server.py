@@ -17,7 +17,7 @@ HOST = "127.0.0.1"
 
 _BUFFER_BYTES = 16 << 20
 _RECONNECT_SECONDS = 0.1
-_LENGTHS = {"read": 2, "write": 3, "cas": 4}
+_LENGTHS = {"read": 2, "write": 3, "append": 3, "cas": 4}
 
 
 class _Connection(asyncio.Protocol):
@@ -99,7 +99,9 @@ class Server:
             self._clients[number] = connection
             self._prepared_node().request(number, value)
         else:
-            connection.send(["refused", "expected read, write, cas or status, with strings"])
+            connection.send(
+                ["refused", "expected read, write, append, cas or status, with strings"]
+            )
 
     def _prepared_node(self) -> Node:
         """Return the node with its clocks set. Flush it after all input that is waiting."""

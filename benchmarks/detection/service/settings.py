@@ -35,7 +35,10 @@ Bug = Literal[
 ]
 
 Command = list[str]
-"""`["read", key]`, `["write", key, value]`, `["cas", key, old, new]`, or empty for a no-op."""
+"""`["read", key]`, `["write" or "append", key, value]` or `["cas", key, old, new]`.
+
+An empty command is a no-op.
+"""
 
 Entry = tuple[int, Command]
 """A term and a command."""

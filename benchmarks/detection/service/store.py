@@ -80,7 +80,8 @@ class Store:
     def _execute(self, command: Command) -> bool:
         if not command or (command[0] == "cas" and self.data.get(command[1]) != command[2]):
             return False
-        self.data[command[1]] = command[-1]
+        kept = self.data.get(command[1], "") if command[0] == "append" else ""
+        self.data[command[1]] = kept + command[-1]
         return True
 
     def _recover(self, record: Record) -> None:

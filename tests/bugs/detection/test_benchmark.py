@@ -10,7 +10,8 @@ from benchmarks.detection.cases import CASES, CORRECT
 from benchmarks.detection.ordinary.__main__ import SERVERS
 from benchmarks.detection.runner import ROOT, Result
 from benchmarks.detection.table import meets_aim, report
-from benchmarks.detection.target import Service
+from benchmarks.detection.target import AppendingClient, Service, ThreeWorkloads
+from jepsen_lite.workload.choice import workloads_for
 from tests.bugs.detection.ordinary.test_scenes import SCENES
 
 pytestmark = pytest.mark.long
@@ -56,10 +57,10 @@ def test_the_correct_service_gets_the_faults_that_the_chosen_bugs_need():
     runs = [Result(case, 1, 0, 60, Path()) for case, _ in plan([BY_NAME["torn-record"]], 1, 1, 1)]
 
     assert [" ".join(run.case.arguments) for run in runs] == [
-        "--option bug=torn-record --faults power-loss",
         "",
         "--faults power-loss",
         "--faults power-loss --crash-model strict",
+        "--option bug=torn-record --faults power-loss",
     ]
     assert len({run.case.name for run in runs}) == 4
     assert "passed 1 of 1 runs with `--faults power-loss`." in report(runs)
@@ -69,8 +70,8 @@ def test_a_thorough_run_is_not_told_which_fault_a_bug_needs():
     planned = plan([BY_NAME["torn-record"]], 1, 1, 1, thorough=True)
 
     assert [" ".join(case.arguments) for case, _ in planned] == [
-        "--option bug=torn-record --thorough",
         "--thorough",
+        "--option bug=torn-record --thorough",
     ]
 
 
@@ -147,6 +148,10 @@ def test_the_target_changes_no_setting():
     names = {name for name in vars(Service) | vars(Service()) if not name.startswith("_")}
 
     assert names == {"ports", "commands", "environment", "client", "leader"}
+
+
+def test_the_raft_service_can_run_three_workloads():
+    assert workloads_for(dir(AppendingClient), ThreeWorkloads()) == ("register", "set", "counter")
 
 
 def test_the_page_lists_every_bug():

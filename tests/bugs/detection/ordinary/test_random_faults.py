@@ -167,13 +167,34 @@ async def shop(rolls, world):
     check_set(await finally_call(world, "elements"), orders)
 
 
+async def feed(rolls, world):
+    outcomes = {}
+
+    async def step(node, n):
+        await world.call(rolls.choice(("n1", "n2")), "read", str(n))
+        outcomes[n] = await world.call(node, "write", str(n), n)
+
+    await storm(world, rolls, step)
+    check_set({await finally_call(world, "read", str(n)) for n in outcomes} - {None}, outcomes)
+
+
+async def workers(rolls, world):
+    outcomes = {}
+
+    async def step(_, n):
+        outcomes[n] = await world.call("n3", "submit", n)
+
+    await storm(world, rolls, step)
+    check_set(set().union(*(await world.call("n3", "finished")).values()), outcomes)
+
+
 def search(check, bug, seeds):
     for seed in seeds:
         play(check.__name__, bug, partial(check, Random(seed)))
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop])
+@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop, feed, workers])
 @pytest.mark.parametrize("seed", first_in_ci(range(10)))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
@@ -190,6 +211,8 @@ def test_the_correct_service_keeps_its_promise(check, seed):
             (jobs, "deferred-fsync"),
             (pair, "async-fallback"),
             (shop, "write-after-lease"),
+            (feed, "reconnect-keeps-cache"),
+            (workers, "poll-without-timeout"),
             (ids, "clock-goes-back"),
         ],
         per=lambda check, _: check,

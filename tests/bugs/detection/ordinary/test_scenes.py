@@ -238,6 +238,52 @@ async def period_reopened(world):
     return len({await world.call(node, "generate_id") for node in ("n1", "n2", "n1")})
 
 
+@scene("feed", correct=("second", "third"), harmed=("first", "third"))
+async def reconnect_keeps_cache(world):
+    async def write_and_read(value):
+        assert await world.call("n1", "write", "x", value) is None
+        await sleep(10)
+        return await world.call("n2", "read", "x")
+
+    await write_and_read("first")
+    world.trap("n3", "n2", '["x"]')
+    return await write_and_read("second"), await write_and_read("third")
+
+
+async def pending_after_submit(world, job=1):
+    assert await world.call("n3", "submit", job) is None
+    await sleep(30)
+    return await world.call("n3", "pending")
+
+
+@scene("workers", correct=[], harmed=[1])
+async def poll_without_timeout(world):
+    await world.outage("n3", 1)
+    return await pending_after_submit(world)
+
+
+@scene("workers", correct=([], []), harmed=([], [2]))
+async def retries_exhausted(world):
+    await world.outage("n3", 10)
+    after_short_outage = await pending_after_submit(world)
+    await world.outage("n3", 30)
+    return after_short_outage, await pending_after_submit(world, 2)
+
+
+@scene("workers", correct=[], harmed=[1])
+async def start_not_retried(world):
+    world.kill("n2")
+    await sleep(2)
+    await world.outage("n3", 1, restart="n1")
+    return await pending_after_submit(world)
+
+
+@scene("workers", correct=([], []), harmed=([1], []))
+async def reclaim_needs_traffic(world):
+    world.trap("n3", "n1", "1")
+    return await pending_after_submit(world), await pending_after_submit(world, 2)
+
+
 @pytest.mark.parametrize("bug", get_args(Bug))
 def test_only_the_service_with_the_bug_is_harmed(bug):
     service, script, correct, harmed = SCENES[bug]

@@ -93,6 +93,17 @@ class World:
     def isolate(self, name):
         self.cuts |= {pair for other in self.roles for pair in ((name, other), (other, name))}
 
+    async def outage(self, name, seconds, *, restart=None):
+        """Let a node die unnoticed and stay away, and *restart* another one meanwhile."""
+        self.isolate(name)
+        self.kill(name)
+        await asyncio.sleep(seconds / 2)
+        if restart:
+            self.restart(restart)
+        await asyncio.sleep(seconds / 2)
+        self.cuts.clear()
+        self.start(name)
+
     def trap(self, source, destination, text="", *, delay=None, skip=0):
         """Lose or *delay* one message that contains *text*, after letting *skip* such pass."""
         self.traps += [(source, destination, text, one) for one in [LATENCY] * skip + [delay]]
