@@ -58,6 +58,14 @@ class SweepShare:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class TriedClocks:
+    """What a run has found out about its target under libfaketime."""
+
+    can_change: bool
+    replaces_malloc: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RunPlan:
     """The arguments of `run_target`, with the defaults filled in."""
 
@@ -96,6 +104,8 @@ class RunPlan:
     faults_seconds_max: float = math.inf
     """The faults are cut off after this time, which voids the run."""
     sweep_share: SweepShare | None = None
+    tried_clocks: TriedClocks | None = None
+    """The result of an earlier run with another workload, which saves this one the trial."""
 
     @property
     def wants_faults(self) -> bool:
@@ -154,7 +164,8 @@ class RunPlan:
         if self.crash_model is not None:
             words += ["--crash-model", self.crash_model]
         words += ["--nodes", str(self.nodes), "--rate", f"{self.rate:.15g}"]
-        words += ["--time-limit", f"{self.time_limit:.15g}", "--seed", str(self.seed)]
+        share = None if self.replay else self.sweep_share  # Alone, it needs the whole budget.
+        words += ["--time-limit", f"{(share or self).time_limit:.15g}", "--seed", str(self.seed)]
         words += ["--thorough"] * self.thorough + ["--keep-going"] * self.keep_going
         words += ["--fail-on-gaps"] * self.fail_on_gaps
         return shlex.join(words)

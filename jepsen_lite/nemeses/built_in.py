@@ -166,6 +166,8 @@ BUILT_IN: Final = FaultTable(
         needs=(Need.PROXY, Need.CUTS), only_by_name=True, action="every_message:AtMessage"),
     Row("outage", "outage:OUTAGE",
         "A role that others call dies silently and stays away, while a caller restarts.",
-        least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS), follows="kill", action="outage:Outage",
+        least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS), action="outage:Outage",
+        follows="kill,kill-all,kill-all-together,kill-all-late-return,crash,kill-mid-request",
+        seconds=lambda t: (2 if t.nodes == 2 else 1) * (t.recovery + t.fault + t.restart),
         risk="a caller that hangs or gives up reconnecting goes unnoticed"),
 )  # fmt: skip

@@ -34,7 +34,8 @@ async def jump_clocks(series: Series) -> None:
 
     The failovers come first, because a system that has noticed a jump may rightly refuse one.
     """
-    if unnoticed_jumps(series.journal.closed):  # Another whole turn would only waste time.
+    earlier = series.journal.closed
+    if has_jumped_forwards(earlier) and unnoticed_jumps(earlier):  # A whole turn was in vain.
         await _disagree(series)
         return
     can_cut = getattr(series.cluster.proxy, "cannot_cut", None) is None
@@ -209,6 +210,12 @@ def _draw(rng: Random, nodes: Collection[str], size: tuple[float, float], sign: 
     least, most = size
     offsets = ((node, sign * least * (most / least) ** rng.random()) for node in sorted(nodes))
     return ClockJump(tuple((node, round(offset, 3)) for node, offset in offsets))
+
+
+def has_jumped_forwards(faults: Sequence[FaultRecord]) -> bool:
+    """Return whether one of *faults* has set a clock ahead, as each turn of `clock-jump` does."""
+    changes = (record.fault.clock_offsets for record in faults if record.fault)
+    return any(offset > 0 for offsets in changes for offset in offsets.values())
 
 
 def unnoticed_jumps(faults: Sequence[FaultRecord]) -> Gap | None:

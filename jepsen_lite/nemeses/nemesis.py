@@ -227,6 +227,7 @@ class Nemesis:
             kind.name
             for kind in self._kinds
             if kind.track is track
+            and (kind.name in self._without_effect or not self._policy.is_spent(kind))
             and (
                 late < min(1, self._most)
                 or (needs_more_load and not kind.breaks_quorum(self._size))

@@ -73,6 +73,10 @@ class Policy:
             0
         )  # The gap was part of the turn, so only let a waiting track go first.
 
+    def is_spent(self, kind: Kind) -> bool:
+        """Return whether *kind*, which has had its effect, must get no further turn."""
+        return False
+
     def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:
         """Return whether *kind* must be injected although the time limit has passed.
 

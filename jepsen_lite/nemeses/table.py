@@ -87,12 +87,12 @@ class Row:
     - *spread* is set if it hits one node, and should reach each node in time.
     - *seconds* estimates one turn of a series. By default, that is as long as two faults.
 
-    `--thorough`, whose first look has the kinds of the lowest ranks:
+    `--thorough`:
 
-    - *is_main*: further workloads get it, besides the kinds of the first look.
+    - *is_main*: further workloads get it, besides the kinds of the lowest ranks.
     - *before_messages*: `every-message` would accuse a system that need not survive this kind.
-    - *follows*: it gets a part of its own if the faults include a kind that this name selects. A
-      variant does so only if its original has such a part.
+    - *follows*: it gets a part of its own if the faults include a kind that this value of
+      `--faults` selects. A variant joins the part of its original instead, if there is one.
     """
 
     name: str

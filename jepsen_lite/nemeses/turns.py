@@ -13,6 +13,7 @@ from typing import Final
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.nemeses import catalogue
 from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.clock_jumps import RESTART_IN_THE_PAST, has_jumped_forwards
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.kinds import Aim, AimedFault, Kind, Stage, View
 from jepsen_lite.nemeses.policy import Policy
@@ -64,6 +65,10 @@ class TargetPolicy(Policy):
         names = {one.kind for one in records if one.bit.failover is False}
         self._without_successor.setdefault(kind.name, names)
         return True
+
+    def is_spent(self, kind: Kind) -> bool:
+        """Stop the restarts in the past once a node may rightly wait hours for its clock."""
+        return kind is RESTART_IN_THE_PAST and has_jumped_forwards(self._journal.closed)
 
     def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:
         """Also give a kind a second turn if it saw no failover, although other kinds did."""

@@ -109,13 +109,13 @@ def run_target(
     )
     run, new_folder = create(), partial(_new_folder, Path(runs))
     if not thorough or replay is not None:
-        return _test(run, new_folder(run.seed), keep=keep)
+        return _test(run, new_folder(run.seed), Display(), keep=keep)
     return Thorough(
         load_target(target, options or {})[1],
         create,
         run,
         new_folder=new_folder,
-        perform=lambda part, folder, _: _test(part, folder, keep=keep),
+        perform=partial(_test, keep=keep),
         display=Display(),
         jobs=jobs,
     ).run()
@@ -137,11 +137,11 @@ def _new_folder(runs: Path, seed: int) -> Path:
     return folders.new_run_folder(runs.absolute(), seed)
 
 
-def _test(run: AnyRun, folder: Path, *, keep: bool) -> RunResult:
+def _test(run: AnyRun, folder: Path, display: Display, *, keep: bool) -> RunResult:
     with folders.in_use(folder):
         try:
             with supervised(folder):
-                _perform_in_thread(run, folder)
+                _perform_in_thread(run, folder, Progress(announce=display.announce))
         except (ClusterNotReady, NodeNotStarted) as failure:
             raise StartFailed(f"the cluster did not start: {failure}") from None
         except TargetError as error:  # a misspelled hook may be the cause
@@ -319,7 +319,7 @@ def _attributing_errors() -> Iterator[None]:
         raise error from error.__cause__
 
 
-def _perform_in_thread(run: AnyRun, folder: Path) -> None:
+def _perform_in_thread(run: AnyRun, folder: Path, progress: Progress) -> None:
     """Perform *run* in a new thread, because the caller's thread may have an event loop.
 
     If the caller is interrupted, abort the run and wait for its nodes to stop.
@@ -329,7 +329,7 @@ def _perform_in_thread(run: AnyRun, folder: Path) -> None:
 
     async def perform() -> None:
         if started.set_running_or_notify_cancel():
-            task = asyncio.create_task(run.perform(folder, Progress()))
+            task = asyncio.create_task(run.perform(folder, progress))
             started.set_result(task)
             await task
 

@@ -24,7 +24,7 @@ FAULT: Final = "clock-jump"
 NOT_READ: Final = Gap(
     GapCode.NOT_APPLICABLE,
     FAULT,
-    "no server was seen reading its wall clock while that was changed",
+    "no server was seen reading its wall clock",
 )
 
 _PREFIX: Final = "jepsen-clocks-"

@@ -18,15 +18,22 @@ from jepsen_lite.machine.clocks.library import adapted_library
 from jepsen_lite.machine.clocks.node_clocks import Clocks, open_clocks
 from jepsen_lite.machine.clocks.self_test import why_broken
 from jepsen_lite.machine.clocks.servers import has_loaded
-from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean, left_behind
-from jepsen_lite.machine.cluster.clock_changes import unchangeable_clocks
-from jepsen_lite.nemeses.clock_jumps import unnoticed_jumps
+from jepsen_lite.machine.cluster import (
+    BaseCluster,
+    ClusterNotReady,
+    NodeNotStarted,
+    clean,
+    left_behind,
+)
+from jepsen_lite.machine.cluster.clock_changes import ClockChange, unchangeable_clocks
+from jepsen_lite.nemeses.clock_jumps import READING_SECONDS, unnoticed_jumps
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict
-from jepsen_lite.plan import RunPlan
+from jepsen_lite.plan import RunPlan, TriedClocks
 from jepsen_lite.run.components import Component, Live, Perform
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress
+from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks import check_run
@@ -44,27 +51,33 @@ class OwnClocks(Component):
         adapted_library()  # It raises now if libfaketime is missing.
         self._system, self._again = system, again
         self._unchangeable: Gap | None = None
+        self.tried: TriedClocks | None = None
 
     async def around_run(self, folder: Path, progress: Progress, proceed: Perform) -> None:
         """Try the clocks first. If that fails, they have a `problem`, and the logs are kept."""
         with open_clocks() as clocks:
             self._system.clocks = clocks
-            progress.phase = "trying libfaketime with unchanged clocks"
-            problem = await asyncio.to_thread(why_broken, clocks)
-            if problem is None:
-                trying = _try_target(clocks, self._new_trial, folder / CLOCK_TRIAL)
-                problem = await unless_stopped(trying, progress.stop)
+            if (earlier := self._system.plan.tried_clocks) and earlier.can_change:
+                clocks.replaces_malloc = earlier.replaces_malloc
             else:
-                clocks.problem_code = GapCode.MACHINE_CANNOT
-            clocks.problem = STOPPED if problem is None else problem or clocks.problem
-            progress.phase = "starting"
+                await self._try(clocks, folder, progress)
             await proceed()
 
     async def before_faults(self, live: Live) -> None:
-        """Print any problem of the clocks. If they cannot be changed, skip optional faults."""
+        """Print any problem of the clocks. If they cannot be changed, skip optional faults.
+
+        A further workload also skips them unless a server reads its clock under this load. That
+        cannot be taken from the first workload, because only some operations may need the time.
+        """
         if (problem := self._problem()) and not live.progress.stop.is_set():
             live.progress.say(f"clocks will not be tested, because {problem}")
-        if self._system.plan.is_optional and (gap := unchangeable_clocks(live.cluster)):
+        plan, clocks = self._system.plan, self._system.clocks
+        gap = unchangeable_clocks(live.cluster)
+        replaces_malloc = bool(clocks and clocks.replaces_malloc)
+        self.tried = TriedClocks(can_change=not gap, replaces_malloc=replaces_malloc)
+        if plan.is_optional and plan.tried_clocks and not gap:
+            gap = await _why_unread(live.cluster)
+        if plan.is_optional and gap:
             self._unchangeable = gap
             raise Stop(StopCode.FIXED_CLOCKS, gap.reason)
 
@@ -73,6 +86,17 @@ class OwnClocks(Component):
         if self._problem():
             return self._unchangeable or unchangeable_clocks(live.cluster)
         return self._unchangeable or unnoticed_jumps(live.journal.closed)
+
+    async def _try(self, clocks: Clocks, folder: Path, progress: Progress) -> None:
+        progress.phase = "trying libfaketime with unchanged clocks"
+        problem = await asyncio.to_thread(why_broken, clocks)
+        if problem is None:
+            trying = _try_target(clocks, self._new_trial, folder / CLOCK_TRIAL)
+            problem = await unless_stopped(trying, progress.stop)
+        else:
+            clocks.problem_code = GapCode.MACHINE_CANNOT
+        clocks.problem = STOPPED if problem is None else problem or clocks.problem
+        progress.phase = "starting"
 
     def _problem(self) -> str | None:
         return self._system.clocks.problem if self._system.clocks else None
@@ -84,6 +108,22 @@ class OwnClocks(Component):
         # It gets disks too, whose process stops the nodes if this one is killed.
         trial.system.clocks, trial.system.crash_model = system.clocks, system.crash_model
         return trial
+
+
+def tried_clocks(run: AnyRun) -> TriedClocks | None:
+    """After *run*, return what it has found out about the clocks, if anything."""
+    features = run.features if isinstance(run, PlannedRun) else ()
+    return next((one.tried for one in features if isinstance(one, OwnClocks)), None)
+
+
+async def _why_unread(cluster: BaseCluster) -> Gap | None:
+    """Watch the clocks for a moment without moving them. Return None once a server reads one."""
+    change = ClockChange(cluster, dict.fromkeys(cluster.nodes, 0))
+    try:
+        await cluster.until(lambda: not change.is_watching(), 2 * READING_SECONDS)
+    finally:
+        gap = (await change.undo()).get("gap")
+    return gap if isinstance(gap, Gap) else None
 
 
 async def _try_target(clocks: Clocks, new_trial: Callable[[], PlannedRun], folder: Path) -> str:

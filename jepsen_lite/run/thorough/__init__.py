@@ -3,8 +3,8 @@
 Each combination is a run of its own, called a part. In a single run, a clock jump would excuse a
 node that does not come back, and a call that the disks cannot model would void every finding.
 
-`parts` chooses the parts and their order, and `coordinator` decides when each starts and stops.
-`execution` performs one, `status` shows how much is left, and `tally` combines the results.
+`agenda` chooses the parts and their order, and `coordinator` starts and stops them. `execution`
+performs one, `status` shows the `estimate` of how much is left, and `tally` combines the results.
 """
 
 from jepsen_lite.run.thorough.coordinator import Thorough as Thorough

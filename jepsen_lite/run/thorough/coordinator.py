@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from time import monotonic
 from typing import Final
 
@@ -19,12 +20,15 @@ from jepsen_lite.plan import TIME_LIMIT, InvalidPlan
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.stages import AnyRun
+from jepsen_lite.run.thorough.agenda import Agenda
+from jepsen_lite.run.thorough.estimate import Estimate
 from jepsen_lite.run.thorough.execution import Ending, Forked, Perform, abort, await_news, execute
-from jepsen_lite.run.thorough.parts import Agenda, Part
+from jepsen_lite.run.thorough.part import Part
 from jepsen_lite.run.thorough.status import Status
 from jepsen_lite.run.thorough.tally import Tally
 from jepsen_lite.support import folders
 from jepsen_lite.target import Target
+from jepsen_lite.user_code.roles import node_count
 
 PART_FACTOR_MAX: Final = 10
 """The faults of a part are cut off after this many time limits, of at least `TIME_LIMIT` each."""
@@ -62,11 +66,10 @@ class Thorough:
         self._new_folder, self._perform, self._jobs = new_folder, perform, jobs
         self._keep_going = given["keep_going"]
         self._limit = max(given["time_limit"], TIME_LIMIT)
-        self._agenda = Agenda(target, new_run, usual)
+        self._agenda = Agenda(target, new_run, usual, jobs)
         self._tally = Tally(target, usual.gaps, fail_on_gaps=given["fail_on_gaps"])
-        self._parts = self._agenda.parts()
-        self._status = Status(display, self._parts, jobs)
-        self._others: tuple[str, ...] | None = None
+        estimate = Estimate(target, node_count(target, given["nodes"]), usual.kind_names())
+        self._status = Status(display, estimate, jobs)
         self._running: dict[Part, Forked] = {}
         self._folders: dict[Part, Path] = {}
         self._deadline = inf
@@ -76,10 +79,13 @@ class Thorough:
     def run(self) -> RunResult:
         """Perform the parts. Return the worst result, with a joint summary."""
         with ExitStack() as kept:  # A later part must not prune the folder of an earlier one.
+            claims = Path(kept.enter_context(TemporaryDirectory(prefix="jepsen-claims-")))
             kept.callback(self._abort)
+            self._update_status()
             while not (self.is_stopped or self._is_settled()):
-                if len(self._running) < self._jobs and (waiting := self._waiting()):
-                    self._start(waiting[0], kept)
+                part = self._agenda.next_part(self._waiting(), self._running)
+                if part and len(self._running) < self._jobs:
+                    self._start(part, kept, claims)
                 elif self._running:
                     self._collect()
                 else:
@@ -89,12 +95,12 @@ class Thorough:
                     process.send_signal(signal.SIGINT)
                 while self._running:
                     self._collect()
-        gaps = list(self._agenda.gaps(self._others or ()))
+        gaps = list(self._agenda.gaps())
         if self.is_stopped:
             gaps.append(_STOPPED)
-        elif any(part not in self._tally.outcomes for part in self._parts):
+        elif any(part not in self._tally.outcomes for part in self._parts()):
             gaps.append(_SKIPPED)
-        if (result := self._tally.combined(self._parts, gaps)) is None:
+        if (result := self._tally.combined(self._parts(), gaps)) is None:
             raise KeyboardInterrupt  # It was stopped before a part had anything to check.
         folders.mark_latest(result.folder)
         return result
@@ -102,32 +108,42 @@ class Thorough:
     def _is_settled(self) -> bool:
         return self._tally.has_violation() and not self._keep_going
 
+    def _parts(self) -> list[Part]:
+        """Return the parts that have started, and those that a pass still needs."""
+        agenda, started = self._agenda, {*self._running, *self._tally.outcomes}
+        return [part for part in agenda.parts if part in started or agenda.is_needed(part)]
+
     def _waiting(self) -> list[Part]:
         """Return the parts that are still worth starting."""
         if self.is_stopped or monotonic() >= self._deadline:
             return []
         fatal = set() if self._keep_going else self._tally.fatal_faults()
         started = {*self._running, *self._tally.outcomes}
-        waiting = [one for one in self._parts if not (one in started or one.added_fault in fatal)]
-        if self._running:  # The longest part should not be left to run alone at the end.
-            waiting.sort(key=lambda part: not part.is_whole_sweep)
-        return waiting
+        return [one for one in self._parts() if not (one in started or one.added_fault in fatal)]
 
-    def _start(self, part: Part, kept: ExitStack) -> None:
-        seconds_max = min(PART_FACTOR_MAX * self._limit, self._deadline - monotonic())
+    def _start(self, part: Part, kept: ExitStack, claims: Path) -> None:
+        seconds_max = inf if part.trials else PART_FACTOR_MAX * self._limit  # Those have a budget.
         try:
-            run = self._agenda.run_of(part, seconds_max)
+            run = self._agenda.run_of(part, min(seconds_max, self._deadline - monotonic()), claims)
         except (FaultUnavailable, InvalidPlan) as error:
             self._finish(part, Ending(error=error, has_started=False))
             return
         folder = self._folders[part] = self._new_folder(run.seed)
         kept.enter_context(folders.in_use(folder))
         work = partial(execute, self._perform, run, folder)
-        display = self._status.begin(part, run, folder)
+        display, note = self._status.begin(part, run, folder), partial(self._note_workloads, part)
         if self._jobs == 1:
-            self._finish(part, work(display))
+            self._finish(part, work(display, note))
         else:
-            self._running[part] = Forked(work, folder, display)
+            self._running[part] = Forked(work, folder, display, note)
+
+    def _note_workloads(self, part: Part, others: tuple[str, ...]) -> None:
+        self._agenda.note_workloads(part, others)
+        self._update_status()
+
+    def _update_status(self) -> None:
+        if self._agenda.is_complete:
+            self._status.expect(self._parts())
 
     def _collect(self) -> None:
         await_news(self._running.values())
@@ -140,10 +156,8 @@ class Thorough:
     def _finish(self, part: Part, ending: Ending) -> None:
         self._tally.add(part, ending)
         self.is_stopped |= ending.was_stopped
-        if self._others is None and ending.result is not None and not part.added_fault:
-            self._others = ending.other_workloads
-            self._parts = self._agenda.parts(self._others)
-            self._status.expect(self._parts)
+        self._agenda.note_ending(part, ending)
+        self._update_status()
         if self._tally.has_failed() and not self._keep_going:
             self._deadline = min(self._deadline, monotonic() + AFTER_FAILURE_FACTOR * self._limit)
         is_last = self.is_stopped or self._is_settled() or not (self._running or self._waiting())

@@ -16,7 +16,7 @@ import time
 import traceback
 from collections.abc import Callable, Collection
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from multiprocessing.connection import Connection, wait
 from pathlib import Path
 from typing import Final, NoReturn
@@ -24,6 +24,8 @@ from typing import Final, NoReturn
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import clean_all
 from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.plan import TriedClocks
+from jepsen_lite.run.features.clocks import tried_clocks
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.stages import AnyRun
@@ -31,6 +33,11 @@ from jepsen_lite.support.forks import STOP_SIGNALS, fork
 
 Perform = Callable[[AnyRun, Path, Display], RunResult]
 """Executes a run in a folder, and checks it."""
+
+NoteWorkloads = Callable[[tuple[str, ...]], None]
+"""Takes the names of the other workloads that a part's client supports."""
+
+Work = Callable[[Display, NoteWorkloads], "Ending"]
 
 POLL_SECONDS: Final = 0.25
 
@@ -47,17 +54,19 @@ class Ending:
     has_started: bool = True
     was_stopped: bool = False
     obstacle: Gap | None = None
-    other_workloads: tuple[str, ...] = ()
+    clocks: TriedClocks | None = None
 
 
-def execute(perform: Perform, run: AnyRun, folder: Path, display: Display) -> Ending:
-    """Perform *run* in this process."""
+def execute(
+    perform: Perform, run: AnyRun, folder: Path, display: Display, note: NoteWorkloads
+) -> Ending:
+    """Perform *run* in this process. If it announces its faults, *note* is called that early."""
     try:
+        display = replace(display, announce=lambda _duration: note(run.other_workloads()))
+        result = perform(run, folder, display)
+        note(run.other_workloads())
         return Ending(
-            perform(run, folder, display),
-            was_stopped=run.was_stopped(),
-            obstacle=run.obstacle(),
-            other_workloads=run.other_workloads(),
+            result, was_stopped=run.was_stopped(), obstacle=run.obstacle(), clocks=tried_clocks(run)
         )
     except Exception as error:  # noqa: BLE001  # the tally raises it, or reports a gap
         return Ending(error=error, has_started=run.has_started())
@@ -66,8 +75,8 @@ def execute(perform: Perform, run: AnyRun, folder: Path, display: Display) -> En
 class Forked:
     """A process that calls *work*, which performs a run in *folder*."""
 
-    def __init__(self, work: Callable[[Display], Ending], folder: Path, display: Display) -> None:
-        self._folder, self._display = folder, display
+    def __init__(self, work: Work, folder: Path, display: Display, note: NoteWorkloads) -> None:
+        self._folder, self._display, self._note = folder, display, note
         self.pipe, theirs = multiprocessing.Pipe(duplex=False)
         parent = os.getpid()
 
@@ -90,6 +99,8 @@ class Forked:
                         self._display.say(text)
                     case "show", text:
                         self._display.show(text)
+                    case "workloads", names:
+                        self._note(names)
                     case ending:
                         self._ending = ending
         if code is None:
@@ -134,7 +145,7 @@ def abort(processes: Collection[Forked]) -> None:
             one.close()
 
 
-def _serve(work: Callable[[Display], Ending], pipe: Connection, parent: int) -> NoReturn:
+def _serve(work: Work, pipe: Connection, parent: int) -> NoReturn:
     """Send the output and the ending of *work* through *pipe*."""
 
     def send(message: object) -> None:
@@ -151,7 +162,7 @@ def _serve(work: Callable[[Display], Ending], pipe: Connection, parent: int) -> 
         for number in STOP_SIGNALS:
             signal.signal(number, signal.default_int_handler)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
-        send(_portable(work(display)))
+        send(_portable(work(display, lambda names: send(("workloads", names)))))
         for stream in (sys.stdout, sys.stderr):
             stream.flush()
     except KeyboardInterrupt:

@@ -3,37 +3,41 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import ceil
 from pathlib import Path
 from time import monotonic
 from typing import Final
 
-from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
-from jepsen_lite.run.chaos import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.stages import AnyRun
-from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.run.thorough.estimate import Estimate
+from jepsen_lite.run.thorough.part import Part
+from jepsen_lite.run.thorough.tally import LEFT_OUT
 from jepsen_lite.support.values import printable
 
-OVERHEAD_SECONDS: Final = 10.0
-OVERRUN_FACTOR: Final = 1.5
-"""A part is expected to take this multiple of its time limit, plus `OVERHEAD_SECONDS`."""
+LONG_MINUTES: Final = 4
+"""A test of this length suggests `--jobs`."""
+
+_USE_JOBS: Final = "; --jobs 4 is faster, if the target has no fixed ports or paths"
 
 
 class Status:
-    """Writes to *display* about *parts*, of which *jobs* run at once."""
+    """Writes to *display* about the parts, of which *jobs* run at once."""
 
-    def __init__(self, display: Display, parts: Sequence[Part], jobs: int) -> None:
-        self._parts, self._are_all = parts, False
-        self._display, self._jobs = display, jobs
+    def __init__(self, display: Display, estimate: Estimate, jobs: int) -> None:
+        self._display, self._estimate, self._jobs = display, estimate, jobs
+        self._parts: Sequence[Part] = ()
         self._began: dict[Part, float] = {}
         self._lines: dict[Part, str] = {}
-        self._seconds: dict[Part, float] = {}
+        self._ended: set[Part] = set()
         self._said: set[str] = set()
 
     def expect(self, parts: Sequence[Part]) -> None:
         """Note all *parts*, which are known only once a client has shown its workloads."""
-        self._parts, self._are_all = parts, True
+        is_first, self._parts = not self._parts, parts
+        if is_first and len(parts) > 1:
+            minutes = self._minutes_left()
+            advice = _USE_JOBS if self._jobs == 1 and minutes >= LONG_MINUTES else ""
+            self._display.say(f"the {len(parts)} parts should take about {minutes} min{advice}")
 
     def begin(self, part: Part, run: AnyRun, folder: Path) -> Display:
         """Announce *part*, and return the display for its *run*."""
@@ -56,26 +60,21 @@ class Status:
     def end(self, part: Part, outcome: str, *, is_last: bool) -> None:
         """Announce the *outcome* of *part*, which may never have begun."""
         self._lines.pop(part, None)
-        self._seconds[part] = seconds = (
-            monotonic() - self._began[part] if part in self._began else 0
-        )
+        self._ended.add(part)
+        seconds = self._spent(part)
+        self._estimate.note(part, seconds, self._parts, is_left_out=outcome == LEFT_OUT)
         left = "" if is_last else f" ({self._left()})"
         self._display.say(printable(f"{part.name}: {outcome} after {seconds:.0f} s{left}"))
 
     def _left(self) -> str:
-        """Estimate the remaining time, from how long the finished parts took."""
-        now, done = monotonic(), self._seconds
-        pace = max(1, sum(done.values()) / sum(map(_expected, done))) if done else 1
-        left = [
-            max(1, pace * _expected(part) - (now - self._began.get(part, now)))
-            for part in self._parts
-            if part not in done
-        ]
-        minutes = ceil(max([sum(left) / self._jobs, *left]) / 60)
-        total = f"{'' if self._are_all else 'at least '}{len(self._parts)}"
-        return f"{len(done)} of {total} parts done, about {minutes} min left"
+        if not self._parts:
+            return "the number of parts is not known yet"
+        done = f"{len(self._ended)} of {len(self._parts)} parts done"
+        return f"{done}, about {self._minutes_left()} min left"
 
+    def _minutes_left(self) -> int:
+        spent = {part: self._spent(part) for part in self._parts if part not in self._ended}
+        return max(1, round(self._estimate.seconds_left(spent, self._parts, self._jobs) / 60))
 
-def _expected(part: Part) -> float:
-    factor = OVERTIME_FACTOR_MAX if part.added_fault == EVERY_MESSAGE else OVERRUN_FACTOR
-    return factor * part.time_limit + OVERHEAD_SECONDS
+    def _spent(self, part: Part) -> float:
+        return monotonic() - self._began[part] if part in self._began else 0

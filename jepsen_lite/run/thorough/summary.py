@@ -10,7 +10,7 @@ from jepsen_lite.outcome.summary import Line, Topic, about
 from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
-from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.run.thorough.part import Part
 from jepsen_lite.support.values import join_names
 
 
@@ -27,7 +27,7 @@ def evidence(results: Mapping[Part, RunResult], own_gaps: Iterable[Gap]) -> Iter
     for workload, labels in survived.items():
         yield Line(f"  The workload {workload} passed {join_names(labels, 'and')}.", Topic.BRIEF)
     yield from about(Topic.BRIEF, gap_rows(with_effect(own_gaps, GapEffect.INFORMS)), 2)
-    main = results[min(results, key=lambda part: bool(part.added_fault or part.kinds))]
+    main = results[min(results, key=lambda part: bool(part.added_fault or part.is_sample))]
     yield Line()
     yield Line(f"To repeat the test, run the same command with --seed {main.seed}.")
     yield Line(f"report: {(main.folder / FILE).absolute().as_uri()}")

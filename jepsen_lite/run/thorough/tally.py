@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from typing import Final
 
 from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.nemeses import kinds_named
 from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.nemeses.messages.coverage import gaps_of_shares
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.node_labels import NodeLabels
@@ -15,13 +17,18 @@ from jepsen_lite.outcome.summary import Summary
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.thorough.execution import Ending
-from jepsen_lite.run.thorough.parts import Part
+from jepsen_lite.run.thorough.part import Part, Trials
 from jepsen_lite.run.thorough.summary import advice_on_fatal, evidence, list_parts
-from jepsen_lite.support import folders
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.roles import node_roles
+
+LEFT_OUT: Final = "left out"
+
+_OF_CHOICE: Final = frozenset({GapCode.NOT_SELECTED, GapCode.NO_FAILOVER})
+"""The gaps that follow from a part's choice of faults, so that another part may fill them."""
 
 
 class Tally:
@@ -33,23 +40,26 @@ class Tally:
         """A word or two for each part that has ended."""
         self._results: dict[Part, RunResult] = {}
         self._left_out: dict[Part, Gap] = {}
+        self._without_effect: dict[Part, RunResult] = {}
 
     def add(self, part: Part, ending: Ending) -> None:
         """Record how *part* ended. Raise its error, unless only an added fault can be to blame."""
         result, error, fault = ending.result, ending.error, part.added_fault
         must_count = result is not None and (ending.was_stopped or _shows_harm(result))
-        outcome = "left out"
+        outcome = LEFT_OUT
         if error is not None:
             if ending.has_started or not (fault and isinstance(error, TargetError | InvalidPlan)):
                 raise error
             self._leave_out(part, self._why_refused(fault, error))
         elif result is None:
             outcome = "stopped"
-        elif part.is_look and not must_count:
-            folders.remove_data(result.folder)
-            outcome = "nothing found"
         elif fault and ending.obstacle and not (must_count or result.passed):
             self._leave_out(part, ending.obstacle)
+        elif fault and _lacks_only_effect(result) and not must_count:
+            if gap := _inapplicable(fault, result):
+                self._leave_out(part, gap)
+            else:
+                self._without_effect[part], outcome = result, "passed in part"
         else:
             self._results[part], outcome = result, result.verdict.value
         self.outcomes[part] = outcome
@@ -118,7 +128,8 @@ class Tally:
 
     def _leave_out(self, part: Part, why: Gap) -> None:
         """Leave out an added fault. What has voided its own *part* only narrows the whole test."""
-        code = GapCode.OUT_OF_REACH if why.effect is GapEffect.VOIDS else why.code
+        keeps_code = why.effect is GapEffect.NARROWS or why.code is GapCode.NOT_APPLICABLE
+        code = why.code if keeps_code else GapCode.OUT_OF_REACH
         self._left_out[part] = replace(why, code=code, subject=part.added_fault)
 
     def _gaps(self, planned: Sequence[Part]) -> Iterator[Gap]:
@@ -126,33 +137,66 @@ class Tally:
 
         A part with an added fault lacks the usual ones, and the other parts lack the added fault.
         """
-        added = {EVERY_MESSAGE, *(part.added_fault for part in planned)}
+        added = {EVERY_MESSAGE, *(fault for part in planned for fault in part.added_faults)}
 
         def still_holds(gap: Gap) -> bool:
             return not (gap.code is GapCode.MACHINE_CANNOT and gap.subject in added)
 
         yield from filter(still_holds, self._initial_gaps)
+        usual = {
+            part: result
+            for part, result in self._results.items()
+            if not (part.added_fault or part.is_sample)
+        }
         for part, result in self._results.items():
+            alike = [one for other, one in usual.items() if other.workload == part.workload]
             for gap in filter(still_holds, result.gaps):
-                is_about_choice = gap.code in {GapCode.NOT_SELECTED, GapCode.NO_FAILOVER}
-                is_partial = part.added_fault or (part.kinds and not part.is_look)
-                if not (is_about_choice and (is_partial or gap.subject in added)):
-                    yield _of_sweep(gap, part) if part.added_fault == EVERY_MESSAGE else gap
+                is_unfilled = part in usual and all(gap in one.gaps for one in alike)
+                if gap.code not in _OF_CHOICE or (is_unfilled and gap.subject not in added):
+                    yield gap
+        for part, result in self._without_effect.items():
+            yield from _narrowed(part, result)
+        yield from self._sweep_gaps()
         tested = {part.added_fault for part in self._results}
         for part, gap in self._left_out.items():
             only = f" with {part.workload_name}" if part.added_fault in tested else ""
-            yield replace(gap, subject=gap.subject + only)
+            if part.trials is not Trials.HELPING:  # `_sweep_gaps` has what that one left undone.
+                yield replace(gap, subject=gap.subject + only)
+
+    def _sweep_gaps(self) -> Iterator[Gap]:
+        """Yield the trials that no part has performed, unless the sweep has failed anyway."""
+        ended = self._results | self._without_effect
+        shares = {part: result for part, result in ended.items() if part.trials}
+        if not shares or any(map(_shows_harm, shares.values())):
+            return
+        part = next(iter(shares))
+        subject = f"{EVERY_MESSAGE} with {part.workload_name}"
+        for gap in gaps_of_shares((result.folder for result in shares.values()), subject):
+            if part.is_sample and gap.code is GapCode.OVER_BUDGET:
+                yield Gap(GapCode.SAMPLED, subject, gap.reason, "choose it with --workload")
+            else:
+                yield gap
 
 
-def _of_sweep(gap: Gap, part: Part) -> Gap:
-    """Return *gap* of a sweep. Further workloads are promised only a sample of the trials."""
-    is_left_over = gap.code in {GapCode.OVER_BUDGET, GapCode.SAMPLED}
-    if not (is_left_over and gap.subject == EVERY_MESSAGE):
-        return gap
-    subject = f"{EVERY_MESSAGE} with {part.workload_name}"
-    if part.is_whole_sweep:
-        return replace(gap, subject=subject)
-    return Gap(GapCode.SAMPLED, subject, gap.reason, "choose it with --workload")
+def _lacks_only_effect(result: RunResult) -> bool:
+    return {gap.code for gap in with_effect(result.gaps, GapEffect.VOIDS)} == {GapCode.NO_EFFECT}
+
+
+def _inapplicable(fault: str, result: RunResult) -> Gap | None:
+    """Return the gap of *result* by which *fault* does not apply to the system, if there is one."""
+    gaps = (gap for gap in result.gaps if gap.code is GapCode.NOT_APPLICABLE)
+    return next((gap for gap in gaps if gap.subject == fault), None)
+
+
+def _narrowed(part: Part, result: RunResult) -> Iterator[Gap]:
+    """Yield the gaps of a *part* that is void only because an added fault had no effect."""
+    for gap in result.gaps:
+        if gap.code is not GapCode.NO_EFFECT:
+            yield from [gap] * (gap.code not in _OF_CHOICE)
+        elif part.trials is not Trials.HELPING:
+            subject = f"{part.added_fault} with {part.workload_name}"
+            remedy = f"look at the table of faults in {result.folder / FILE}"
+            yield Gap(GapCode.OUT_OF_REACH, subject, gap.reason, remedy)
 
 
 def _is_fatal(part: Part, result: RunResult) -> bool:

@@ -12,7 +12,7 @@ from jepsen_lite import Target
 from jepsen_lite.nemeses import Kill, kinds_named
 from jepsen_lite.nemeses.schedules.writing import schedule_of
 from jepsen_lite.report import write_report
-from jepsen_lite.run.thorough.parts import _followers
+from jepsen_lite.run.thorough.agenda import followers
 from tests.jepsen_lite.nemeses.model_system import Behavior, run_model
 from tests.jepsen_lite.nemeses.test_schedules import names, play
 from tests.jepsen_lite.report.foreign import Run, failed
@@ -47,7 +47,7 @@ def use_the_fault(folder):
     [kind] = kinds_named("unplug", Target())
     assert kind in kinds_named("everything", Target())
     assert kind not in kinds_named("all", Target())
-    assert "unplug" in _followers({"kill-one"}, ())
+    assert "unplug" in followers({"kill-one"})
     assert run_model(folder, "unplug", Behavior(), size=1).gaps == {"unplug": "not-applicable"}
 
     # `run_model` checks that the fault was undone, and reads the journal from its file.

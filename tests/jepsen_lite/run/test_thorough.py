@@ -1,6 +1,8 @@
 """The parts of a thorough test, and the verdict that they add up to. No node is started."""
 
 import os
+import re
+import shlex
 import signal
 import threading
 from functools import partial
@@ -8,13 +10,17 @@ from itertools import count, product
 
 import pytest
 
-from jepsen_lite import RunResult, Target, TargetError, Verdict, run_target
+from jepsen_lite import Role, RunResult, Target, TargetError, Verdict, run_target
 from jepsen_lite.errors import FaultUnavailable, StartFailed
+from jepsen_lite.nemeses.messages.record import Coverage, SweepRecord, write_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
+from jepsen_lite.plan import TriedClocks
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
+from jepsen_lite.run.thorough.agenda import Agenda
+from jepsen_lite.run.thorough.execution import Ending
 from jepsen_lite.workload.catalogue import EventualRegister, Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
 from tests.jepsen_lite.report.reading import fits_a_screen
@@ -34,7 +40,7 @@ class FakeRun:
         self.has_started = lambda: "unstarted" not in words
         self.was_stopped = lambda: "stopped" in words
 
-    def result(self, folder, display):
+    def result(self, folder):
         words = self.words
         if words[0] in ERRORS:
             raise ERRORS[words[0]](words[0])
@@ -42,6 +48,9 @@ class FakeRun:
             os.kill(os.getpid(), signal.SIGKILL)
         while words[0] == "endless":
             threading.Event().wait(0.01)
+        if trials := [word.split("/") for word in words if "/" in word]:
+            done, required = map(frozenset, *trials)
+            write_sweep(folder, SweepRecord(coverage=Coverage(required=required, done=done)))
         verdict = Verdict(words[0])
         gaps = [word.split(":") for word in words if ":" in word]
         return RunResult(
@@ -69,16 +78,22 @@ ERRORS = {
 def thorough(tmp_path, monkeypatch):
     """Return a function that performs a test whose parts end as the given words say.
 
-    Each part takes 100 seconds.
+    Each part takes 100 seconds. The word `ab/abc` means that it did two of three required trials.
     """
     monkeypatch.setattr("jepsen_lite.run.thorough.tally.beyond_the_machine", lambda *_: {})
     numbers = count()
 
     def thorough(endings, others=(), *, kinds=(), jobs=1, say=lambda _: None, leader=False, **more):
         remaining, runs = list(endings), []
+        performed = []
         for module in ("coordinator", "status"):
             clock = f"jepsen_lite.run.thorough.{module}.monotonic"
-            monkeypatch.setattr(clock, lambda: -100 * len(remaining))
+            monkeypatch.setattr(clock, lambda: 100 * len(performed))
+
+        def perform(run, folder, display):
+            display.announce("")
+            performed.append(run)
+            return run.result(folder)
 
         def new_run(workload, faults, only_kinds=(), faults_seconds_max=0, **_):
             runs.append(FakeRun(f"{workload or 'register'} {faults or 'usual'}", [], others, kinds))
@@ -93,9 +108,10 @@ def thorough(tmp_path, monkeypatch):
 
         given = {"workload": None, "faults": None, "network": None, "time_limit": 20}
         given["nodes"], target = None, Target()
+        target.roles = more.pop("roles", ())
         vars(target).update({"leader": None} if leader else {})
         create = partial(new_run, **given | {"keep_going": False, "fail_on_gaps": False} | more)
-        hooks = {"new_folder": new_folder, "perform": FakeRun.result, "display": Display(say)}
+        hooks = {"new_folder": new_folder, "perform": perform, "display": Display(say)}
         return Thorough(target, create, create(), jobs=jobs, **hooks).run()
 
     return thorough
@@ -192,29 +208,49 @@ def test_the_parts_fill_each_others_gaps_but_keep_their_own(thorough):
         ["true", "false obstacle"],
         ["true", "unknown obstacle stuck", "true"],
         ["unknown obstacle", "true", "true"],
+        ["unknown no-effect:kill", "true", "true"],
+        ["true", "unknown no-effect:power-loss low-load:load", "true"],
+        ["true", "unknown no-effect:power-loss stuck", "true"],
+        ["true", "false no-effect:power-loss"],
     ],
 )
 def test_nothing_else_is_excused(thorough, endings):
     assert not thorough(endings).passed
 
 
-@pytest.mark.parametrize(
-    "endings, verdict",
-    [
-        (["unknown", "true", "true", "true"], "true"),
-        (["true", "true", "unknown", "true"], "unknown"),
-        (["unknown stuck", "true", "true", "true"], "unknown"),
-        (["unknown stopped"], "unknown"),
-        (["unknown", "unknown obstacle stopped"], "unknown"),
-        (["false"], "false"),
-    ],
-)
-def test_a_first_look_counts_only_against_the_system(thorough, endings, verdict):
-    result = thorough(endings, kinds=("isolate-one", "churn"), time_limit=60)
-    assert result.verdict.value == verdict
+def test_an_added_fault_without_an_effect_narrows_the_pass_and_keeps_its_other_gaps(thorough):
+    endings = ["true", "unknown no-effect:power-loss-one work-unseen:n2", "true"]
+    result = thorough(endings)
+    assert result.passed
+    assert subjects(result, "out-of-reach") == ["power-loss with register"]
+    assert subjects(result, "work-unseen") == ["n2"]
+    assert thorough(endings, fail_on_gaps=True).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize("subject, passes", [("power-loss", True), ("power-loss-one", False)])
+def test_only_a_fault_that_does_not_apply_at_all_leaves_a_plain_pass(thorough, subject, passes):
+    endings = ["true", f"unknown no-effect:faults not-applicable:{subject}", "true"]
+    assert thorough(endings, fail_on_gaps=True).passed == passes
 
 
 REQUEST_FAULTS = ("lost-response", "kill-mid-request")
+ROLES = (Role("app", nodes=2), Role("database", clients=False))
+
+
+class Plain(Target):
+    commands, client = Toy.commands, Toy.client
+
+
+class WithRoles(Plain):
+    roles = ROLES
+
+
+def agenda_of(target, jobs=1, **arguments):
+    given = {"workload": None, "faults": None, "network": None, "nodes": None, "time_limit": 60}
+    create = partial(new_run, target, thorough=True, **given | arguments)
+    agenda = Agenda(target(), create, create(), jobs)
+    agenda.note_workloads(agenda.parts[0], ["set"])
+    return agenda
 
 
 @pytest.mark.parametrize(
@@ -226,21 +262,64 @@ REQUEST_FAULTS = ("lost-response", "kill-mid-request")
         {"kinds": ["lost-response"]},
     ],
 )
-def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
+def test_one_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
     result = thorough(["true"] * 8, ["set"], **{"kinds": REQUEST_FAULTS, "time_limit": 60} | change)
-    assert sum("every-message" in name for name in names(result)) == (0 if change else 2)
-    assert ("every-message with set" in subjects(result, "not-selected")) == bool(change)
+    assert sum("every-message" in name for name in names(result)) == (0 if change else 1)
+    assert ("every-message with register" in subjects(result, "not-selected")) == bool(change)
 
 
-def test_the_short_parts_come_before_the_long_ones(thorough):
-    result = thorough(["true"] * 9, ["set"], kinds=(*REQUEST_FAULTS, "churn"), time_limit=60)
-    assert names(result)[:5] == [
-        "set usual reduced",
-        "register power-loss",
-        "set power-loss reduced",
-        "register usual",
-        "register every-message",
+@pytest.mark.parametrize("target, first", [(Plain, []), (WithRoles, ["register, brief trials"])])
+def test_the_parts_that_find_the_most_come_first(target, first):
+    assert [part.name for part in agenda_of(target).parts] == [
+        *first,
+        "register, faults all",
+        "set, main faults",
+        "register, power-loss",
+        "register, clock-jump",
+        "register, outage",
+        "set, power-loss",
+        "set, clock-jump",
+        "register, every-message",
     ]
+
+
+@pytest.mark.parametrize(
+    "fault", ["kill-one", "kill-all", "kill-all-together", "crash", "kill-mid-request", "pause"]
+)
+def test_any_kill_brings_an_outage_even_into_a_short_test(fault):
+    labels = [part.label for part in agenda_of(WithRoles, faults=fault, time_limit=1).parts]
+    assert labels.count("outage") == (fault != "pause")
+
+
+def test_two_jobs_divide_the_usual_faults_without_losing_one(tmp_path):
+    agenda = agenda_of(WithRoles, jobs=2)
+    halves = [agenda.run_of(part, 1, tmp_path).kind_names() for part in agenda.parts[:2]]
+    assert sorted([*halves[0], *halves[1]]) == sorted(new_run(WithRoles).kind_names())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_the_command_of_a_part_has_its_workload_its_faults_and_its_time(tmp_path, jobs):
+    agenda = agenda_of(WithRoles, jobs)
+    for part in (one for one in agenda.parts if not one.jumps_clocks):  # Those need libfaketime.
+        run = agenda.run_of(part, 1, tmp_path)
+        words = shlex.split(run.plan.command())
+        given = dict(zip(words[2:-1:2], words[3::2], strict=True))
+        assert given["--workload"] == part.workload
+        assert new_run(WithRoles, faults=given["--faults"]).kind_names() >= run.kind_names()
+        assert float(given["--time-limit"]) == (60 if part.trials else part.time_limit)
+
+
+@pytest.mark.parametrize("can_change", [False, True])
+def test_further_clock_parts_depend_on_the_first_one(can_change):
+    agenda = agenda_of(Plain, jobs=2)
+    first, further = (part for part in agenda.parts if part.jumps_clocks)
+    assert agenda.next_part([further], [first]) is None
+
+    clocks = TriedClocks(can_change=can_change, replaces_malloc=False)
+    agenda.note_ending(first, Ending(clocks=clocks))
+
+    assert agenda.is_needed(further) == can_change
 
 
 @pytest.mark.parametrize(
@@ -254,7 +333,7 @@ def test_nodes_are_reelected_only_if_the_usual_faults_change_a_known_leader(thor
 @pytest.mark.parametrize("kind", ["crash", "kill-one"])
 def test_nodes_restart_in_the_past_only_if_the_usual_faults_restart_them_all(thorough, kind):
     parts = names(thorough(["true"] * 4, kinds=[kind]))
-    assert ("register restart-in-the-past" in parts) == (kind == "crash")
+    assert ("register clock-jump,restart-in-the-past" in parts) == (kind == "crash")
 
 
 def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
@@ -262,30 +341,37 @@ def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
 
 
 @pytest.mark.parametrize(
-    "workload, code, passes",
+    "brief, rest, passes",
     [
-        ("register", "sampled", True),
-        ("register", "over-budget", False),
-        ("register", "not-reached", False),
-        ("set", "over-budget", True),
-        ("set", "not-reached", False),
+        ("true ab/ab", "true c/abc", True),
+        ("true a/ab", "true bc/abc", True),
+        ("true a/ab", "true c/ac", False),
+        ("unknown obstacle ab/ab", "true c/abc", False),
+        ("true ab/ab", "unknown no-effect:every-message /ab", False),
     ],
 )
-def test_only_the_sweep_of_a_further_workload_may_run_out_of_time(thorough, workload, code, passes):
-    given = {"kinds": REQUEST_FAULTS, "time_limit": 60, "fail_on_gaps": True}
-    endings = ["true"] * 8
-    endings[4 if workload == "register" else 5] += f" {code}:every-message"
-
-    result = thorough(endings, ["set"], **given)
-
-    assert [one.headline for one in result.parts if one.gaps] == [f"{workload} every-message"]
-    assert result.passed == passes
-    assert sum("every-message" in gap.subject for gap in result.gaps) == 1
+def test_a_plain_pass_needs_each_required_trial_in_some_part(thorough, brief, rest, passes):
+    given = {"kinds": REQUEST_FAULTS, "time_limit": 60, "fail_on_gaps": True, "roles": ROLES}
+    assert thorough([brief, *["true"] * 4, rest], **given).passed == passes
 
 
-def test_side_by_side_the_sweep_starts_at_once(thorough):
-    result = thorough(["endless", "false"], kinds=REQUEST_FAULTS, time_limit=60, jobs=2)
-    assert names(result) == ["register every-message"]
+def test_jobs_join_the_sweep_last_and_only_while_it_lasts():
+    agenda = agenda_of(WithRoles, jobs=3)
+    sweep, *helpers = (part for part in agenda.parts if part.trials)
+    assert agenda.next_part(agenda.parts[1:], agenda.parts[:1]) == sweep
+    assert agenda.next_part([*helpers, agenda.parts[2]], [sweep]) == agenda.parts[2]
+    assert all(map(agenda.is_needed, helpers))
+
+    agenda.note_ending(sweep, Ending())
+
+    assert not any(map(agenda.is_needed, helpers))
+
+
+@pytest.mark.long
+def test_the_halves_of_the_usual_faults_fill_each_others_gaps(thorough):
+    endings = ["true no-failover:one no-failover:both", "true no-failover:both", "true", "true"]
+    result = thorough(endings, kinds=("pause-one", "slow"), time_limit=60, jobs=2)
+    assert subjects(result, "no-failover") == ["both"]
 
 
 def test_a_test_that_cannot_pass_looks_for_a_violation_for_a_bounded_time(thorough):
@@ -306,12 +392,20 @@ def test_a_refusal_to_start_after_a_power_loss_ends_only_the_power_losses(thorou
     assert (result.folder.parent / "latest").resolve() == result.folder
 
 
-def test_each_part_ends_with_how_much_is_left(thorough):
+def test_each_part_ends_with_the_time_left_within_a_factor_of_two(thorough):
     lines = []
-    thorough(["true"] * 6, ["set"], say=lines.append)
-    assert len(lines) == 12
-    assert lines[1].endswith("(1 of 6 parts done, about 2 min left)")
-    assert lines[9].endswith("(5 of 6 parts done, about 1 min left)")
+    thorough(["true"] * 6, ["set"], kinds=["pause-one"], say=lines.append)
+    left = re.findall(r"(\d) of 6 parts done, about (\d+) min", "".join(lines))
+    assert len(left) == 5
+    assert all(1 / 2 <= int(minutes) * 60 / (600 - 100 * int(done)) <= 2 for done, minutes in left)
+
+
+@pytest.mark.parametrize("time_limit, suggests", [(1, False), (200, True)])
+def test_a_long_test_suggests_jobs_before_its_first_part_ends(thorough, time_limit, suggests):
+    lines = []
+    thorough(["false"], kinds=["pause-one"], time_limit=time_limit, say=lines.append)
+    assert lines[1].startswith("the 3 parts should take about")
+    assert ("--jobs" in lines[1]) == suggests
 
 
 @pytest.mark.long

@@ -13,7 +13,7 @@ from tests.jepsen_lite.nemeses.model_system import Behavior, ModelSystem, run_mo
 
 @pytest.fixture
 def run(monkeypatch, tmp_path):
-    def run(behavior, *, size=3, readings=1, fault="clock-jump"):
+    def run(behavior, *, size=3, readings=1, fault="clock-jump", **more):
         def change(_cluster, seconds):
             async def undo():
                 return {"clock_readings": dict.fromkeys(seconds, readings), "gap": NOT_READ}
@@ -24,7 +24,7 @@ def run(monkeypatch, tmp_path):
         monkeypatch.setattr(ModelSystem, "clocks", clocks)
         monkeypatch.setattr(FakeProcess, "family", lambda _: [])
         monkeypatch.setattr("jepsen_lite.nemeses.faults.clocks.ClockChange", change)
-        return run_model(tmp_path, [fault], behavior, size=size)
+        return run_model(tmp_path, fault, behavior, size=size, **more)
 
     return run
 
@@ -78,6 +78,20 @@ def test_no_node_is_isolated_if_the_others_are_no_majority(run):
     result = run(Behavior(), size=2)
 
     assert {one.kind for one in result.faults} == {"clock-jump"}
+
+
+@pytest.mark.long
+def test_no_restart_in_the_past_follows_a_jump_forwards(run):
+    result = run(Behavior(), size=1, fault="clock-jump,restart-in-the-past", time_limit=45)
+
+    assert of_type(result, Kill) == [result.faults[1]]
+
+
+@pytest.mark.long
+def test_an_unnoticed_restart_in_the_past_does_not_shorten_the_first_turn(run):
+    result = run(Behavior(), readings=0, fault="clock-jump,restart-in-the-past")
+
+    assert len(of_type(result, Cut)) == 5
 
 
 def test_the_isolations_are_no_evidence_for_the_jumps(run):
