@@ -64,7 +64,7 @@ class LagWatch:
         is_less = missing < max(self._missing) and missing not in self._missing
         return not results <= self._seen and (is_less or not missing)
 
-    def summary(self, not_working: Iterable[str] = ()) -> CatchUp:
+    def summary(self, not_working: Iterable[str] = (), earlier_seconds: float = 0) -> CatchUp:
         """Return what the rounds so far have shown."""
         return CatchUp(
             waited_seconds=self._waited,
@@ -72,4 +72,5 @@ class LagWatch:
             progress_seconds=tuple(self._progress),
             is_shrinking=is_advancing(self._progress, self._waited),
             not_working=tuple(not_working),
+            earlier_seconds=round(earlier_seconds, 3),
         )

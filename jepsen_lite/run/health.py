@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager
 from functools import partial
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.outcome.gaps import Gap
-from jepsen_lite.run.background import Background
+from jepsen_lite.run.background import Background, Read
+from jepsen_lite.run.job_watch import JobWatch, SecondWait
 from jepsen_lite.run.readiness import Readiness
 from jepsen_lite.run.traffic import Traffic
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
+from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.backlog_reader import BacklogReader
 from jepsen_lite.workload.catalogue import Set
 from jepsen_lite.workload.on_target import TargetWorkload
@@ -36,6 +40,8 @@ class TargetHealth:
         self._started: dict[str, ProxyReport | None] = {}
         """The `traffic_at_start` of the latest incarnation of each node that passed a gate."""
         self._has_lost_node = False
+        self.second_wait: SecondWait | None = None
+        """This is set if the latest wait for jobs has given up on some."""
         self.has_awaited_jobs = False
         """Whether a gate has waited for jobs in vain, so that they need no more time to settle."""
 
@@ -58,8 +64,19 @@ class TargetHealth:
 
     async def drain(self) -> str:
         """Wait for the jobs that are outstanding now. Return the problem, or ""."""
-        async with self._reader as read:
+        async with self._awaiting_jobs() as read:
             return await self._background.drain(read, self._job_seconds)
+
+    async def is_wait_futile(self, waited: float) -> bool:
+        """Return whether final reads that have *waited* that long need not wait for jobs again.
+
+        A worker that seems stuck gets both waits, and so do the jobs of a node that has crashed.
+        """
+        if not self.second_wait or self.stuck or self._cluster.unexpected_ends:
+            return False
+        async with self._reader as read:
+            backlog = await read()
+        return isinstance(backlog, Backlog) and self.second_wait.is_futile(backlog, waited)
 
     async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
         """Return those of *nodes* that are running, but have shown no sign of life yet.
@@ -98,7 +115,7 @@ class TargetHealth:
         cluster, background = self._cluster, self._background
         is_first_start = not (self._started or cluster.supervisor.unstable())
         within = max(self._job_seconds, self._target.start_seconds if is_first_start else 0)
-        async with self._reader as read:
+        async with self._awaiting_jobs() as read:
             problem = await cluster.operator.attend(partial(background.wait, read), within)
         if problem:
             self.has_awaited_jobs = True
@@ -106,6 +123,20 @@ class TargetHealth:
         for node in cluster.nodes:
             if background.has_ready or node not in background.silent:
                 self._started[node] = cluster.traffic_at_start.get(node)
+
+    @asynccontextmanager
+    async def _awaiting_jobs(self) -> AsyncIterator[Read]:
+        """Yield a reader of the backlog. Remember the jobs that outlast the block."""
+        jobs, begin_ns, self.second_wait = JobWatch(self._job_seconds), self._cluster.now(), None
+
+        async def read_and_note() -> Backlog | str | None:
+            if isinstance(backlog := await read(), Backlog):
+                jobs.note(backlog, seconds(self._cluster.now() - begin_ns))
+            return backlog
+
+        async with self._reader as read:
+            yield read_and_note
+        self.second_wait = SecondWait(jobs) if jobs.abandoned() else None
 
     def _is_excused(self) -> bool:
         """Return whether the run already reports a failed node, and goes on to find a violation."""

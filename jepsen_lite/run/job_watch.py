@@ -22,6 +22,8 @@ class JobWatch:
         self._within = within
         self._latest: Backlog | None = None
         self._shrank_at = -inf
+        self.waited = 0.0
+        """The time of the latest backlog."""
         self.awaited: frozenset[Hashable] = frozenset()
         """The jobs of the first backlog that are still outstanding."""
         self.finished_at: float | None = None
@@ -43,7 +45,7 @@ class JobWatch:
 
     def note(self, backlog: Backlog, waited: float) -> None:
         """Note the *backlog* after *waited* seconds."""
-        before, self._latest = self._latest, backlog
+        before, self._latest, self.waited = self._latest, backlog, waited
         if before is None:
             self.awaited = backlog.outstanding
             return
@@ -69,7 +71,35 @@ class JobWatch:
         """Return whether to give up. A backlog that is shrinking gets twice the time."""
         return waited >= self._within * (2 if self.is_shrinking(waited) else 1)
 
+    def abandoned(self) -> frozenset[Hashable]:
+        """Return the awaited jobs, if they have had their time, and none finished in most of it."""
+        has_stalled = self.waited - self._shrank_at >= (1 - STALL_SHARE) * self._within
+        return self.awaited if has_stalled and self.waited >= self._within else frozenset()
+
     def describe(self, waited: float) -> str:
         """Describe the jobs that are left."""
         jobs = "job was" if len(self.awaited) == 1 else "jobs were"
         return f"{len(self.awaited)} acknowledged {jobs} not finished within {waited:.0f} s"
+
+
+class SecondWait:
+    """Ends the final reads early if they wait only for jobs that *first* has awaited in vain."""
+
+    def __init__(self, first: JobWatch) -> None:
+        self._abandoned, self._earlier_seconds = first.abandoned(), first.waited
+        self._left: frozenset[Hashable] = frozenset()
+        self._changed_at = 0.0
+        self.credit_seconds = 0.0
+        """The length of the first wait, once this one has ended because of it."""
+
+    def is_futile(self, backlog: Backlog, waited: float) -> bool:
+        """Note the *backlog* after *waited* seconds, and return whether to give up.
+
+        The workers first get some quiet time, because the load may have starved those jobs.
+        """
+        if backlog.outstanding != self._left:
+            self._left, self._changed_at = backlog.outstanding, waited
+        is_quiet = waited - self._changed_at >= max(QUIET_SECONDS_MIN, 2 * self._changed_at)
+        is_futile = bool(is_quiet and self._left and self._left <= self._abandoned)
+        self.credit_seconds = self._earlier_seconds * is_futile
+        return is_futile

@@ -36,7 +36,10 @@ def allow_for_lag(
         what = model.lag.what
         note = f"The missing {what} may only be late: another violation ended the wait for them."
     else:
-        note = f"The final reads were repeated for {_duration(catch_up)}; {model.lag.remedy}."
+        wait = _duration(catch_up)
+        if catch_up.earlier_seconds:
+            wait += f", after an earlier wait of {catch_up.earlier_seconds:.0f} s"
+        note = f"The final reads were repeated for {wait}; {model.lag.remedy}."
     late = [replace(found, explanation=(*found.explanation, note)) for found in late]
     return replace(check, message=f"{check.message} {note}", findings=(*certain, *late))
 

@@ -63,6 +63,8 @@ class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the missing part still seemed to be shrinking at the end."""
     not_working: tuple[str, ...]
     """The nodes that were down or unreadable at the end, and may have what is missing."""
+    earlier_seconds: float = 0
+    """How long the run had waited for the same writes before, if that shortened this wait."""
 
 
 class RunEnd(msgspec.Struct, frozen=True, kw_only=True):

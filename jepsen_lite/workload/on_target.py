@@ -235,13 +235,14 @@ class TargetWorkload:
         is_behind: Callable[[float, frozenset[int]], Awaitable[bool]] | None = None,
         *,
         repeats: bool = True,
+        is_futile: Callable[[float], Awaitable[bool]] | None = None,
     ) -> tuple[str, ...]:
         """Send the final requests to every node, and record them.
 
         Give up on a node after *within* seconds without a success, and leave it in `errors`.
         Return the nodes that were skipped because they are standbys. While the workload expects
         more, or a replica *is_behind*, send the requests again, for up to *within* seconds, unless
-        *repeats* is false.
+        *repeats* is false, or a longer wait *is_futile*.
         """
         standbys = await self._read_every_node(recorder, within)
         now = asyncio.get_running_loop().time
@@ -249,6 +250,8 @@ class TargetWorkload:
         while repeats and not self.errors:
             lags = is_behind is not None and await is_behind(waited, frozenset(self._results))
             if waited >= within or not (lags or added(self.workload).expects_more()):
+                break
+            if is_futile is not None and await is_futile(waited):
                 break
             left = begin + within - now()
             await asyncio.sleep(min(pause, left))

@@ -78,10 +78,14 @@ class FinalReads(Component):
             return standbys
         live.progress.phase = f"final reads, for up to {within:g} s"
         watch = LagWatch.of_file(cluster.run_folder / HISTORY, load.kind.model, load.model_options)
-        standbys = await load.bound.read_finally(recorder, within, watch.is_behind)
+        is_futile = load.health.is_wait_futile if recovery.unwritten else None
+        standbys = await load.bound.read_finally(
+            recorder, within, watch.is_behind, is_futile=is_futile
+        )
         down = set(cluster.nodes).difference(cluster.running())
         down.update(cluster.supervisor.unstable())
         await recovery.rule_out_crash_loops()
         nodes = sorted({*down, *recovery.missing, *load.health.stuck, *load.bound.errors})
-        self.catch_up = watch.summary(nodes or (["some node"] if recovery.unready else []))
+        earlier = load.health.second_wait.credit_seconds if load.health.second_wait else 0
+        self.catch_up = watch.summary(nodes or (["some node"] if recovery.unready else []), earlier)
         return standbys
