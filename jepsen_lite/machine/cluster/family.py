@@ -21,10 +21,13 @@ import signal
 import sys
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
 from jepsen_lite.machine.cluster.process_state import ProcessStat, read_stat, signal_group
+from jepsen_lite.support.processes import process_inodes
 
 if sys.platform != "win32":
     import resource
@@ -209,8 +212,7 @@ def find_processes(
     whose start time is before *since*.
     """
     found: dict[int, ProcessStat] = {}
-    candidates = (one for one in _living_processes() if one.birth >= since)
-    for one in sorted(candidates, key=lambda one: (one.birth, one.pid)):
+    for one in sorted(_living_processes(since), key=lambda one: (one.birth, one.pid)):
         if one.parent in found or known.get(one.pid) == one.birth or tag_of(one.pid) in tags:
             found[one.pid] = one
     return list(found.values())
@@ -226,13 +228,22 @@ def signal_processes(pids: Sequence[int], number: signal.Signals) -> int:
     return received
 
 
-def _living_processes() -> Iterator[ProcessStat]:
-    """Yield every living process except this one and the kernel's threads."""
+def _living_processes(since: int = 0) -> Iterator[ProcessStat]:
+    """Yield every living process except this one, the kernel's, and those born before *since*."""
+    if not HAS_TAGS:
+        return
     own = os.getpid()
-    for name in os.listdir("/proc") if HAS_TAGS else ():  # noqa: PTH208  # only names are needed
-        stat = read_stat(int(name)) if name.isdigit() else None
+    for pid, inode in process_inodes().items():
+        stat = None if since and _birth(pid, inode) < since else read_stat(pid)
         if stat is not None and stat.is_alive and stat.pid != own and not stat.is_kernel_thread:
             yield stat
+
+
+@lru_cache(maxsize=1 << 15)
+def _birth(pid: int, _inode: int) -> float:
+    """Return the start time of a process. Reading those of a whole machine takes milliseconds."""
+    stat = read_stat(pid)
+    return inf if stat is None else stat.birth
 
 
 def _pid_namespace() -> int:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
+import threading
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -99,7 +100,7 @@ class ProxiedConnection:
         """The link from the caller to the node, once the caller is known."""
         return None if self._caller is None else Link(self._caller.source, self._target)
 
-    def accept(self) -> asyncio.Protocol:
+    def accept(self) -> asyncio.BaseProtocol:
         """Return the asyncio protocol for the caller's socket."""
         return _Socket(self._accepted, self._from_caller, self._caller_ended, self._caller_full)
 
@@ -271,7 +272,17 @@ class ProxiedConnection:
             self._network.connections.discard(self)
 
 
-class _Socket(asyncio.Protocol):
+class _Reads(threading.local):
+    """One buffer for all sockets of a thread. asyncio would map new memory for each read."""
+
+    def __init__(self) -> None:
+        self.buffer = memoryview(bytearray(256 << 10))
+
+
+_READS: Final = _Reads()
+
+
+class _Socket(asyncio.BufferedProtocol):
     """An asyncio protocol that forwards a socket's events to callbacks, and allows half-close.
 
     It calls `ended(False)` when the remote side stops sending, and `ended(True)` when the
@@ -294,8 +305,11 @@ class _Socket(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self._opened(transport)
 
-    def data_received(self, data: bytes) -> None:
-        self._received(data)
+    def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002  # asyncio's signature
+        return _READS.buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._received(bytes(_READS.buffer[:nbytes]))
 
     def eof_received(self) -> bool:
         self._ended(False)

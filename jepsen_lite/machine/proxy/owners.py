@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -19,6 +19,7 @@ from typing import Final
 from jepsen_lite.machine.proxy.callers import GONE, Arrival, Caller
 from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.sock_diag import SocketTable
+from jepsen_lite.support.processes import process_inodes
 
 _TAG: Final = re.compile(rb"^Max file locks +(\d+)", re.MULTILINE)
 
@@ -28,29 +29,28 @@ class Owners:
 
     def __init__(self, sockets: SocketTable) -> None:
         self._sockets = sockets
-        self._starting: set[str] = set()
+        self._starting: dict[str, Collection[tuple[int, int]]] = {}
+        """The nodes that are starting, each with the `_processes` that were known before."""
         self._sessions: dict[int, str] = {}
         self._tags: dict[int | None, str] = {}
         self._processes: dict[tuple[int, int], str | None] = {}
-        """The node of each process on the machine, or None.
-
-        The key is the process id and the inode of its directory in /proc. The inode changes when
-        the kernel reuses the id.
-        """
+        """The node of each process on the machine, or None, by its item of `process_inodes`."""
         self._unreadable: set[str] = set()
 
     def starting(self, node: str) -> None:
         """Record that *node* is about to have processes whose sessions are not known yet."""
-        self._starting.add(node)
+        self._starting.setdefault(node, set(self._processes))
 
     def started(self, node: str, sessions: Sequence[int]) -> None:
         """Record the *sessions* of *node*, which replace its earlier ones."""
-        self._starting.discard(node)
+        older = self._starting.pop(node, ())
         others = {session: name for session, name in self._sessions.items() if name != node}
         self._sessions = others | dict.fromkeys(sessions, node)
         for tag in {_tag_of(session) for session in sessions} - {None, _tag_of(os.getpid())}:
             self._tags[tag] = node
-        self._processes = {key: name for key, name in self._processes.items() if name is not None}
+        if sessions:  # A new process that seemed to have no node may belong to this one.
+            known = self._processes.items()
+            self._processes = {key: name for key, name in known if name or key in older}
 
     def identify(self, arrival: Arrival) -> Caller | None:
         """Return the caller of a connection, or None if it may be a node that is starting."""
@@ -82,8 +82,7 @@ class Owners:
 
     def _refresh(self) -> None:
         """Find the node of each new process, and forget the processes that have exited."""
-        with os.scandir("/proc") as entries:
-            inodes = {int(entry.name): entry.inode() for entry in entries if entry.name.isdigit()}
+        inodes = process_inodes()
         known = {key: self._processes[key] for key in inodes.items() if key in self._processes}
 
         def node_of(pid: int) -> str | None:

@@ -26,6 +26,7 @@ class JobLedger:
         """When each job that no listing has shown yet was acknowledged."""
         self.runs: defaultdict[str, Counter[int]] = defaultdict(Counter)
         """How often each worker has finished each job."""
+        self._listed: dict[str, list[int]] = {}
         self._yields_until = -inf
         self._finish_times: deque[float] = deque()
         self._reached = -inf
@@ -45,7 +46,7 @@ class JobLedger:
         news: dict[str, list[int]] = {}
         for worker, jobs in finished.items():
             known = self.runs[worker]
-            for job, times in Counter(jobs).items():
+            for job, times in Counter(self._unseen(worker, list(jobs))).items():
                 if times > known.get(job, 0):
                     known[job] = times
                     news.setdefault(worker, []).extend([job] * times)
@@ -54,6 +55,13 @@ class JobLedger:
         while self._finish_times and self._finish_times[0] < now - BACKLOG_SECONDS:
             self._finish_times.popleft()
         return news
+
+    def _unseen(self, worker: str, jobs: list[int]) -> list[int]:
+        """Return the end of a listing, if it only adds new jobs to the last one, or else all."""
+        before, self._listed[worker] = self._listed.get(worker, []), jobs
+        added = jobs[len(before) :]
+        is_extension = jobs[: len(before)] == before and self.runs[worker].keys().isdisjoint(added)
+        return added if is_extension else jobs
 
     def note_awaited(self, jobs: Iterable[int], now: float) -> None:
         """Note that a gate is waiting for the unfinished *jobs*.

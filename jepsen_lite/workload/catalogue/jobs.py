@@ -161,6 +161,6 @@ async def _finished(call: Call) -> dict[str, list[int]]:
 def _integers(method: str, result: object, expected: str) -> list[int]:
     if isinstance(result, Iterable) and not isinstance(result, str | bytes | Mapping):
         jobs = result = list(result)
-        if all(map(is_integer, jobs)):
+        if set(map(type, jobs)) <= {int} or all(map(is_integer, jobs)):  # The first is faster.
             return sorted(jobs)
     raise wrong_result(method, result, expected)

@@ -1,6 +1,8 @@
 """The workloads for jobs meet slow, stuck and careless workers, in virtual time."""
 
 import asyncio
+from collections import Counter
+from itertools import product
 from random import Random
 
 import pytest
@@ -10,6 +12,7 @@ from jepsen_lite.checkers.registry import check_history
 from jepsen_lite.outcome.gaps import GapCode
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.workload.backlog import Backlog
+from jepsen_lite.workload.catalogue.job_ledger import JobLedger
 from jepsen_lite.workload.catalogue.jobs import Jobs, JobsAtMostOnce
 from jepsen_lite.workload.choice import workloads_for
 from jepsen_lite.workload.clients import Request
@@ -156,3 +159,13 @@ def test_a_list_of_the_wrong_form_is_a_mistake_of_the_client(result):
 def test_a_thorough_test_does_not_guess_what_a_queue_promises():
     target = InMemory(Workers(), RELIABLE, METHODS, 0)
     assert workloads_for({*METHODS, "add", "elements"}, target) == ("set",)
+
+
+def test_each_listing_yields_all_runs_of_the_jobs_that_have_a_new_one():
+    listings = [[], [1], [2], [1, 1], [1, 2], [1, 2, 2]]
+    for sequence in product(listings, repeat=3):
+        ledger, known = JobLedger(), Counter()
+        for jobs in sequence:
+            news = ledger.note_finished({"n1": jobs}, 0).get("n1", [])
+            assert news == [job for job in jobs if jobs.count(job) > known[job]]
+            known |= Counter(jobs)
