@@ -14,6 +14,7 @@ from jepsen_lite.nemeses.graceful import forced_exits
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.machine import beyond_the_machine
+from jepsen_lite.nemeses.messages.budget import BUDGET_FACTOR
 from jepsen_lite.nemeses.messages.lines import MESSAGE
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
@@ -114,7 +115,7 @@ class TargetFaults(Chaos):
             seed=self.plan.seed,
             time_limit=self.plan.time_limit,
             pace=Pace.lasting(target.fault_seconds),
-            most=most,
+            most=BUDGET_FACTOR if SWEEP in self.kinds else most,
             policy=ReplayPolicy(live.cluster) if self.replay else None,
             is_enough=is_enough,
             activity=self._load.activity,

@@ -137,6 +137,17 @@ class Stepper:
                 await self._step(self._rng.choice(bystanders))
         return None
 
+    async def twin(self, of: Process) -> Process | None:
+        """Return another process whose next request is of the same kind, at another node if any."""
+        kind = of.peek().f
+        others = [one for one in self._processes if one is not of and one.kinds[kind]]
+        others = [one for one in others if one.client.node != of.client.node] or others
+        for _ in range(RIVAL_STEPS_MAX if others else 0):
+            if ready := [one for one in others if one.peek().f == kind]:
+                return self._rng.choice(ready)
+            await self._step(self._rng.choice(others))
+        return None
+
     async def ask_everywhere(self, requests: Iterable[Request]) -> None:
         """Send *requests* to each node through a paused process. Its generator is not told."""
         by_node = {one.client.node: one for one in self._processes}

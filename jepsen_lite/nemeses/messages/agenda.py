@@ -1,25 +1,23 @@
-"""Decide which trials a sweep has, in which order, and what it means if some are missing."""
+"""Decide which trial of a sweep comes next, and keep track of what has been covered."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from hashlib import sha256
+from random import Random
 from typing import Final
 
-from jepsen_lite.machine.proxy.links import CLIENTS
-from jepsen_lite.machine.proxy.messages.keys import Party
-from jepsen_lite.nemeses.messages.parts import ENTRY, FOLLOWER, LEADER, ends_of
+from jepsen_lite.nemeses.messages.lines import line_of
+from jepsen_lite.nemeses.messages.parts import FOLLOWER, ends_of
 from jepsen_lite.nemeses.messages.points import Sighting
-from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Action, Aim, Point
-from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.nemeses.messages.record import VICTIMS, Action, Aim, Coverage, Point
+from jepsen_lite.nemeses.messages.requirements import trials_at
+from jepsen_lite.plan import SweepShare
 
-BRIEF_SECONDS: Final = 0.15
-"""Other requests can overtake a message in this time, and few timeouts expire."""
-
-HEAD_START: Final = 12
-BRIEF_PER_SLOW: Final = 3
-"""How many brief trials come before the first slow one, and between two slow ones."""
+MISSES_MAX: Final = 2
+"""A point is given up once this many trials in a row have waited for it in vain."""
 
 
 @dataclass
@@ -28,95 +26,104 @@ class Agenda:
 
     sightings: Mapping[Point, Sighting]
     seconds: float
+    share: SweepShare | None = None
     done: set[Aim] = field(default_factory=set)
-    missed: set[Point] = field(default_factory=set)
-    """The points that a trial has waited for in vain."""
+    misses: Counter[Point] = field(default_factory=Counter)
+    _claims: dict[str, bool] = field(default_factory=dict)
+    """Whether this run got each trial that it has tried to claim."""
+    _aims: dict[Aim, str] = field(default_factory=dict)
+    _points: int = 0
 
-    def aims(self) -> list[Aim]:
-        """Return all trials, starting with those that find the most in the least time.
+    def aims(self) -> Mapping[Aim, str]:
+        """Return every trial with its requirement. Those at the most promising points are first."""
+        if self._points != len(self.sightings):
+            self._points = len(self.sightings)
+            self._aims = {
+                aim: name
+                for point in sorted(self.sightings, key=self._rank)
+                for aim, name in trials_at(point, self.sightings[point], self.seconds)
+                if not (self.share and self.share.only_brief and _is_slow(aim))
+            }
+        return self._aims
 
-        Brief ones have a head start, and slow ones take the links between nodes in turn. The slow
-        ones at the clients' messages follow, because ordinary faults hit those most easily. Last
-        are the trials at doubtful points, and those that resemble an earlier one.
+    def pending(self) -> list[Aim]:
+        """Return a trial for each requirement that this run can still meet, in order.
+
+        Brief trials come first, and slow ones take the links in turn. A message that did not come
+        is tried again at the end, when the system may be in another state.
         """
-        brief: dict[Aim, int] = {}
-        slow: dict[Aim, int] = {}
-        spare: dict[Aim, int] = {}
-        seen, turns = set(), Counter[object]()
-        for point in sorted(self.sightings, key=self._dullness):
-            for number, aim in enumerate(self._aims_at(point)):
-                if self.sightings[point].is_doubtful or self._essence(aim) in seen:
-                    spare[aim] = number
-                    continue
-                if aim.seconds > BRIEF_SECONDS:
-                    slow[aim] = turns[aim.action, point.key.link]
-                    turns[aim.action, point.key.link] += 1
-                else:
-                    brief[aim] = number
-                seen.add(self._essence(aim))
-        places = {aim: at for at, aim in enumerate(_ranked(brief))}
-        inner_first = sorted(_ranked(slow), key=lambda aim: _is_outside(aim.point))
-        places |= {aim: HEAD_START + BRIEF_PER_SLOW * at for at, aim in enumerate(inner_first)}
-        return _ranked(places) + _ranked(spare)
+        turns, ranks = Counter[object](), {}
+        for name, aims in self._requirements().items():
+            aim = min(aims, key=lambda one: self.misses[one.point])
+            misses, is_slow = self.misses[aim.point], _is_slow(aim)
+            if self.done.isdisjoint(aims) and misses < MISSES_MAX and self._claims.get(name, True):
+                group = (aim.action, aim.point.key.link) if is_slow else aim.point
+                turns[group] += 1
+                ranks[aim] = misses, is_slow, self.sightings[aim.point].is_edge, turns[group]
+        return sorted(ranks, key=ranks.__getitem__)
 
-    def gaps(self) -> Iterator[Gap]:
-        """Yield what the trials so far have left out."""
-        aims = self.aims()
-        covered = set(map(self._essence, self.done))
-        left = [aim for aim in aims if aim not in self.done]
-        new = [aim for aim in left if self._essence(aim) not in covered]
-        due = [aim for aim in new if not self.sightings[aim.point].is_doubtful]
-        if lost := [aim.point for aim in due if aim.point in self.missed]:
-            reason = (
-                f"in {len(lost)} of {len(aims)} trials the message did not come again, such as "
-                f"{lost[0].key.label} on {lost[0].key.link} during {lost[0].operation}"
-            )
-            remedy = "run it again, or add --faults all to hit such messages at random"
-            yield Gap(GapCode.NOT_REACHED, EVERY_MESSAGE, reason, remedy)
-        if late := len(due) - len(lost):
-            reason = f"there was no time for {late} of {len(aims)} trials"
-            yield Gap(GapCode.OVER_BUDGET, EVERY_MESSAGE, reason, "raise --time-limit")
-        if spare := len(left) - len(due):
-            reason = (
-                f"{spare} of {len(aims)} trials were left out whose message was seldom seen, "
-                "or resembles one that was tested"
-            )
-            has_time_run_out = any(aim.point not in self.missed for aim in left)
-            remedy = "raise --time-limit" if has_time_run_out else "try other seeds"
-            yield Gap(GapCode.SAMPLED, EVERY_MESSAGE, reason, remedy)
+    def next_required(self) -> Aim | None:
+        """Claim and return the first `pending` trial that no other run has claimed."""
+        return next((aim for aim in self.pending() if self._claim(self.aims()[aim])), None)
 
-    def _aims_at(self, point: Point) -> Iterator[Aim]:
-        yield Aim(point, Action.RESET, 0.0, is_alone=True)
-        yield Aim(point, Action.DELAY, BRIEF_SECONDS)
-        yield Aim(point, Action.RESET, BRIEF_SECONDS)
-        yield Aim(point, Action.HOLD, self.seconds)
-        for action, party in VICTIMS.items():
-            if party.of(point.key.link) != CLIENTS:
-                yield Aim(point, action, self.seconds)
+    def sample(self, rng: Random) -> Iterator[Aim]:
+        """Yield the trials in a random order, beginning with those unlike any required one."""
+        aims, required = self.aims(), self._requirements()
+        shuffled = rng.sample(list(aims), len(aims))
+        for aim in sorted(shuffled, key=lambda one: (one in self.done, aims[one] in required)):
+            # A run without any fault would be void.
+            if not self.misses[aim.point] and (self._claim(line_of(aim)) or not self.done):
+                yield aim
 
-    def _essence(self, aim: Aim) -> Hashable:
-        """Return a value that is equal for trials that probably test the same code."""
-        point = aim.point
-        # The leader does much the same, whichever node the client has called.
-        is_named = point.entry in {LEADER, FOLLOWER}
-        key = point.key.renamed({ENTRY: point.entry if is_named else f"{ENTRY} {point.entry}"})
-        is_write = self.sightings[point].trace.is_write
-        context = is_write if aim.is_alone or aim.action is Action.DELAY else None
-        is_later = point.is_later and FOLLOWER not in ends_of(key)  # Followers are all alike.
-        message = key.link, key.label, key.nth, key.after is None, key.largest is None, is_later
-        return aim.action, aim.is_alone, message, context
+    def note(self, aim: Aim, *, has_hit: bool) -> None:
+        """Record whether the message of *aim* came."""
+        if has_hit:
+            self.done.add(aim)
+        self.misses[aim.point] = 0 if has_hit else self.misses[aim.point] + 1
 
-    def _dullness(self, point: Point) -> tuple[bool, bool, bool, int]:
-        """Prefer the messages between nodes, in writes, near the response, where they commit."""
+    def coverage(self) -> Coverage:
+        """Return what was required, and what has been done so far."""
+        aims, required = self.aims(), self._requirements()
+        chosen = {max(some, key=self.done.__contains__) for some in required.values()}
+        met = {name for name, some in required.items() if not self.done.isdisjoint(some)}
+        missed = {
+            name
+            for name, some in required.items()
+            if name not in met and all(self.misses[one.point] for one in some)
+        }
+        return Coverage(
+            required=frozenset(required),
+            optional=frozenset(line_of(aim) for aim in aims if aim not in chosen),
+            done=frozenset({*met, *map(line_of, self.done)}),
+            missed=frozenset(missed),
+        )
+
+    def _requirements(self) -> dict[str, list[Aim]]:
+        """Return the trials that can meet each requirement."""
+        found: dict[str, list[Aim]] = {}
+        for aim, name in self.aims().items():
+            if name and not self.sightings[aim.point].is_doubtful:
+                found.setdefault(name, []).append(aim)
+        return found
+
+    def _claim(self, name: str) -> bool:
+        if self.share and name not in self._claims:
+            self.share.claims.mkdir(parents=True, exist_ok=True)
+            try:
+                (self.share.claims / sha256(name.encode()).hexdigest()).touch(exist_ok=False)
+            except FileExistsError:
+                self._claims[name] = False
+        return self._claims.setdefault(name, True)
+
+    def _rank(self, point: Point) -> tuple[bool, bool, bool, bool, int]:
+        """Prefer clear messages of writes near the response, where they commit."""
         sighting = self.sightings[point]
         distance = abs(len(sighting.trace.keys) - sighting.trace.late - 1 - sighting.at)
-        is_spare = sighting.is_doubtful or (point.is_later and FOLLOWER in ends_of(point.key))
-        return is_spare, _is_outside(point), not sighting.trace.is_write, distance
+        looks_idle = point.key.after is not None
+        is_unsteady = looks_idle and sighting.count < sighting.total
+        is_spare = point.is_later and FOLLOWER in ends_of(point.key)
+        return not sighting.trace.is_write, looks_idle, is_unsteady, is_spare, distance
 
 
-def _is_outside(point: Point) -> bool:
-    return any(party.of(point.key.link) == CLIENTS for party in Party)
-
-
-def _ranked(ranks: Mapping[Aim, int]) -> list[Aim]:
-    return sorted(ranks, key=ranks.__getitem__)
+def _is_slow(aim: Aim) -> bool:
+    return aim.action is Action.HOLD or aim.action in VICTIMS

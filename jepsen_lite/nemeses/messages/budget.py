@@ -9,11 +9,9 @@ from jepsen_lite.target import Target
 BRIEF_SECONDS: Final = 0.15
 """Other requests can overtake a message in this time, and few timeouts expire."""
 
-BUDGET_FACTOR: Final = 5
-"""The required trials may take this many time limits on an idle machine."""
-
-SLOWNESS_MAX: Final = 3
-"""On a busy machine, they may take this many times as long."""
+BUDGET_FACTOR: Final = 15
+"""The required trials may take this many time limits. A small service needs about three of the
+default ones on an idle machine, and must also finish on a busy one."""
 
 SAMPLE_SHARE: Final = 1 / 3
 """The share of the time limit that the optional trials get after the required ones."""

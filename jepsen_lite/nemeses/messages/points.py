@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from zlib import crc32
 
+from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.messages.background import shape
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
 from jepsen_lite.nemeses.messages.parts import Cast, ends_of
@@ -47,6 +49,22 @@ class Sighting:
     at: int
     count: int = 0
     total: int = 0
+    path: str = ""
+    """Names the path of the operation, if nodes of one part take different ones."""
+
+    @property
+    def is_edge(self) -> bool:
+        """Whether this is the client's first request, or the last response to it."""
+        links = [key.link for key in self.trace.keys]
+        requests = [at for at, link in enumerate(links) if link.source == CLIENTS]
+        responses = [at for at, link in enumerate(links) if link.target == CLIENTS]
+        return self.at in {*requests[:1], *responses[-1:]}
+
+    @property
+    def is_response(self) -> bool:
+        """Whether this is known to be a response. Any other message counts as a request."""
+        key = self.trace.keys[self.at]
+        return key.link.target == CLIENTS or key.label.startswith("response")
 
     @property
     def is_doubtful(self) -> bool:
@@ -89,3 +107,19 @@ class Points:
                     sighting.trace, sighting.at = trace, at
         for point in {point for trace in traces for point in trace.points(entry)}:
             self.sightings[point].total += len(traces)
+        for operation, part in {path[:2] for path in paths}:
+            self._name_paths(operation, part)
+
+    def _name_paths(self, operation: str, part: str) -> None:
+        """Tell the entries of *part* apart by their messages, as another cluster would too.
+
+        A node's name would not do, because the system may have a leader that the target omits.
+        """
+        by_entry: dict[str, list[Point]] = {}
+        for point, one in self.sightings.items():
+            if (point.operation, one.trace.cast.parts[one.trace.cast.entry]) == (operation, part):
+                by_entry.setdefault(point.entry, []).append(point)
+        for points in by_entry.values() if len(by_entry) > 1 else ():
+            inner = shape(one.key for one in points if not self.sightings[one].is_edge)
+            for point in points:
+                self.sightings[point].path = f" (path {crc32(repr(sorted(inner)).encode()):x})"

@@ -57,6 +57,11 @@ class Aim(msgspec.Struct, frozen=True):
     seconds: float
     is_alone: bool = False
 
+    @property
+    def has_one_rival(self) -> bool:
+        """Whether the message waits for exactly one other write, and is then lost."""
+        return self.action is Action.RESET and not (self.seconds or self.is_alone)
+
 
 class Arrow(msgspec.Struct, frozen=True):
     """A message between two nodes, or between a node and `clients`."""

@@ -8,7 +8,7 @@ from typing import Any, Final, TypeAlias
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
-from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS
+from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.record import write_sweep
 from jepsen_lite.nemeses.schedules import SCHEDULE

@@ -15,19 +15,19 @@ from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.nemeses.gate import Gate, WorkUnfinished
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.nemeses.messages.agenda import Agenda
+from jepsen_lite.nemeses.messages.budget import BUDGET_FACTOR, SAMPLE_SHARE, slow_seconds
+from jepsen_lite.nemeses.messages.coverage import coverage_gaps
 from jepsen_lite.nemeses.messages.record import (
     EVERY_MESSAGE,
     VICTIMS,
     Action,
     Aim,
-    Point,
     SweepRecord,
     write_sweep,
 )
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
-from jepsen_lite.run.chaos import OVERTIME_FACTOR_MAX
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop, stopped_after
 from jepsen_lite.run.sweep.bench import WAITS_IN_VAIN_MAX, Bench
@@ -50,6 +50,12 @@ _UNTRACED: Final = Gap(
     GapCode.METHOD_LIMIT,
     "a fault at each message of a handshake, an election or a recovery",
     "only operations are traced, without the messages that look like idle traffic",
+)
+_SHARED: Final = Gap(
+    GapCode.NOT_SELECTED,
+    EVERY_MESSAGE,
+    "this run had only a share of the trials",
+    "read the summary of the whole test",
 )
 
 _VIOLATION: Final = "the first violation"
@@ -85,6 +91,8 @@ class Sweep:
     _unreached: list[Aim] = field(default_factory=list)
     _gate: Gate = field(init=False)
     _limit_ns: float = field(init=False)
+    _cutoff_ns: float = field(init=False)
+    _budget_ns: float = field(init=False)
     _has_sent_own_final: bool = False
     _unchecked: list[str] = field(default_factory=list)
     """For each trial that had no verdict before the clients resumed, the reason."""
@@ -98,6 +106,8 @@ class Sweep:
     async def begin(self, gate: Gate) -> None:
         """Perform the control trial. This must come before the run's first fault of any kind."""
         self._gate = gate
+        # Faults that are cut off void the run, and other kinds may need time too.
+        self._cutoff_ns = self.cluster.now() + self.plan.faults_seconds_max / 2 * 1e9
         if self.checkpoints.sends_final:
             await gate.before_fault()
             async with self._in_charge():
@@ -107,31 +117,27 @@ class Sweep:
         self._limit_ns = self.cluster.now() + self.plan.time_limit * 1e9
 
     async def take_turn(self, series: Series) -> None:
-        """Perform every trial. The first turn may exceed the time limit, and later ones may not."""
-        cluster, target, end_ns = self.cluster, self.cluster.target, self._limit_ns
+        """Perform the required trials, and then a sample. A later turn continues the sample."""
+        plan, end_ns = self.plan, self._limit_ns
         async with self._quiet(series):
-            is_first = self._agenda is None
-            length = max(target.fault_seconds, 2 * target.operation_seconds)
-            agenda = self._agenda or Agenda(self._tracing.points.sightings, length)
-            self._agenda = agenda
-            await self._trace(self._tracing.untraced())
-            if is_first:
-                end_ns = cluster.now() + OVERTIME_FACTOR_MAX * self.plan.time_limit * 1e9
-            tried: set[Aim] = set()
-            missed: set[Point] = set()
-            while aims := [one for one in agenda.aims() if one not in tried]:
-                aim, self.record.planned = aims[0], len(tried) + len(aims)
-                tried.add(aim)
-                if aim.point in missed:
-                    continue
-                self.progress.phase = f"trial {len(tried)} of {self.record.planned}"
-                if not await self._try(aim):
-                    agenda.missed.add(aim.point)
-                    if all(one.point != aim.point for one in agenda.done):
-                        missed.add(aim.point)
+            if (agenda := self._agenda) is None:
+                sightings, length = (
+                    self._tracing.points.sightings,
+                    slow_seconds(self.cluster.target),
+                )
+                agenda = self._agenda = Agenda(sightings, length, plan.sweep_share)
                 await self._trace(self._tracing.untraced())
-                if cluster.now() >= end_ns:
+                budget = BUDGET_FACTOR * (plan.sweep_share or plan).time_limit
+                self._budget_ns = min(self.cluster.now() + budget * 1e9, self._cutoff_ns)
+                await self._try_required(agenda)
+                sample_ns = self.cluster.now() + SAMPLE_SHARE * plan.time_limit * 1e9
+                end_ns = max(end_ns, min(sample_ns, self._budget_ns))
+            for aim in agenda.sample(series.rng):
+                if self.cluster.now() >= end_ns and series.records:
                     break
+                self.progress.phase = f"trial {len(self.record.trials) + 1}, which is optional"
+                await self._try(aim)
+                await self._try_required(agenda)  # A rare kind of operation may have appeared.
 
     async def play(self, aim: Aim, times: int, series: Series) -> None:
         """Perform the trial *aim* of a schedule, *times* in a row."""
@@ -163,7 +169,8 @@ class Sweep:
             remedy = f"find the present messages with --faults {EVERY_MESSAGE}"
             yield Gap(GapCode.NOT_REACHED, EVERY_MESSAGE, reason, remedy)
         if self._agenda is not None:
-            yield from (*self._tracing.gaps, *self._agenda.gaps(), _UNTRACED)
+            left = [_SHARED] if self.plan.sweep_share else coverage_gaps([self._agenda.coverage()])
+            yield from (*self._tracing.gaps, *left, _UNTRACED)
             senders = {point.key.link.source for point in self._agenda.sightings}
             if CLIENTS not in senders:
                 yield _NO_CLIENTS
@@ -252,8 +259,9 @@ class Sweep:
     def _save(self) -> None:
         if (agenda := self._agenda) is not None:
             left = [aim for aim in agenda.aims() if aim not in agenda.done]
-            self.record.missed = [one for one in left if one.point in agenda.missed]
-            self.record.untried = [one for one in left if one.point not in agenda.missed]
+            self.record.missed = [one for one in left if agenda.misses[one.point]]
+            self.record.untried = [one for one in left if not agenda.misses[one.point]]
+            self.record.planned, self.record.coverage = len(agenda.aims()), agenda.coverage()
         self.record.is_final_suspect = self.is_active and self.suspects_final
         write_sweep(self.cluster.run_folder, self.record)
 
@@ -263,15 +271,25 @@ class Sweep:
             await self._tracing.trace(kind)
             await self._check(None)
 
+    async def _try_required(self, agenda: Agenda) -> None:
+        while True:
+            await self._trace(self._tracing.untraced())
+            if self.cluster.now() >= self._budget_ns or (aim := agenda.next_required()) is None:
+                return
+            done = len(self.record.trials)
+            self.progress.phase = f"trial {done + 1} of {done + len(agenda.pending())}"
+            await self._try(aim)
+
     async def _try(self, aim: Aim) -> bool:
         """Perform a trial and check its result. Return whether its message came."""
         ends = len(self.cluster.unexpected_ends)
-        if (trial := await TrialRunner(self._bench, self._tracing, aim).perform()) is None:
+        trial = await TrialRunner(self._bench, self._tracing, aim).perform()
+        if self._agenda is not None:
+            self._agenda.note(aim, has_hit=trial is not None)
+        if trial is None:
             await self._check(None)
             return False
         self.record.trials.append(trial)
-        if self._agenda is not None:
-            self._agenda.done.add(aim)
         try:
             if why := await self._check_before_load(aim, ends):
                 self._unchecked.append(why.splitlines()[0].rstrip("."))

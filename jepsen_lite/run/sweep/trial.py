@@ -12,7 +12,7 @@ from jepsen_lite.machine.proxy.messages.keys import Message, MessageKey, Release
 from jepsen_lite.nemeses.every_message import AtMessage
 from jepsen_lite.nemeses.inject import ActiveFault
 from jepsen_lite.nemeses.journal import FaultRecord
-from jepsen_lite.nemeses.messages.agenda import BRIEF_SECONDS
+from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.parts import Cast
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, VICTIMS, Aim, Arrow, Trial
 from jepsen_lite.run.sweep.bench import QUIET_SECONDS, Bench
@@ -32,6 +32,9 @@ SEARCH_SECONDS: Final = 10.0
 """After this time, `ATTEMPTS_MIN` attempts are enough."""
 
 RIVAL_SEARCHES_MAX: Final = 3
+
+RIVAL_SECONDS: Final = 0.4
+"""How long a message waits for a single other write, which may need a lock that it holds."""
 
 BLOCKED_FACTOR: Final = 3
 """By how many times its length a fault is extended while it blocks all writes."""
@@ -97,6 +100,8 @@ class TrialRunner:
                 return None
             if rival is not None:
                 sending[rival] = asyncio.create_task(rival.once())
+                if aim.has_one_rival:
+                    await asyncio.wait([sending[rival]], timeout=RIVAL_SECONDS)
             record = await self._strike(caught, sending)
         finally:
             await network.release(Release.DELIVER)
@@ -128,8 +133,10 @@ class TrialRunner:
         process = None
         for _ in range(RIVAL_SEARCHES_MAX):
             process = await clients.prepare(aim.point.operation, entry, contended=contended)
-            if process is None or not contended or process.peek().key is None:
+            if process is None or not contended:
                 break
+            if process.peek().key is None:
+                return process, await clients.twin(process) if aim.has_one_rival else None
             if rival := await clients.rival(process, self.bench.is_write):
                 return process, rival
         return process, None
@@ -175,7 +182,7 @@ class TrialRunner:
 
     async def _work(self, sending: dict[Process, asyncio.Task[Outcome]]) -> None:
         clients = self.bench.clients
-        while not self.aim.is_alone:
+        while not (self.aim.is_alone or self.aim.has_one_rival):
             clients.resume(besides=[one for one, task in sending.items() if not task.done()])
             await asyncio.sleep(WORK_SECONDS)
             clients.hold()

@@ -1,6 +1,9 @@
 """The points of `every-message`, the order of their trials, and their lines in a schedule."""
 
-from itertools import permutations, product
+from collections import Counter
+from dataclasses import replace
+from itertools import islice, permutations, product
+from random import Random
 
 import msgspec
 import pytest
@@ -9,12 +12,12 @@ from jepsen_lite import Target
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
 from jepsen_lite.nemeses import FaultRecord, kinds_named
 from jepsen_lite.nemeses.messages.agenda import Agenda
+from jepsen_lite.nemeses.messages.coverage import coverage_gaps
 from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.parts import Cast, parts_of
 from jepsen_lite.nemeses.messages.points import Points, Trace
 from jepsen_lite.nemeses.messages.record import Action, Aim, Point
-from jepsen_lite.outcome.gaps import GapCode
-from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.plan import InvalidPlan, SweepShare
 from jepsen_lite.run.launch import new_run
 from tests.jepsen_lite.nemeses.test_schedules import names, read
 
@@ -49,27 +52,103 @@ def test_nodes_share_their_points_only_if_they_take_the_same_path(path, entries)
     assert {point.entry for point in points.sightings} == entries
 
 
-def test_only_new_trials_at_regular_messages_are_needed_for_a_plain_pass():
-    points = Points()
-    points.add("n1", [trace("n1>n3:PUT:1")] * 3 + [trace("n1>n3:PUT:1 n4>n3:PING:1", late=1)])
-    points.add("n1", [trace("n1>n3:PUT:1 n1>n3:PUT:2", operation="cas")] * 2)
-    agenda = Agenda(points.sightings, 3)
-    needed, spare = agenda.aims()[:12], agenda.aims()[12:]
-    assert {str(aim.point.key) for aim in needed} == {"entry>db:PUT:1", "entry>db:PUT:2"}
-    assert [aim.seconds == 3 for aim in needed] == [False] * 6 + [True] * 6
-    for aim in needed:
-        assert GapCode.OVER_BUDGET in {gap.code for gap in agenda.gaps()}
-        agenda.done.add(aim)
-    assert [gap.code for gap in agenda.gaps()] == [GapCode.SAMPLED]
-    agenda.done.update(spare)
-    assert not list(agenda.gaps())
+TWO_STEPS = (
+    "clients>n1:SET:1 n1>n3:GET:1 n3>n1:response+to+GET:1 "
+    "n1>n3:PUT:1 n3>n1:response+to+PUT:1 n1>clients:data:1"
+)
 
 
-def test_slow_trials_reach_every_message_between_nodes_before_those_of_clients():
+def agenda_of(*traces, share=None):
     points = Points()
-    points.add("n1", [trace("clients>n1:SET:1 n1>n3:GET:1 n1>n3:PUT:1 n1>clients:data:1")])
-    slow = [aim for aim in Agenda(points.sightings, 3).aims() if aim.seconds == 3]
-    assert ["clients" in str(aim.point.key) for aim in slow] == [False] * 6 + [True] * 4
+    for operation in dict.fromkeys(one.operation for one in traces):
+        points.add("n1", [one for one in traces if one.operation == operation])
+    return Agenda(points.sightings, 3, share)
+
+
+def perform(agenda, most=None, absent=()):
+    """Perform the required trials, and return them. The *absent* labels never come."""
+    aims = []
+    for aim in islice(iter(agenda.next_required, None), most):
+        agenda.note(aim, has_hit=aim.point.key.label not in absent)
+        aims.append(aim)
+    return aims
+
+
+def codes(*agendas):
+    return [gap.code.value for gap in coverage_gaps([one.coverage() for one in agendas])]
+
+
+def test_the_required_trials_are_those_of_the_manual_and_the_brief_ones_come_first():
+    aims, labels = perform(agenda_of(trace(TWO_STEPS))), {}
+    for aim in aims:
+        labels.setdefault(line_of(aim).split("do=")[1], set()).add(aim.point.key.label)
+    inner = {"GET", "PUT", "response to GET", "response to PUT"}
+    assert labels == {
+        "reset for=0 others=idle": {"SET", *inner, "data"},
+        "reset for=0.15": {"SET", *inner, "data"},
+        "reset for=0": {"GET", "PUT"},
+        "delay for=0.15": inner,
+        "hold for=3": {"SET", "GET", "PUT"},
+        "kill-sender for=3": {"GET", "PUT", "response to PUT", "data"},
+        "kill-receiver for=3": {"PUT", "response to PUT"},
+    }
+    assert [aim.seconds == 3 for aim in aims] == [False] * 18 + [True] * 9
+
+
+@pytest.mark.parametrize("link, operations", [("n1>n3", 2), ("n3>n4", 1)])
+def test_operations_share_only_the_trials_between_replicas(link, operations):
+    agenda = agenda_of(*(trace(f"{link}:PUT:1", operation=one) for one in ("write", "cas")))
+    assert len({aim.point.operation for aim in perform(agenda)}) == operations
+
+
+def test_each_required_trial_narrows_the_pass_and_no_other_does():
+    agenda = agenda_of(*[trace(TWO_STEPS)] * 3, trace(f"{TWO_STEPS} n4>n3:PING:1", late=1))
+    while agenda.pending():
+        assert codes(agenda) == ["over-budget", "sampled"]
+        assert perform(agenda, 1)[0].point.key.label != "PING"
+    assert codes(agenda) == ["sampled"]
+    agenda.done.update(agenda.sample(Random(1)))
+    assert not codes(agenda)
+
+
+def test_a_message_that_did_not_come_gets_a_second_chance_at_the_end():
+    for absent, gaps in ((), ["sampled"]), (["PUT"], ["not-reached", "sampled"]):
+        agenda = agenda_of(trace(TWO_STEPS))
+        assert "PUT" in {aim.point.key.label for aim in perform(agenda, 4, ["PUT"])}
+        assert perform(agenda, absent=absent)[-1].point.key.label == "PUT"
+        assert codes(agenda) == gaps
+
+
+def test_shares_perform_each_trial_once_even_if_they_see_different_messages(tmp_path):
+    share, longer = SweepShare(tmp_path / "claims", 60), trace(f"{TWO_STEPS} n1>n2:DEL:1", late=1)
+    brief = agenda_of(trace(TWO_STEPS), share=replace(share, only_brief=True))
+    first, second = agenda_of(trace(TWO_STEPS), share=share), agenda_of(longer, share=share)
+    aims = perform(brief)
+    assert max(aim.seconds for aim in aims) < 3
+    aims += perform(second, 2) + perform(first)
+    assert codes(brief, first, second) == ["over-budget", "sampled"]
+    aims += perform(second)
+    assert codes(brief, first, second) == ["sampled"]
+    assert Counter(aims) == Counter(perform(agenda_of(longer)))
+
+
+def test_a_trial_that_was_claimed_and_not_performed_narrows_the_pass(tmp_path):
+    lost, other = (agenda_of(trace(TWO_STEPS), share=SweepShare(tmp_path, 60)) for _ in range(2))
+    lost.next_required()
+    perform(other)
+    assert codes(other) == ["over-budget", "sampled"]
+
+
+def test_requirements_do_not_depend_on_which_node_is_an_unnamed_leader():
+    def required(leader, follower):
+        points = Points()
+        points.add(leader, [trace(f"{leader}>n3:PUT:1", leader)])
+        points.add(follower, [trace(f"{follower}>n3:PUT:1 {follower}>{leader}:GET:1", follower)])
+        aims = Agenda(points.sightings, 3).aims()
+        return [{aims[aim] for aim in aims if aim.point.entry == one} for one in (leader, follower)]
+
+    assert required("n1", "n2") == required("n2", "n1")
+    assert set.isdisjoint(*required("n1", "n2"))
 
 
 def test_every_trial_is_read_back_from_its_line(tmp_path):

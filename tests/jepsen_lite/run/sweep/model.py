@@ -163,6 +163,19 @@ class IgnoresExpiredLease(Service):
         return apply()
 
 
+class TakesAnotherWriteForItsOwn(Service):
+    """After an error, assumes that its write was applied if the log has grown by one."""
+
+    async def write(self, apply):
+        length = len(self.data.log)
+        try:
+            await self.proxy.send(APP, STORES[0], "swap")
+        except OSError:
+            if len(self.data.log) == length + 1:
+                return None
+        return apply()
+
+
 class WritesBehind(Service):
     """Acknowledges a write at once, and stores it later."""
 

@@ -6,7 +6,10 @@ from itertools import count
 import pytest
 
 from jepsen_lite.checkers.evidence import is_ok
+from jepsen_lite.nemeses.messages.agenda import Agenda
+from jepsen_lite.nemeses.messages.coverage import gaps_of_shares
 from jepsen_lite.nemeses.messages.record import Action
+from jepsen_lite.plan import SweepShare
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run_checks.record import StopCode
 from jepsen_lite.workload.catalogue import WORKLOADS
@@ -47,9 +50,13 @@ def test_a_correct_service_gets_a_plain_pass_under_every_workload(tmp_path, work
         (model.RollsBackWithoutStore, "register", "entry>store:notify:1 do=kill-receiver"),
         (model.IgnoresExpiredLease, "counter", "entry>store:notify:1 do=hold"),
         (model.ForgetsItsBuffer, "set", "entry>store:flush:1 do=kill-sender"),
+        (model.TakesAnotherWriteForItsOwn, "counter", "entry>store:swap:1 do=reset for=0"),
     ],
 )
-def test_a_finding_becomes_one_line_that_repeats_it(tmp_path, service, workload, words):
+def test_a_required_trial_finds_the_bug_and_one_line_repeats_it(
+    tmp_path, monkeypatch, service, workload, words
+):
+    monkeypatch.setattr(Agenda, "sample", lambda *_: pytest.fail("no required trial found it"))
     run = sweep(tmp_path, service, workload)
     assert (run.verdict, run.record.confirmed) == ("false", True), run.headline
     [line] = run.lines
@@ -115,9 +122,20 @@ def test_a_message_that_does_not_come_again_narrows_the_pass(tmp_path):
     assert {aim.point.key.label for aim in run.record.missed} - {"probe"} == {"notify"}
 
 
-def test_a_budget_that_runs_out_narrows_the_pass(tmp_path):
-    run = sweep(tmp_path, Service, time_limit=1)
+@pytest.mark.parametrize("limits", [{}, {"time_limit": 5, "faults_seconds_max": 40}])
+def test_a_budget_that_runs_out_narrows_the_pass(tmp_path, limits):
+    run = sweep(tmp_path, Service, **{"time_limit": 0.4, **limits})
     assert (run.verdict, run.gaps) == ("true", {"over-budget"})
+
+
+def test_a_later_share_performs_what_an_earlier_one_had_no_time_for(tmp_path):
+    folders = []
+    for limit, is_narrowed in (0.2, True), (60, False), (60, False):
+        folders.append(tmp_path / str(len(folders)))
+        share = SweepShare(tmp_path / "claims", limit)
+        run = sweep(folders[-1], Service, "unique-ids", time_limit=1, sweep_share=share)
+        assert (run.verdict, run.gaps) == ("true", set()), run.headline
+        assert any(gap.code == "over-budget" for gap in gaps_of_shares(folders)) == is_narrowed
 
 
 @pytest.mark.parametrize("label, verdict", [("notify", "true"), ("renamed", "unknown")])
