@@ -70,10 +70,14 @@ class Bench:
         """Wait until the nodes serve requests without any load, or raise `ClusterNotReady`.
 
         A probe that writes is load too, so it is sent only to see that a killed node is back.
+        A node that is reconnecting may drop a probe, so the first one has only the usual timeout.
         """
-        if self.is_write(self.workload.probe()) and not was_kill:
+        if not was_kill:
             await self.cluster.ready(self.cluster.target.recovery_seconds)
-        elif problem := await self.series.gate.readiness(restart=False):
+            is_load = self.is_write(self.workload.probe())
+            if is_load or await self.load.probe_once() >= self.load.serving:
+                return
+        if problem := await self.series.gate.readiness(restart=False):
             raise ClusterNotReady(problem)
 
     async def await_write(self, since_ns: int, within: float) -> None:

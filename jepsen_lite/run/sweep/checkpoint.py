@@ -10,10 +10,11 @@ from typing import Final
 
 from jepsen_lite.checkers.invariants import Invariant, check_invariant
 from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
-from jepsen_lite.history import History, MalformedHistory, Operation, read_history
+from jepsen_lite.history import History, MalformedHistory, Operation
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
+from jepsen_lite.run.sweep.growing import GrowingHistory
 from jepsen_lite.run_checks.convergence import allow_for_lag, is_certain_violation
 from jepsen_lite.run_checks.early import has_certain_violation
 from jepsen_lite.run_checks.invariants import without_interim_reads
@@ -50,6 +51,12 @@ class Checkpoints:
     """How many writes are missing that neither arrived in time nor can be shown to be lost."""
     _number: int = 0
     _keys: set[object] = field(default_factory=set)
+    _history: GrowingHistory = field(init=False)
+    _passed_events: int = 0
+    """The length of the history at the latest check that it passed."""
+
+    def __post_init__(self) -> None:
+        self._history = GrowingHistory(self.path, model_named(self.model))
 
     async def has_violation(self) -> bool:
         """Return whether the history proves a bug even without the final requests."""
@@ -119,15 +126,28 @@ class Checkpoints:
         be meant only for a complete history.
         """
         try:
-            history = read_history(self.path, model_named(self.model))
+            history = self._history.read()
             history = replace(history, operations=tuple(map(self._marked, history.operations)))
-            check = check_history(history, self.model, **self.options)
+            check = check_history(self._unsettled(history), self.model, **self.options)
         except (CannotCheck, MalformedHistory, MemoryError) as error:
             return Check(self.model, Verdict.UNKNOWN, str(error)), True  # The end reports it.
+        if check.valid is Verdict.TRUE:
+            self._passed_events = len(history.events)
         holding = [one for one in self.invariants if _holds(one, history)]
         if self._number == 1:
             self.invariants = holding
         return check, len(holding) == len(self.invariants)
+
+    def _unsettled(self, history: History) -> History:
+        """Leave out the independent keys that have passed a check, and have not been used since."""
+        keys = {event.key for event in history.events[self._passed_events :]}
+        if not (history.model.keyed and keys):
+            return history
+        return replace(
+            history,
+            events=tuple(one for one in history.events if one.key in keys),
+            operations=tuple(one for one in history.operations if one.key in keys),
+        )
 
     def _marked(self, operation: Operation) -> Operation:
         """Return *operation*, as a final one if it belongs to this checkpoint."""
