@@ -126,7 +126,7 @@ class Agenda:
     def run_of(self, part: Part, faults_seconds_max: float, claims: Path) -> AnyRun:
         """Return a new run for *part*. Raise `InvalidPlan` or `TargetError` if there is none.
 
-        The parts of the sweep share the folder *claims*.
+        The parts of each sweep share a folder in *claims*.
         """
         changes: dict[str, object] = {"seed": self._usual.seed, "time_limit": part.time_limit}
         if part.added_fault:
@@ -134,8 +134,9 @@ class Agenda:
         if part.added_fault or part.workload != self._workload:
             changes["workload"] = part.workload
         if part.trials:
+            folder = claims / str([one.workload for one in self.parts].index(part.workload))
             limit = self._short if part.is_sample else self._limit
-            changes["sweep_share"] = SweepShare(claims, limit, part.trials is Trials.BRIEF)
+            changes["sweep_share"] = SweepShare(folder, limit, part.trials is Trials.BRIEF)
         if part.workload != self._workload:
             changes["invariants"] = ()  # They are about the operations of the first workload.
             changes["tried_clocks"] = self._clocks
@@ -166,7 +167,7 @@ class Agenda:
             for workload in self._others or ()
         ]
         parts = [*usual, *further, *extra, *single, *samples, *self._sweeps()]
-        return sorted(parts, key=lambda part: part.trials is not Trials.BRIEF)
+        return sorted(parts, key=lambda part: part.is_sample or part.trials is not Trials.BRIEF)
 
     def _usual_parts(self) -> list[Part]:
         """Return the first workload with the usual faults. Several jobs get half of `all` each."""
@@ -199,14 +200,18 @@ class Agenda:
             yield REELECTION
 
     def _sweeps(self) -> Iterator[Part]:
-        """Yield the parts of the sweep. A target's own run leaves it to another workload."""
+        """Yield the parts with trials. A target's own run leaves them to another workload."""
         workload = self._others[0] if self._others and not self._kinds else self._workload
         if EVERY_MESSAGE in self._kinds or self._why_no_sweep(workload):
             return
         sweep = Part(workload, EVERY_MESSAGE, SWEEP_SHARE * self._limit, EVERY_MESSAGE)
         sweep = replace(sweep, is_sample=workload != self._workload, trials=Trials.ALL)
+        brief = replace(sweep, label="brief trials", trials=Trials.BRIEF)
         if self._has_roles and self._jobs == 1:
-            yield replace(sweep, label="brief trials", trials=Trials.BRIEF)
+            yield brief
+        if self._has_roles or not self._elects:  # Peers replicate every operation in the same way.
+            others = (one for one in self._others or () if one != workload)
+            yield from (replace(brief, workload=one, is_sample=True) for one in others)
         yield sweep
         for number in range(2, min(self._jobs, SWEEPS_MAX) + 1):
             yield replace(sweep, label=f"{EVERY_MESSAGE} {number}", trials=Trials.HELPING)

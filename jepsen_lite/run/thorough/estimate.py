@@ -64,7 +64,8 @@ class Estimate:
 
     def _seconds(self, part: Part, parts: Sequence[Part]) -> float:
         if part.trials:
-            trials, is_brief = [one.trials for one in parts], part.trials is Trials.BRIEF
+            trials = [one.trials for one in parts if one.workload == part.workload]
+            is_brief = part.trials is Trials.BRIEF
             return OVERHEAD_SECONDS + expected_seconds(
                 self._target,
                 part.time_limit,

@@ -156,17 +156,18 @@ class Tally:
                     yield gap
         for part, result in self._without_effect.items():
             yield from _narrowed(part, result)
-        yield from self._sweep_gaps()
+        for workload in dict.fromkeys(part.workload for part in planned):
+            yield from self._sweep_gaps(workload)
         tested = {part.added_fault for part in self._results}
         for part, gap in self._left_out.items():
             only = f" with {part.workload_name}" if part.added_fault in tested else ""
             if part.trials is not Trials.HELPING:  # `_sweep_gaps` has what that one left undone.
                 yield replace(gap, subject=gap.subject + only)
 
-    def _sweep_gaps(self) -> Iterator[Gap]:
+    def _sweep_gaps(self, workload: object) -> Iterator[Gap]:
         """Yield the trials that no part has performed, unless the sweep has failed anyway."""
         ended = self._results | self._without_effect
-        shares = {part: result for part, result in ended.items() if part.trials}
+        shares = {part: ended[part] for part in ended if part.trials and part.workload == workload}
         if not shares or any(map(_shows_harm, shares.values())):
             return
         part = next(iter(shares))

@@ -262,9 +262,9 @@ def agenda_of(target, jobs=1, **arguments):
         {"kinds": ["lost-response"]},
     ],
 )
-def test_one_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
-    result = thorough(["true"] * 8, ["set"], **{"kinds": REQUEST_FAULTS, "time_limit": 60} | change)
-    assert sum("every-message" in name for name in names(result)) == (0 if change else 1)
+def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow(thorough, change):
+    result = thorough(["true"] * 9, ["set"], **{"kinds": REQUEST_FAULTS, "time_limit": 60} | change)
+    assert sum("every-message" in name for name in names(result)) == (0 if change else 2)
     assert ("every-message with register" in subjects(result, "not-selected")) == bool(change)
 
 
@@ -279,6 +279,7 @@ def test_the_parts_that_find_the_most_come_first(target, first):
         "register, outage",
         "set, power-loss",
         "set, clock-jump",
+        "set, brief trials",
         "register, every-message",
     ]
 
@@ -307,7 +308,7 @@ def test_the_command_of_a_part_has_its_workload_its_faults_and_its_time(tmp_path
         given = dict(zip(words[2:-1:2], words[3::2], strict=True))
         assert given["--workload"] == part.workload
         assert new_run(WithRoles, faults=given["--faults"]).kind_names() >= run.kind_names()
-        assert float(given["--time-limit"]) == (60 if part.trials else part.time_limit)
+        assert float(given["--time-limit"]) == (run.plan.sweep_share or part).time_limit
 
 
 @pytest.mark.parametrize("can_change", [False, True])
@@ -355,9 +356,23 @@ def test_a_plain_pass_needs_each_required_trial_in_some_part(thorough, brief, re
     assert thorough([brief, *["true"] * 4, rest], **given).passed == passes
 
 
+@pytest.mark.parametrize("first, further, passes", [("a/a", "/a", True), ("/a", "a/a", False)])
+def test_only_the_sweep_of_a_further_workload_may_run_out_of_time(thorough, first, further, passes):
+    given = {"kinds": REQUEST_FAULTS, "time_limit": 60, "fail_on_gaps": True}
+    endings = [*["true"] * 7, f"true {further}", f"true {first}"]
+    assert thorough(endings, ["set"], **given).passed == passes
+
+
+def test_only_the_parts_of_one_workload_share_their_trials(tmp_path):
+    agenda = agenda_of(WithRoles)
+    plans = (agenda.run_of(part, 1, tmp_path).plan for part in agenda.parts if part.trials)
+    brief, further, rest = (plan.sweep_share.claims for plan in plans)
+    assert brief == rest != further
+
+
 def test_jobs_join_the_sweep_last_and_only_while_it_lasts():
     agenda = agenda_of(WithRoles, jobs=3)
-    sweep, *helpers = (part for part in agenda.parts if part.trials)
+    sweep, *helpers = (part for part in agenda.parts if part.trials and not part.is_sample)
     assert agenda.next_part(agenda.parts[1:], agenda.parts[:1]) == sweep
     assert agenda.next_part([*helpers, agenda.parts[2]], [sweep]) == agenda.parts[2]
     assert all(map(agenda.is_needed, helpers))
