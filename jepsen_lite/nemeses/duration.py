@@ -12,6 +12,7 @@ from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.kinds import Kind, View
 from jepsen_lite.nemeses.rounds import PlannedFault
 from jepsen_lite.nemeses.stages import stages_of
+from jepsen_lite.nemeses.table import Timing
 from jepsen_lite.nemeses.tracks import Track
 
 ELECTION_SHARE: Final = 1 / 3
@@ -32,19 +33,6 @@ class Traits:
     holds_elections: bool
     restart_seconds: float
     recovery_seconds: float
-
-
-class Timing:
-    """The terms of `Row.seconds`: counts of nodes, and the seconds of each kind of step."""
-
-    def __init__(self, system: Traits, fault: float) -> None:
-        self.nodes, self.elects = len(system.view.nodes), system.holds_elections
-        self.leaders = 1 if system.view.leader else self.nodes
-        """How many nodes may be the leader."""
-        self.fault, self.gate, self.recovery = fault, GATE_SECONDS, system.recovery_seconds
-        self.election = ELECTION_SHARE * fault * self.elects + GATE_SECONDS
-        self.restart = system.restart_seconds + GATE_SECONDS
-        self.loss = POWER_OFF_SECONDS + self.restart
 
 
 def round_seconds(first: Mapping[Kind, float], may_overlap: Callable[[Kind, Kind], bool]) -> float:
@@ -83,4 +71,16 @@ def turn_seconds(turn: PlannedFault, system: Traits) -> float:
 
 def _series_seconds(name: str, fault: float, system: Traits) -> float:
     estimate = next((row.seconds for row in BUILT_IN if row.name == name), None)
-    return estimate(Timing(system, fault)) if estimate else 2 * fault
+    nodes, restart = len(system.view.nodes), system.restart_seconds + GATE_SECONDS
+    timing = Timing(
+        nodes=nodes,
+        leaders=1 if system.view.leader else nodes,
+        elects=system.holds_elections,
+        fault=fault,
+        gate=GATE_SECONDS,
+        election=ELECTION_SHARE * fault * system.holds_elections + GATE_SECONDS,
+        restart=restart,
+        loss=POWER_OFF_SECONDS + restart,
+        recovery=system.recovery_seconds,
+    )
+    return estimate(timing) if estimate else 2 * fault

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Final
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
-    from jepsen_lite.nemeses.duration import Timing
     from jepsen_lite.nemeses.kinds import Kind
 
 ALL: Final = "all"
@@ -55,6 +54,24 @@ class Spread(Enum):
     PLAIN = "plain"
     UNTIL_FAILOVER = "until failover"
     BRIEFLY = "briefly"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Timing:
+    """The terms of `Row.seconds`. Each float is the number of seconds of one such step."""
+
+    nodes: int
+    leaders: int
+    """How many nodes may be the leader."""
+    elects: bool
+    fault: float
+    gate: float
+    election: float
+    restart: float
+    loss: float
+    """A power loss, with its restart."""
+    recovery: float
+    """The longest recovery that the target allows."""
 
 
 @dataclass(frozen=True, slots=True)
