@@ -12,27 +12,27 @@ _GIVE_UP_SECONDS = 20
 
 
 class Broker(Server):
-    """The broker. For each job, it stores the worker that finished it, or ""."""
+    """The broker, which has a queue for each worker. It stores who finished each job, or ""."""
 
     def __init__(self, host: Host) -> None:
         super().__init__(host)
         self._table = Table(host)
         self._taken: dict[int, float] = {}
-        self._waiting = asyncio.Queue[int]()
+        self._queues = {worker: asyncio.Queue[int]() for worker in sorted(host.peers)}
         for job in self._finished_by(""):
-            self._waiting.put_nowait(job)
+            self._queue(job)
 
     async def on_submit(self, job: int) -> None:
         """Store and queue *job*."""
         self._table.update({str(job): ""})
-        self._waiting.put_nowait(job)
+        self._queue(job)
 
-    async def on_take(self) -> int | None:
+    async def on_take(self, worker: str) -> int | None:
         """Wait a while for a job, and return it or None. Queue the overdue jobs again."""
         job = None
         with suppress(TimeoutError):
             async with asyncio.timeout(POLL_SECONDS):
-                job = await self._waiting.get()
+                job = await self._queues[worker].get()
         now = asyncio.get_running_loop().time()
         if job is not None:
             self._taken[job] = now + _REDELIVERY_SECONDS
@@ -40,13 +40,12 @@ class Broker(Server):
             return None
         for overdue in [one for one, due in self._taken.items() if due <= now]:
             del self._taken[overdue]
-            self._waiting.put_nowait(overdue)
+            self._queue(overdue)
         return job
 
     async def on_finish(self, job: int, worker: str) -> None:
-        """Record that *worker* has finished *job*, unless another did so first."""
-        if not self._table.rows[str(job)]:
-            self._table.update({str(job): worker})
+        """Record that *worker* has finished *job*."""
+        self._table.update({str(job): worker})
         self._taken.pop(job, None)
 
     async def on_finished(self) -> dict[str, list[int]]:
@@ -56,6 +55,10 @@ class Broker(Server):
     async def on_pending(self) -> list[int]:
         """Return the other jobs."""
         return self._finished_by("")
+
+    def _queue(self, job: int) -> None:
+        queues = list(self._queues.values())
+        queues[job % len(queues)].put_nowait(job)
 
     def _finished_by(self, worker: str) -> list[int]:
         return [int(job) for job, name in self._table.rows.items() if name == worker]
@@ -72,7 +75,7 @@ class Worker(Server):
         while True:
             try:
                 with broker.connection() as connection:
-                    job = await connection.call("take", timeout=timeout)
+                    job = await connection.call("take", self.host.name, timeout=timeout)
                     has_connected, last_contact = True, now()
                     if job is not None:
                         await connection.call("finish", job, self.host.name, timeout=timeout)

@@ -272,15 +272,14 @@ async def retries_exhausted(world):
 
 @scene("workers", correct=[], harmed=[1])
 async def start_not_retried(world):
-    world.kill("n2")
     await sleep(2)
-    await world.outage("n3", 1, restart="n1")
+    await world.outage("n3", 1, restart="n2")
     return await pending_after_submit(world)
 
 
 @scene("workers", correct=([], []), harmed=([1], []))
 async def reclaim_needs_traffic(world):
-    world.trap("n3", "n1", "1")
+    world.trap("n3", "n2", "1")
     return await pending_after_submit(world), await pending_after_submit(world, 2)
 
 
