@@ -60,8 +60,11 @@ class Bench:
         """Fill the caches that *request* must invalidate. Return the result of `fall_quiet`."""
         await self.read_back(request)
         took = await self.fall_quiet()
-        is_unread = self.is_write(request) and not added(self.workload).read_back(request)
-        if is_unread and not self.is_write(self.workload.probe()):
+        has_read = bool(added(self.workload).read_back(request))
+        if has_read and self.tail:  # A late invalidation may have emptied the caches again.
+            await self.read_back(request)
+            await asyncio.sleep(QUIET_SECONDS)
+        elif not has_read and self.is_write(request) and not self.is_write(self.workload.probe()):
             await self.load.probe_once()
             await asyncio.sleep(QUIET_SECONDS)
         return took

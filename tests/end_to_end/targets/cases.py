@@ -251,6 +251,7 @@ CASES = (  # The longest ones start first.
 _BANK = "--workload bank --faults pause --time-limit 8"
 
 QUICK = (
+    Case("quick-cache", _CACHE, "--replay examples/redis_cache/lost-invalidation.txt"),
     Case("quick-clean", "postgres", f"--option isolation=serializable {_BANK}"),
     Case(
         "quick-caught", "postgres", f"--option isolation=read-committed {_BANK}", ("wrong-total",)

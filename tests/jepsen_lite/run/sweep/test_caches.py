@@ -40,6 +40,18 @@ class Expires(ForgetsAnInvalidation):
         await super().invalidate(key)
 
 
+class InvalidatesLater(ForgetsAnInvalidation):
+    """The invalidation of an earlier write may empty the cache just before a trial."""
+
+    async def invalidate(self, key):
+        self.spawn(self.invalidate_later(key))
+
+    async def invalidate_later(self, key):
+        await asyncio.sleep(0.15)
+        with suppress(OSError):
+            await super().invalidate(key)
+
+
 def lose_one_invalidation(folder, service, seed):
     path = folder / "trial.txt"
     path.write_text("message entry>store:notify:1 during=write entry=app do=reset others=idle")
@@ -47,8 +59,9 @@ def lose_one_invalidation(folder, service, seed):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_a_lost_invalidation_is_found_by_the_first_trial(tmp_path, seed):
-    run = lose_one_invalidation(tmp_path, ForgetsAnInvalidation, seed)
+@pytest.mark.parametrize("service", [ForgetsAnInvalidation, InvalidatesLater])
+def test_a_lost_invalidation_is_found_by_the_first_trial(tmp_path, service, seed):
+    run = lose_one_invalidation(tmp_path, service, seed)
     assert (run.verdict, run.record.trials) == ("false", [run.record.culprit]), run.headline
 
 
