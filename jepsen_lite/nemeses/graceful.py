@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final, Self
 
 from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
+from jepsen_lite.machine.proxy.network import BreakableNetwork
 from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.faults.injection import Injection
@@ -25,7 +27,10 @@ GRACE_SECONDS: Final = 10.0
 
 
 class Terminate(Kill, frozen=True):
-    """Send SIGTERM to *nodes*, and kill those that have not exited after *grace* seconds."""
+    """Send SIGTERM to *nodes*, and kill those that have not exited after *grace* seconds.
+
+    Halfway, their callers are disconnected. Some servers, such as PostgreSQL, wait for that.
+    """
 
     grace: float = GRACE_SECONDS
 
@@ -33,7 +38,19 @@ class Terminate(Kill, frozen=True):
     options = ("grace", "keep")
 
     async def apply(self, injection: Injection) -> None:
-        injection.gone = await injection.cluster.terminate(self.nodes, self.grace)
+        disconnecting = asyncio.create_task(self._disconnect_callers(injection))
+        try:
+            injection.gone = await injection.cluster.terminate(self.nodes, self.grace)
+        finally:
+            disconnecting.cancel()
+            await asyncio.gather(disconnecting, return_exceptions=True)
+
+    async def _disconnect_callers(self, injection: Injection) -> None:
+        await asyncio.sleep(self.grace / 2)
+        network = injection.cluster.proxy
+        for node in self.nodes:
+            if isinstance(network, BreakableNetwork) and await network.disconnect(node):
+                injection.note(description=f"callers were disconnected after {self.grace / 2:g} s")
 
     def had_effect(self, effect: FaultEffect) -> bool:
         return bool(self.nodes) and set(effect.gone or ()) == set(self.nodes)
