@@ -2,6 +2,7 @@
 
 - A worker, whose role is known to finish jobs, must finish one.
 - A server without which no write has to succeed, such as a database, is shown by a write.
+- A relay, without which no job is finished, is shown by the finished jobs.
 - Any other server, such as a backend of a load balancer, must respond to its callers.
 - The traffic of the remaining nodes shows only that they have started, which narrows the pass.
 
@@ -21,6 +22,7 @@ from jepsen_lite.machine.cluster.interface import POLL_SECONDS
 from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.job_watch import JobWatch
+from jepsen_lite.run.relays import stalls_jobs
 from jepsen_lite.run.standbys import Group, Standbys, Working, lacks_nodes
 from jepsen_lite.run.traffic import Traffic
 from jepsen_lite.support.clock import seconds
@@ -74,6 +76,7 @@ class Background:
     """The workers that stopped although jobs were waiting, if the latest wait failed for that."""
     _workers: set[str] = field(default_factory=set)
     """The nodes that have ever finished a job."""
+    _relays: set[str] = field(default_factory=set)
     _finished: int = 0
     _standbys: Standbys = field(default_factory=Standbys)
     _at_work: Working = field(default_factory=dict)
@@ -102,7 +105,28 @@ class Background:
                 await asyncio.sleep(min(seconds(self.cluster.now() - begin_ns), STANDBY_SECONDS))
             problem = await self._look(read, within)
         standbys.finish_count(set(self.cluster.nodes).difference(*self._at_work), self._work)
-        return problem
+        return problem or await self._find_relays(read, within)
+
+    async def _find_relays(self, read: Read, within: float) -> str:
+        """Remove the gap of each node that all jobs need. Its role must have no other node."""
+        unproven = set(self._unproven(await Traffic.of(self.cluster))).intersection(self.gaps)
+        for node, *others in self._roles():
+            if others or node not in unproven or not self._finished:
+                continue
+            for _ in range(2):  # One pause may have caught it with a lock that the workers need.
+                begin_ns = self.cluster.now()
+                if problem := await self._look(read, within):
+                    return problem
+                latency = seconds(self.cluster.now() - begin_ns)
+                is_relay = await stalls_jobs(self.cluster, node, read, latency)
+                if problem := await self._look(read, within):
+                    return problem
+                if not is_relay:
+                    break
+            else:
+                self._relays.add(node)
+                self.gaps.pop(node, None)
+        return ""
 
     async def _recount(self, read: Read, within: float) -> str:
         """Find out whether a supposed standby has taken over, or works beside the others."""
@@ -177,8 +201,10 @@ class Background:
             self.stuck = ()
 
     def workers(self, traffic: Traffic) -> tuple[str, ...]:
-        """Return the nodes whose roles finish jobs, or else those that only call other nodes."""
-        return self._job_nodes() or self._callers(traffic)
+        """Return the nodes that finish or relay jobs, or else those that only call other nodes."""
+        if finishing := self._job_nodes():
+            return tuple(sorted({*finishing, *self._relays}))
+        return self._callers(traffic)
 
     def _job_nodes(self) -> Group:
         return tuple(node for role in self._roles() if self._do_jobs(role) for node in role)
@@ -283,9 +309,11 @@ class Background:
         callers = self._callers(traffic)
         is_only_worker = has_jobs and len(callers) == 1 and not self._workers
         if not (self.has_ready or is_only_worker):
-            known = self._job_nodes()
-            unproven = [node for node in callers if node not in known]
-            self.narrow(unproven, remedy=_JOBS_REMEDY if has_jobs else "")
+            self.narrow(self._unproven(traffic), remedy=_JOBS_REMEDY if has_jobs else "")
+
+    def _unproven(self, traffic: Traffic) -> list[str]:
+        known = {*self._job_nodes(), *self._relays}
+        return [node for node in self._callers(traffic) if node not in known]
 
     def narrow(self, nodes: Iterable[str], reason: str = "", remedy: str = "") -> None:
         """Record that *nodes* went through a gate without showing that they work."""

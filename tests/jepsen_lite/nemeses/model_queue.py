@@ -56,6 +56,8 @@ class Behavior:
     is_called: bool = False
     """Whether the broker dials the workers, which then send nothing but responses."""
     essential: bool = False
+    relayed: float | None = None
+    """If set, the last worker finishes no jobs, and this share of them passes through it."""
 
 
 class Network(FakeNetwork):
@@ -129,6 +131,9 @@ class ModelQueue(FakeCluster):
             able.sort(key=self.latest.get)
         for node in able if self.behavior.is_called else up:
             self.proxy.counts[Link(node, BROKER)]["bytes_passed"] += 1
+        if self.behavior.relayed is not None:
+            is_blocked = WORKERS[-1] not in able and self.now() / 5e8 % 1 < self.behavior.relayed
+            able = [node for node in able if node != WORKERS[-1] and not is_blocked] * 2
         for node in able[:1] * 2 if self.behavior.standby else able:
             if self.queue:
                 self.queue.popleft()

@@ -162,3 +162,14 @@ def test_a_schedule_keeps_its_timing_but_a_fault_on_a_starting_node_does_not_cou
         (GapCode.OUT_OF_REACH, "pause of worker"),
         (GapCode.NOT_SELECTED, "the role broker"),
     ]
+
+
+@pytest.mark.parametrize("share", [0, 0.5, 1])
+def test_a_node_that_finishes_no_jobs_has_a_gap_unless_all_of_them_need_it(run, share):
+    result = run("kill broker for=1", own_roles=True, relayed=share)
+    assert result.problem == ""
+    assert result.gaps == (set() if share == 1 else {(GapCode.WORK_UNSEEN, "n3")})
+
+
+def test_a_stuck_relay_is_named(run):
+    assert "n3" in run("kill broker for=1", own_roles=True, relayed=1, hang=("n3",)).stuck
