@@ -1,6 +1,7 @@
 """A Celery app with the usual settings for tasks that must not be lost."""
 
 import os
+import socket
 import time
 from pathlib import Path
 
@@ -14,6 +15,8 @@ app.conf.broker_transport_options = {
     "unacked_restore_interval": 2,
     "unacked_restore_throttle": 1,
     "unacked_mutex_expire": 3,
+    "socket_keepalive": True,
+    "socket_keepalive_options": {socket.TCP_KEEPIDLE: 5},
 }
 
 

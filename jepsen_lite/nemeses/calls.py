@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Self
@@ -45,6 +46,11 @@ class Calls:
         while more := self.callers(found):
             found.update(more)
         return found.difference(nodes)
+
+    def most_called(self, nodes: Iterable[str]) -> str:
+        """Return the leader if it is among *nodes* and is called, or else the most called one."""
+        calls, leader = Counter(link.target for link in self.links), self.cluster.leader()
+        return max(filter(calls.get, nodes), key=lambda node: (node == leader, calls[node]))
 
     def _are_peers(self, link: Link) -> bool:
         if roles := self.cluster.roles:

@@ -20,11 +20,11 @@ from jepsen_lite.nemeses.series import RECOVERY_FACTOR, Series
 
 @asynccontextmanager
 async def _victim(series: Series) -> AsyncIterator[str]:
-    """Yield the leader or a random node of a healthy cluster. Bring it back after the block."""
+    """Yield the leader or the next node of a healthy cluster. Bring it back after the block."""
     if problem := await series.gate.readiness():
         raise ClusterNotReady(f"the cluster was not ready before {series.kind}: {problem}")
     wants_leader, node = series.rng.choice((True, False)), series.rng.choice(series.nodes)
-    node = await series.leader() if wants_leader else node
+    node = await series.node_with_data(await series.leader() if wants_leader else node)
     yield node
     await bring_back(series, node)
     await series.recovery()

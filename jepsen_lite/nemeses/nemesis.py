@@ -11,9 +11,10 @@ continues only for these reasons:
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
-from collections.abc import Callable, Collection, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import count
 from math import inf
 from random import Random
 from typing import Final
@@ -123,6 +124,7 @@ class Nemesis:
         self._awaited = set(self._kinds)
         """The kinds that have not had their first turn."""
         self._attempts: Counter[str] = Counter()
+        self._guesses: defaultdict[str, Iterator[int]] = defaultdict(lambda: count(1))
 
     @property
     def kinds(self) -> tuple[Kind, ...]:
@@ -294,6 +296,8 @@ class Nemesis:
             coverage=self._coverage,
             gate=self.gate,
         )
+        if not self._cluster.names_leader:  # Go on with the node after that of the last turn.
+            series.guesses = self._guesses[kind.name]
         if kind.series is None:
             had_effect = await run_stages(kind, series, policy.view, planned.calm)
         else:

@@ -1,4 +1,4 @@
-"""The fault `outage`, in which the host of a dependency dies without a word, and stays away.
+"""The fault `outage`, in which the host of a dependency dies silently and stays away.
 
 It finds callers that wait forever on a half-open connection, that give up reconnecting, or that
 never connect if the dependency is away when they start.
@@ -7,8 +7,9 @@ never connect if the dependency is away when they start.
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from random import Random
 from typing import TYPE_CHECKING, Final
 
 from jepsen_lite.machine.proxy.network import BreakableNetwork, BypassableNetwork
@@ -16,6 +17,7 @@ from jepsen_lite.nemeses.calls import Calls
 from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import Kill
 from jepsen_lite.nemeses.faults.injection import Injection
+from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 
@@ -41,6 +43,12 @@ _BYPASSED: Final = Gap(
     "a connection between nodes bypassed the proxy, so it could not be left half open",
     "make the nodes dial the public ports, or use --network namespaces",
 )
+_BRIEF: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    NAME,
+    "it lasted only for fault_seconds, because a lock might have expired",
+    f"use --faults {NAME} if your locks outlast recovery_seconds",
+)
 
 
 class Outage(Kill, frozen=True):
@@ -53,8 +61,9 @@ class Outage(Kill, frozen=True):
     needs_length = True
     excuses_failures = True
 
-    async def needs_lull(self, cluster: BaseCluster) -> bool:
+    async def needs_lull(self, injection: Injection) -> bool:
         """A busy worker would send data, and get a reset. An idle one waits in its long poll."""
+        cluster = injection.cluster
         roles, callers = cluster.roles, (await Calls.of(cluster)).callers(self.nodes)
         return any(node in roles and not roles[node].clients for node in callers)
 
@@ -78,41 +87,57 @@ class Outage(Kill, frozen=True):
             yield f"{node} exited meanwhile, and was restarted"
 
 
-async def outages(series: Series) -> None:
+def outage_kind(*, is_brief: bool = False, spares_replicas: bool = False) -> Kind:
+    """Return the kind, or a milder form for a system that has not promised to survive it.
+
+    If *is_brief* is true, an outage lasts as long as other faults. If *spares_replicas* is true, a
+    role with failover loses only one node, and no caller restarts meanwhile.
+    """
+    series = partial(_outages, is_brief=is_brief, spares_replicas=spares_replicas)
+    return series_kind(NAME, series, optional=True)
+
+
+async def _outages(series: Series, *, is_brief: bool, spares_replicas: bool) -> None:
     """Take away each role that others call. If all nodes are peers, take away one of them."""
     await _is_bypassed(series.cluster)  # The first call starts the watch.
     await series.hold(1 / 3)
     await series.await_leader()
     calls = await Calls.of(series.cluster)
-    for nodes, restarted in list(_of_roles(calls, series)) or _of_a_peer(calls):
-        await _take_away(series, nodes, restarted)
+    seconds = series.seconds if is_brief else ABSENCE_SHARE * series.observer.recovery_seconds
+    planned = list(_of_roles(calls, series.rng, spares_replicas=spares_replicas))
+    if calls.links and not planned:  # A restart of another peer could break the quorum.
+        planned.append(((calls.most_called(series.nodes),), []))
+    for nodes, restarted in planned:
+        await _take_away(series, nodes, restarted, seconds)
     if await _is_bypassed(series.cluster):
         series.gap = _BYPASSED
     elif not calls.links:
         series.gap = _NO_CALLS
+    elif is_brief:
+        series.gap = _BRIEF
 
 
-def _of_roles(calls: Calls, series: Series) -> Iterator[tuple[tuple[str, ...], list[str]]]:
+def _of_roles(
+    calls: Calls, rng: Random, *, spares_replicas: bool
+) -> Iterator[tuple[tuple[str, ...], list[str]]]:
     """Yield the nodes of each outage, and the callers that restart during it.
 
     Each calling role must both keep a connection and restart, so a single node needs two outages.
     """
-    for nodes in calls.by_role(series.nodes):
-        if roles := calls.by_role(calls.callers(nodes)):
-            yield nodes, [series.rng.choice(role) for role in roles if len(role) > 1]
+    for nodes in calls.by_role(calls.cluster.targets()):
+        if not (roles := calls.by_role(calls.callers(nodes))):
+            continue
+        if spares_replicas and calls.cluster.essential().isdisjoint(nodes):
+            yield (calls.most_called(nodes),), []
+            continue
+        yield nodes, [rng.choice(role) for role in roles if len(role) > 1]
         if singles := [role[0] for role in roles if len(role) == 1]:
             yield nodes, singles
 
 
-def _of_a_peer(calls: Calls) -> Iterator[tuple[tuple[str, ...], list[str]]]:
-    """Choose the leader, or the node with the most callers. A restart could break the quorum."""
-    if called := Counter(link.target for link in calls.links):
-        leader = calls.cluster.leader()
-        yield (max(called, key=lambda node: (node == leader, called[node])),), []
-
-
-async def _take_away(series: Series, nodes: tuple[str, ...], restarted: Sequence[str]) -> None:
-    seconds = ABSENCE_SHARE * series.observer.recovery_seconds
+async def _take_away(
+    series: Series, nodes: tuple[str, ...], restarted: Sequence[str], seconds: float
+) -> None:
     await series.acknowledgement()
     async with series.fault(series.kind, Outage(nodes)):
         await asyncio.sleep(seconds / 10)
@@ -131,4 +156,4 @@ async def _is_bypassed(cluster: BaseCluster) -> bool:
     return any(not one.is_udp for one in found)
 
 
-OUTAGE: Final = series_kind(NAME, outages, optional=True)
+OUTAGE: Final = outage_kind()

@@ -193,16 +193,18 @@ async def _late_leader(series: Series) -> tuple[str, ...]:
 
 
 async def _one(series: Series) -> None:
-    """Hit the leader, and then a random node."""
+    """Hit the leader, and then the next node in turn."""
     for hold in (True, False):
         async with outage(series):
             node = await series.leader() if hold else series.rng.choice(series.nodes)
-            await _cut_power(series, [node], hold=hold)
+            await _cut_power(series, [await series.node_with_data(node)], hold=hold)
 
 
 async def _majority(series: Series) -> None:
     async with outage(series):
         nodes = series.rng.sample(series.nodes, majority(len(series.nodes)))
+        if (due := await series.node_with_data(nodes[0])) not in nodes:
+            nodes[0] = due
         await _cut_power(series, nodes, hold=True)
 
 
@@ -239,7 +241,8 @@ async def _partitioned(series: Series) -> None:
     The partition heals while the leader is still down.
     """
     async with outage(series), AsyncExitStack() as stack:
-        leader, late = await series.leader(), await _late_leader(series)
+        leader = await series.node_with_data(await series.leader())
+        late = await _late_leader(series)
         followers = [node for node in series.nodes if node != leader]
         side = tuple(sorted(series.rng.sample(followers, spare(len(series.nodes)))))
         links = halves(side, series.nodes)
@@ -265,7 +268,7 @@ async def _restarting_all(series: Series) -> None:
 async def _restarting_one(series: Series) -> None:
     async with outage(series):
         node = series.rng.choice((await series.leader(), series.rng.choice(series.nodes)))
-        await _cut_twice(series, (node,), "power-loss-one")
+        await _cut_twice(series, (await series.node_with_data(node),), "power-loss-one")
 
 
 async def _cut_twice(series: Series, nodes: tuple[str, ...], first: str) -> None:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Collection
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Collection, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass, field
+from itertools import count
 from random import Random
 from typing import Final
 
@@ -59,7 +61,8 @@ class Series:
     """Why this turn did not test what its kind is meant to test, although it had an effect."""
     coverage: SyncCoverage = field(kw_only=True)
     gate: Gate = field(kw_only=True)
-    _turns: int = 0
+    guesses: Iterator[int] = field(default_factory=lambda: count(1), kw_only=True)
+    """Numbers the nodes that stand in for an unknown leader."""
     _active: int = 0
 
     @property
@@ -87,7 +90,7 @@ class Series:
         with self.observer.only_reads() if only_reads else nullcontext():
             unstarted = await self.gate.unstarted(target or fault.stopped_nodes)
             injecting = inject(fault, injection, self.journal, name, self.rng, target, self.witness)
-            lull = self.gate.lull() if await fault.needs_lull(self.cluster) else nullcontext()
+            lull = self.gate.lull() if await fault.needs_lull(injection) else nullcontext()
             async with AsyncExitStack() as stack:
                 async with lull:
                     active = await stack.enter_async_context(injecting)
@@ -110,8 +113,24 @@ class Series:
     async def leader(self) -> str:
         """Return the leader. If it is unknown, return each node in turn."""
         await self.await_leader()
-        self._turns += 1
-        return self.cluster.leader() or self.nodes[self._turns % len(self.nodes)]
+        guess = next(self.guesses)
+        return self.cluster.leader() or self.nodes[guess % len(self.nodes)]
+
+    async def node_with_data(self, drawn: str) -> str:
+        """Return the next of the nodes that have used their disks, starting with the busiest.
+
+        The node that was *drawn* stays if it is the leader and one of those. It also stays among
+        overlapping faults, whose targets only the seed may decide.
+        """
+        cluster = self.cluster
+        counts = await cluster.disks.counts() if cluster.disks and self.expects_health else {}
+        use = {node: (one.syncs, one.writes) for node, one in counts.items() if one.writes}
+        nodes = sorted(filter(use.get, self.nodes), key=use.__getitem__, reverse=True)
+        if not nodes or (drawn in nodes and drawn == cluster.leader()):
+            return drawn
+        earlier = (one for one in self.journal.closed if one.kind == self.kind)
+        hits = Counter(node for one in earlier for node in one.target)
+        return min(nodes, key=hits.__getitem__)
 
     async def late_leader(self) -> tuple[str, ...]:
         """Return the `leader` if the others can do without it, and otherwise no node."""

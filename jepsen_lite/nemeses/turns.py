@@ -71,7 +71,12 @@ class TargetPolicy(Policy):
         return kind is RESTART_IN_THE_PAST and has_jumped_forwards(self._journal.closed)
 
     def is_owed(self, kind: Kind, *, had_effect: bool, attempts: int, is_overdue: bool) -> bool:
-        """Also give a kind a second turn if it saw no failover, although other kinds did."""
+        """Also give a kind a second turn if it saw no failover, although other kinds did.
+
+        A target's own fault may work on only one node, so it is tried on all of them.
+        """
+        if isinstance(kind.aim, catalogue.OwnAim) and not had_effect and attempts < self.size:
+            return True
         return self._needs_second_turn(kind) or super().is_owed(
             kind, had_effect=had_effect, attempts=attempts, is_overdue=is_overdue
         )
@@ -94,6 +99,8 @@ class TargetPolicy(Policy):
         stages: Sequence[Stage]
         if kind in {catalogue.KILL_ALL, catalogue.LATE_RETURN}:
             stages = catalogue.late_return(view, rng, kind.name, self._elections_needed())
+        elif kind is catalogue.MEMBERS or isinstance(kind.aim, catalogue.OwnAim):
+            stages = [Stage(kind.name, partial(self._in_turn, kind))]
         elif kind not in self._spreads:
             stages = stages_of(kind, view, rng)
         elif kind is catalogue.ONE_WAY_IN and view.leader and not self.cluster.roles:
@@ -123,6 +130,20 @@ class TargetPolicy(Policy):
         }
         fewest = tuple(node for node, count in counts.items() if count == min(counts.values()))
         return kind.aim(replace(view, running=fewest), rng)
+
+    def _in_turn(self, kind: Kind, view: View, rng: Random) -> AimedFault | None:
+        """Choose among the nodes that *kind* has hit least, or a leader that it can affect."""
+        earlier = [one for one in self._journal.closed if one.kind == kind.name]
+        hits = Counter(node for one in earlier for node in one.target)
+        least = min((hits[node] for node in view.running), default=0)
+        later = {node for node in view.running if hits[node] > least}
+        is_immune = {one.did_bite for one in earlier if view.leader in one.target} == {False}
+        due = View(
+            nodes=tuple(node for node in view.nodes if node not in later),
+            running=tuple(node for node in view.running if node not in later),
+            leader=None if is_immune else view.leader,
+        )
+        return kind.aim(due, rng)
 
     def _elections_needed(self) -> int:
         """Return how many elections `kill-all` lacks. Those since all nodes were down count."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from random import Random
-from typing import TYPE_CHECKING, ClassVar, Self
+from typing import ClassVar, Self
 
 import msgspec
 
@@ -20,9 +20,6 @@ from jepsen_lite.nemeses.faults.line import Line, Subject
 from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.target import Target
-
-if TYPE_CHECKING:
-    from jepsen_lite.machine.cluster.interface import BaseCluster
 
 
 class Action(msgspec.Struct, frozen=True, tag=True):
@@ -55,7 +52,7 @@ class Action(msgspec.Struct, frozen=True, tag=True):
         """Return the action with its random choices made, so that the journal has them."""
         return self
 
-    async def needs_lull(self, cluster: BaseCluster) -> bool:
+    async def needs_lull(self, injection: Injection) -> bool:
         """Return whether it must begin while the clients rest and the workers are idle."""
         return False
 

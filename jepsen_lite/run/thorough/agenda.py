@@ -193,7 +193,7 @@ class Agenda:
     def _single_turns(self) -> Iterator[str]:
         """Yield the slow faults that the usual ones imply. Only the first workload gets them."""
         for name in followers(self._kinds):
-            if name not in self._own and self._nodes >= BUILT_IN[name].least_nodes:
+            if name not in {*self._own, *self._added} and self._nodes >= BUILT_IN[name].least_nodes:
                 yield name
         has_churn = self._elects and CHURN.name in self._kinds
         if self._is_full and has_churn and REELECTION not in self._faults:

@@ -6,7 +6,8 @@ import msgspec
 import pytest
 
 from jepsen_lite import Verdict
-from jepsen_lite.nemeses import FaultRecord
+from jepsen_lite.nemeses import FaultRecord, Kill
+from jepsen_lite.nemeses.outage import Outage
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import write_settings
 from jepsen_lite.run_checks import check_run
@@ -14,7 +15,9 @@ from jepsen_lite.run_checks.record import FAULTS, HISTORY, RunEnd, write_ending
 from tests.jepsen_lite.history.lines import fail, info, invoke, ok
 
 
-def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, final=True, **ending):
+def check(
+    folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, final=True, action=None, **ending
+):
     """Check a run with *adds* acknowledged adds, followed by the completions in *errors*."""
     lines = []
     for element in range(adds):
@@ -27,7 +30,9 @@ def check(folder, *, adds=60, errors=(), bit=True, lost=0, end_ns=1, final=True,
         fields = {"final": True, "node": node}
         lines += [invoke(0, "read", **fields), ok(0, "read", list(range(lost, adds)), **fields)]
     (folder / HISTORY).write_text("".join(json.dumps(line) + "\n" for line in lines))
-    fault = FaultRecord(1, "kill", "process", ("n1",), ("n1",), (), 0, "", end_ns, did_bite=bit)
+    fault = FaultRecord(
+        1, "kill", "process", ("n1",), ("n1",), (), 0, "", end_ns, did_bite=bit, fault=action
+    )
     (folder / FAULTS).write_bytes(msgspec.json.encode(fault))
     write_settings(folder, {"model": "set"})
     sound = {"healed_ns": 2, "settled_ns": 1, "faults_begin_ns": 0, "wants_faults": True}
@@ -185,3 +190,10 @@ def test_a_stopped_run_does_not_claim_that_its_faults_had_no_effect(tmp_path, en
     message = check(tmp_path, unbitten=("kill", "pause"), **ending).check("faults").message
 
     assert message == "the faults were stopped early; 1 of 1 faults had an effect: 1 kill"
+
+
+@pytest.mark.parametrize("action", [Kill, Outage])
+def test_only_an_outage_excuses_that_almost_all_requests_failed(tmp_path, action):
+    results = check(tmp_path, errors=[(info, "add", {})] * 600, action=action(("n1",)))
+
+    assert (results.check("load").valid is Verdict.TRUE) == (action is Outage)

@@ -269,3 +269,19 @@ def test_a_role_that_waits_in_vain_names_the_one_that_failed(run):
     target = Sleeping(roles=CHAIN, commands=lambda *_: [["false"]], ready=lambda _: False)
     with pytest.raises(TargetError, match=r"api waits for db \(n3\), but it has exited"):
         run(target, 3, become_ready)
+
+
+@pytest.mark.long
+def test_only_an_excused_node_is_restarted_and_not_accused(run, monkeypatch):
+    monkeypatch.setattr("jepsen_lite.machine.cluster.supervisor.EXCUSED_SECONDS", 0)
+
+    async def scenario(cluster):
+        cluster.supervisor.excuse(["n1"])
+        for node in cluster.nodes.values():
+            node.processes[0].kill()
+            await node.gone()
+        assert await cluster.until(lambda: cluster.running() == ("n1",), 60)
+        assert [end.node for end in cluster.unexpected_ends] == ["n2"]
+        assert cluster.supervisor.unstable() == []
+
+    run(Sleeping(), 2, scenario)

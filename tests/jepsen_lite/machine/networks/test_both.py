@@ -99,3 +99,31 @@ async def test_a_new_node_serves_large_and_many_half_closed_connections(toys):
     report = await toys.network.report()
     assert report.of(Link(CLIENTS, "n3")).connections == 51
     assert report.of(Link("n1", "n3")).bytes_passed + report.of(Link("n3", "n1")).bytes_passed > 0
+
+
+async def test_a_half_open_connection_is_silent_until_its_caller_sends_data_or_a_probe(toys):
+    for name in ("quiet", "keepalive"):
+        await toys.call("n1", "wait_for_more", *toys.public("n2"), name)
+    assert await toys.network.vanish(["n1"]) == 0
+    assert await toys.network.vanish(["n2"]) == 2
+    await toys.kill("n2")
+    await toys.network.withdraw("n2")
+    await toys.start("n2")
+
+    assert await toys.received("n1", "keepalive was reset") == ["keepalive was reset"]
+    await toys.call("n1", "send_more", "quiet")
+    await toys.received("n1", "quiet was reset")
+    await toys.call("n1", "dial", *toys.public("n2"))
+    assert await toys.call("n1", "greeting") == "n2"
+
+
+async def test_disconnecting_a_node_resets_both_ends_of_its_callers_idle_connections(toys):
+    await toys.call("n1", "wait_for_more", *toys.public("n2"), "quiet")
+    assert await toys.network.disconnect("n1") == 0
+    assert not await toys.call("n2", "is_idle")
+
+    assert await toys.network.disconnect("n2") == 1
+
+    await toys.received("n1", "quiet was reset")
+    await until(partial(toys.call, "n2", "is_idle"))
+    assert await toys.exchange("n2") is None

@@ -12,6 +12,7 @@ NAME = sys.argv[1]
 listeners = []
 connections = queue.SimpleQueue()
 received = []
+waiting = {}
 datagrams = socket.socket(type=socket.SOCK_DGRAM)
 
 
@@ -63,6 +64,33 @@ def dial_in_background(host, port):
 
 def greeting():
     return connections.get().recv(100).decode()
+
+
+def wait_for_more(host, port, name):
+    """Connect, and record how the connection ends. The one named "keepalive" sends probes."""
+
+    def wait():
+        try:
+            received.append(f"{name} got {connection.recv(100)}")
+        except ConnectionResetError:
+            received.append(f"{name} was reset")
+
+    connection = waiting[name] = socket.create_connection((host, port))
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 100)
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, name == "keepalive")
+    connection.recv(100)
+    in_background(wait)
+
+
+def send_more(name):
+    waiting[name].sendall(b"more")
+
+
+def is_idle():
+    """Return whether only the main thread and the listeners' threads are left."""
+    return threading.active_count() == 1 + len(listeners)
 
 
 def dial_from_new_session(host, port):

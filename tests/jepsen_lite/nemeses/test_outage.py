@@ -1,0 +1,134 @@
+"""Which nodes an outage takes away, restarts and excuses."""
+
+import asyncio
+from collections import Counter
+from contextlib import asynccontextmanager
+from unittest.mock import AsyncMock
+
+import pytest
+
+from jepsen_lite import Role
+from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.commands import Bypass
+from jepsen_lite.nemeses import Journal, Nemesis, Pace
+from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.outage import OUTAGE
+from jepsen_lite.run.launch import new_run
+from tests.jepsen_lite.nemeses.fakes import FakeCluster
+from tests.jepsen_lite.nemeses.model_queue import Network
+from tests.jepsen_lite.run.toy.targets import Toy
+from tests.support.virtual_time import InstantLoop
+
+ROLES = {
+    "a": Role("app"),
+    "d": Role("database", clients=False, failover=False),
+    "r": Role("replica", clients=False),
+    "w": Role("worker", clients=False),
+}
+
+
+class System(FakeCluster):
+    """*calls* is a text such as "a1>d a2>d". A node's first letter stands for its role."""
+
+    def __init__(self, folder, calls, *, has_roles=True, names_leader=False, bypasses=()):
+        names = sorted(set(calls.replace(">", " ").split()))
+        super().__init__(names, folder, Network(), names_leader=names_leader)
+        links = (Link(*call.split(">")) for call in calls.split() if ">" in call)
+        self.proxy.counts = {link: Counter(dials=1) for link in links}
+        self.proxy.bypasses = AsyncMock(return_value=bypasses)
+        self.roles = {name: ROLES[name[0]] for name in names if has_roles}
+        self.excused, self.killed_in_lull = {}, set()
+
+    async def kill(self, nodes):
+        self.excused.setdefault(nodes[0], set(self.supervisor.excused))
+        return await super().kill(nodes)
+
+    @asynccontextmanager
+    async def pause_clients(self):
+        yield
+        self.killed_in_lull |= self.nodes.keys() - self.running()
+
+
+@pytest.fixture
+def run(tmp_path):
+    async def main(calls, kind=OUTAGE, **traits):
+        system = System(tmp_path, calls, **traits)
+        await system.restart(system.nodes)
+        expected = Expectations(recovery_seconds=20, pause_clients=system.pause_clients)
+        options = {"seed": 1, "time_limit": 1e-9, "pace": Pace.lasting(1), "expected": expected}
+        with Journal(tmp_path / "faults.jsonl") as journal:
+            outcome = await Nemesis(system, journal, [kind], **options).run()
+        assert (outcome.unbitten, system.supervisor.excused) == ((), {})
+        system.faults, system.gaps = outcome.faults, [gap.code for gap in outcome.gaps]
+        return system
+
+    with asyncio.Runner(loop_factory=InstantLoop) as runner:
+        yield lambda *arguments, **traits: runner.run(main(*arguments, **traits))
+
+
+def steps(system):
+    """Return the roles of the nodes of each outage, with a plus before each restart."""
+    return "".join(
+        {"outage": " ", "restart": "+"}[one.kind] + "".join(node[0] for node in one.nodes)
+        for one in system.faults
+    ).strip()
+
+
+@pytest.mark.parametrize(
+    "calls, traits, expected",
+    [
+        ("a1>d a2>d", {}, "d+a"),
+        ("a>d", {}, "d d+a"),
+        ("a1>d a2>d w>d", {}, "d+a d+w"),
+        ("a1>d a2>d a1>r1 a2>r1 r2>r1", {}, "d+a rr+a"),
+        ("a1>a2 a2>a1", {}, "a"),
+        ("a>d w>d", {"has_roles": False}, "d d+a+w"),
+        ("a>d d>a w>d d>w", {"has_roles": False}, "d"),
+        ("a>d w>d d>w", {"has_roles": False, "names_leader": True}, "w"),
+    ],
+)
+def test_each_calling_role_both_keeps_a_connection_and_restarts(run, calls, traits, expected):
+    system = run(calls, **traits)
+    assert (steps(system), system.gaps) == (expected, [])
+
+
+def test_a_caller_restarts_early_in_an_outage_of_about_the_recovery_time(run):
+    outage, restart = run("a1>d a2>d").faults
+    assert outage.begin_ns < restart.begin_ns < outage.end_ns - 15e9
+    assert outage.end_ns - outage.begin_ns == pytest.approx(18e9)
+
+
+def test_only_the_nodes_that_depend_on_the_role_may_exit(run):
+    assert run("w>r r>d a").excused["d"] == {"r", "w"}
+
+
+def test_a_peer_may_not_exit(run):
+    assert list(run("a1>a2 a2>a1").excused.values()) == [set()]
+
+
+def test_the_clients_rest_only_before_the_outage_of_a_role_that_workers_call(run):
+    assert run("a>d w>r").killed_in_lull == {"r"}
+
+
+@pytest.mark.parametrize("calls", ["a d", "a>d"])
+def test_a_connection_around_the_proxy_narrows_the_pass(run, calls):
+    assert run(calls, bypasses=[Bypass("a", "d", 1, is_udp=False)]).gaps == ["out-of-reach"]
+
+
+def test_it_does_not_apply_to_nodes_that_call_nobody(run):
+    system = run("a d")
+    assert (system.faults, system.gaps) == ((), ["not-applicable"])
+
+
+@pytest.mark.parametrize("is_added", [False, True])
+@pytest.mark.parametrize("usual", ["kill-one", "kill"])
+@pytest.mark.parametrize("workload", ["lock", "set"])
+def test_an_added_outage_demands_no_more_than_the_target_promises(run, workload, usual, is_added):
+    target = type("Modest", (Toy,), {"faults": (usual,)})
+    faults = new_run(target, faults="outage", workload=workload, is_optional=is_added).faults
+
+    system = run("a1>r1 a2>r2", faults.substitutes.get(OUTAGE, OUTAGE))
+
+    assert steps(system) == ("r" if is_added and usual == "kill-one" else "rr+a")
+    is_brief = system.faults[0].end_ns - system.faults[0].begin_ns < 2e9
+    assert is_brief == bool(system.gaps) == (is_added and workload == "lock")
