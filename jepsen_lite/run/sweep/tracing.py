@@ -63,8 +63,7 @@ class Tracing:
         bench, network = self._bench, self._bench.cluster.proxy
         await bench.clients.rest()
         await bench.fall_quiet()
-        if not self._is_brief:
-            await asyncio.sleep(self._long_tail())  # Late work must not be taken for a heartbeat.
+        await asyncio.sleep(self._long_tail())  # Late work must not be taken for a heartbeat.
         parts = {**await bench.parts(), CLIENTS: CLIENTS}
         async with bench.cluster.unpolled():
             await network.trace()

@@ -58,7 +58,7 @@ def lose_one_invalidation(folder, service, seed):
     return sweep(folder, service, "eventual-register", replay=path, time_limit=1, seed=seed)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(7))
 @pytest.mark.parametrize("service", [ForgetsAnInvalidation, InvalidatesLater])
 def test_a_lost_invalidation_is_found_by_the_first_trial(tmp_path, service, seed):
     run = lose_one_invalidation(tmp_path, service, seed)
