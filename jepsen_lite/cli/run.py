@@ -64,8 +64,8 @@ def run(
         typer.Option(
             "--thorough",
             help="Run every workload that the client supports, also with faults at single "
-            "messages, power loss and clock jumps, for one verdict. A node that crashes or never "
-            "rejoins is then a finding.",
+            "messages, outages, power loss and clock jumps, for one verdict. A node that crashes "
+            "or never rejoins is then a finding.",
         ),
     ] = False,
     jobs: Annotated[

@@ -28,7 +28,7 @@ SHORT_SHARE: Final = 1 / 3
 SWEEP_SHARE: Final = 0.2
 """The share for `EVERY_MESSAGE`. Its required trials have a budget of their own."""
 
-SWEEPS_MAX: Final = 4
+SWEEPS_MAX: Final = 3
 """The most parts that share the trials at once. Each must first trace the operations again."""
 
 ROUND_SECONDS: Final = 10.0
@@ -192,7 +192,10 @@ class Agenda:
 
     def _single_turns(self) -> Iterator[str]:
         """Yield the slow faults that the usual ones imply. Only the first workload gets them."""
-        for name in followers(self._kinds):
+        kinds, known = self._kinds, BUILT_IN.names()
+        if not kinds and isinstance(self._usual, PlannedRun):  # It has its own versions of them.
+            kinds = frozenset(row.name for name in self._faults for row in known.get(name, ()))
+        for name in followers(kinds):
             if name not in {*self._own, *self._added} and self._nodes >= BUILT_IN[name].least_nodes:
                 yield name
         has_churn = self._elects and CHURN.name in self._kinds

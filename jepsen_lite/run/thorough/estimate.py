@@ -56,9 +56,11 @@ class Estimate:
     def seconds_left(self, spent: Mapping[Part, float], parts: Sequence[Part], jobs: int) -> float:
         """Return the time left, given the time *spent* on each of *parts* that has not ended."""
         pace = self._measured / self._expected
+        is_sweeping = any(part.trials is Trials.ALL for part in spent)
         left = [
             max(pace * self._seconds(part, parts) - seconds, OVERDUE_SHARE * seconds)
             for part, seconds in spent.items()
+            if is_sweeping or part.trials is not Trials.HELPING
         ]
         return max([sum(left) / jobs, *left])
 

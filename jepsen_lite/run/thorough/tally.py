@@ -193,7 +193,8 @@ def _narrowed(part: Part, result: RunResult) -> Iterator[Gap]:
     """Yield the gaps of a *part* that is void only because an added fault had no effect."""
     for gap in result.gaps:
         if gap.code is not GapCode.NO_EFFECT:
-            yield from [gap] * (gap.code not in _OF_CHOICE)
+            if gap.code not in _OF_CHOICE:
+                yield gap
         elif part.trials is not Trials.HELPING:
             subject = f"{part.added_fault} with {part.workload_name}"
             remedy = f"look at the table of faults in {result.folder / FILE}"

@@ -21,6 +21,7 @@ from jepsen_lite.run.progress import Display
 from jepsen_lite.run.thorough import Thorough
 from jepsen_lite.run.thorough.agenda import Agenda
 from jepsen_lite.run.thorough.execution import Ending
+from jepsen_lite.targets.huffleraft.target import Huffleraft
 from jepsen_lite.workload.catalogue import EventualRegister, Queue, Register, Set, SetFull
 from jepsen_lite.workload.choice import workloads_for
 from tests.jepsen_lite.report.reading import fits_a_screen
@@ -290,6 +291,12 @@ def test_the_parts_that_find_the_most_come_first(target, first):
 def test_any_kill_brings_an_outage_even_into_a_short_test(fault):
     labels = [part.label for part in agenda_of(WithRoles, faults=fault, time_limit=1).parts]
     assert labels.count("outage") == (fault != "pause")
+
+
+@pytest.mark.long
+def test_huffleraft_gets_an_outage_and_leaves_the_sweep_to_another_workload():
+    parts = {part.name for part in agenda_of(Huffleraft).parts}
+    assert parts >= {"mixed, outage", "set, every-message"}
 
 
 def test_two_jobs_divide_the_usual_faults_without_losing_one(tmp_path):

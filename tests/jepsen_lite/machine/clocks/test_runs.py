@@ -1,10 +1,14 @@
 """Whole runs with clock jumps."""
 
+import asyncio
+
 import pytest
 
 from jepsen_lite import Verdict, run_target
 from jepsen_lite.nemeses import read_faults
-from jepsen_lite.plan import read_settings
+from jepsen_lite.plan import TriedClocks, read_settings
+from jepsen_lite.run.launch import new_run, supervised
+from jepsen_lite.run.progress import Progress
 from tests.jepsen_lite.machine.clocks.targets import Ids, Lock
 from tests.jepsen_lite.machine.disks.machine import require_disks
 
@@ -96,3 +100,20 @@ def test_clocks_that_are_out_of_reach_only_narrow_a_thorough_test(tmp_path):
 
     assert result.passed, result
     assert (result.gaps[0].code, result.gaps[0].subject) == ("out-of-reach", "clock-jump")
+
+
+@pytest.mark.parametrize("quirk, seconds", [("", 30), ("blind", 0.1)])
+def test_a_further_workload_has_no_trial_and_jumps_only_if_it_reads_the_clock(
+    tmp_path, monkeypatch, quirk, seconds
+):
+    monkeypatch.setattr("jepsen_lite.run.features.clocks.READING_SECONDS", seconds)
+    target, prepared = Lock(quirk=quirk), []
+    target.prepare = lambda me, _: prepared.append(me.name)
+    tried = TriedClocks(can_change=True, replaces_malloc=False)
+    part = new_run(target, time_limit=0.1, is_optional=True, tried_clocks=tried)
+
+    with supervised(tmp_path):
+        asyncio.run(part.perform(tmp_path, Progress()))
+
+    assert prepared == ["n1"]
+    assert bool(read_faults(tmp_path / "faults.jsonl")) == (part.obstacle() is None) == (not quirk)
