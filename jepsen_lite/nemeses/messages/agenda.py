@@ -49,16 +49,16 @@ class Agenda:
     def pending(self) -> list[Aim]:
         """Return a trial for each requirement that this run can still meet, in order.
 
-        Brief trials come first, and slow ones take the links in turn. A message that did not come
-        is tried again at the end, when the system may be in another state.
+        Brief trials come first and take the messages in turn. Slow ones take the links in turn. A
+        message that did not come is tried again at the end, when the system may have changed.
         """
         turns, ranks = Counter[object](), {}
         for name, aims in self._requirements().items():
             aim = min(aims, key=lambda one: self.misses[one.point])
             misses, is_slow = self.misses[aim.point], _is_slow(aim)
+            group = (aim.action, aim.point.key.link) if is_slow else aim.point
+            turns[group] += 1
             if self.done.isdisjoint(aims) and misses < MISSES_MAX and self._claims.get(name, True):
-                group = (aim.action, aim.point.key.link) if is_slow else aim.point
-                turns[group] += 1
                 ranks[aim] = misses, is_slow, self.sightings[aim.point].is_edge, turns[group]
         return sorted(ranks, key=ranks.__getitem__)
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from jepsen_lite.checkers.invariants import Invariant, check_invariant
 from jepsen_lite.checkers.registry import check_history, model_named, resolve_model
-from jepsen_lite.history import History, MalformedHistory, Operation
+from jepsen_lite.history import Event, History, MalformedHistory, Operation
 from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict, listed
 from jepsen_lite.run.catching_up import LagWatch
@@ -139,14 +139,24 @@ class Checkpoints:
         return check, len(holding) == len(self.invariants)
 
     def _unsettled(self, history: History) -> History:
-        """Leave out the independent keys that have passed a check, and have not been used since."""
+        """Leave out what earlier checkpoints have settled. The end of the run checks it all.
+
+        That is each independent key that has not been used since. For a model whose read returns
+        the whole state, it is the reads of all checkpoints before the previous one.
+        """
         keys = {event.key for event in history.events[self._passed_events :]}
-        if not (history.model.keyed and keys):
-            return history
+        by_key = history.model.keyed and bool(keys)
+        has_whole_reads = history.model.free_form and "read" in history.model.functions
+        recent = None, self._number - 1, self._number
+
+        def matters(event: Event) -> bool:
+            if has_whole_reads and event.f == "read" and event.key is None:
+                return event.extra.get(INTERIM) in recent
+            return not by_key or event.key in keys
+
+        operations = tuple(one for one in history.operations if matters(one.invoke))
         return replace(
-            history,
-            events=tuple(one for one in history.events if one.key in keys),
-            operations=tuple(one for one in history.operations if one.key in keys),
+            history, events=tuple(filter(matters, history.events)), operations=operations
         )
 
     def _marked(self, operation: Operation) -> Operation:

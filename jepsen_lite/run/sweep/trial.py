@@ -25,8 +25,11 @@ ATTEMPTS_MIN: Final = 10
 ATTEMPTS_MAX: Final = 24
 """How many operations may be sent for one trial, because each may take another path."""
 
+RARE_FACTOR: Final = 6
+"""A message on a rare path gets this many times the attempts that it needed in the traces."""
+
 DOUBTFUL_ATTEMPTS_MAX: Final = 4
-"""The same for a message that may not belong to the operation."""
+"""The attempts for a message that may not belong to the operation."""
 
 SEARCH_SECONDS: Final = 10.0
 """After this time, `ATTEMPTS_MIN` attempts are enough."""
@@ -41,7 +44,7 @@ BLOCKED_FACTOR: Final = 3
 
 WORK_SECONDS: Final = 0.2
 REST_SECONDS: Final = 0.4
-"""The other clients work in bursts, because the whole history is checked after each trial."""
+"""The other clients work in bursts, because the history is checked after each trial."""
 
 
 @dataclass
@@ -63,10 +66,12 @@ class TrialRunner:
         least, deadline = ATTEMPTS_MIN, now() + SEARCH_SECONDS
         if sighting and sighting.is_doubtful:
             least, deadline = DOUBTFUL_ATTEMPTS_MAX, now()
-        for attempt in range(ATTEMPTS_MAX):
+        elif sighting:
+            least = max(least, RARE_FACTOR * sighting.total // sighting.count)
+        for attempt in range(max(least, ATTEMPTS_MAX)):
             if attempt >= least and now() >= deadline:
                 break
-            self._takes_any_key = attempt >= least / 2
+            self._takes_any_key = attempt >= min(least, ATTEMPTS_MIN) / 2
             await bench.clients.rest()
             parts = await bench.parts()
             part = parts.get(point.entry, point.entry)

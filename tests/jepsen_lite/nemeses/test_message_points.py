@@ -12,7 +12,7 @@ from jepsen_lite import Target
 from jepsen_lite.machine.proxy.messages.keys import MessageKey
 from jepsen_lite.nemeses import FaultRecord, kinds_named
 from jepsen_lite.nemeses.messages.agenda import Agenda
-from jepsen_lite.nemeses.messages.coverage import coverage_gaps
+from jepsen_lite.nemeses.messages.coverage import coverage_gaps, gaps_of_shares
 from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.parts import Cast, parts_of
 from jepsen_lite.nemeses.messages.points import Points, Trace
@@ -93,6 +93,7 @@ def test_the_required_trials_are_those_of_the_manual_and_the_brief_ones_come_fir
         "kill-receiver for=3": {"PUT", "response to PUT"},
     }
     assert [aim.seconds == 3 for aim in aims] == [False] * 18 + [True] * 9
+    assert all(aim.is_alone for aim in aims[:4])
 
 
 @pytest.mark.parametrize("link, operations", [("n1>n3", 2), ("n3>n4", 1)])
@@ -191,6 +192,13 @@ def test_a_stored_fault_at_a_message_is_read():
               "key": {"link": {"source": "entry", "target": "db"}, "label": "PUT", "nth": 2}}}}}"""
     aim = msgspec.json.decode(line, type=FaultRecord).fault.aim
     assert line_of(aim) == "message entry>db:PUT:2 during=write entry=n1 do=kill-receiver for=3"
+
+
+def test_stored_coverage_is_read(tmp_path):
+    text = '{"coverage":{"required":["a","b","c"],"optional":["d"],"done":["a"],"missed":["b"]}}'
+    (tmp_path / "messages.json").write_text(text)
+    gaps = gaps_of_shares([tmp_path])
+    assert [gap.code for gap in gaps] == ["not-reached", "over-budget", "sampled"]
 
 
 def test_no_group_selects_the_fault():
