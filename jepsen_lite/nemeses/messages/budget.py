@@ -10,7 +10,7 @@ BRIEF_SECONDS: Final = 0.15
 """Other requests can overtake a message in this time, and few timeouts expire."""
 
 BUDGET_FACTOR: Final = 15
-"""The required trials may take this many time limits. A small service needs about three of the
+"""The required trials may take this many time limits. A small service needs a few of the
 default ones on an idle machine, and must also finish on a busy one."""
 
 SAMPLE_SHARE: Final = 1 / 3

@@ -21,6 +21,7 @@ QUIET_SECONDS: Final = 0.04
 """How long the last messages of an operation take to arrive, if it ends with its response."""
 
 WAITS_IN_VAIN_MAX: Final = 2
+WRITES_AFTER_BLOCK: Final = 10
 
 
 @dataclass
@@ -86,12 +87,17 @@ class Bench:
     async def await_write(self, since_ns: int, within: float) -> None:
         """Wait for a write since *since_ns*, because a lease or a timeout may be blocking them all.
 
+        If that takes a while, wait for some more. The writes that have timed out meanwhile could
+        otherwise hide the loss of the only one that succeeded.
+
         Some systems wait forever, so stop trying if that has been in vain a few times.
         """
         if self._waits_in_vain < WAITS_IN_VAIN_MAX and self.activity.writes:
-            writers = self.activity.writers_since
-            has_written = await self.cluster.until(lambda: bool(writers(since_ns)), within)
-            self._waits_in_vain += not has_written
+            writers, goal = self.activity.writers_since, self.activity.writes + WRITES_AFTER_BLOCK
+            if writers(since_ns):
+                return
+            await self.cluster.until(lambda: self.activity.writes >= goal, within)
+            self._waits_in_vain += not writers(since_ns)
 
     async def fall_quiet(self) -> float:
         """Wait until the earlier operations are over. Return how long their jobs took."""

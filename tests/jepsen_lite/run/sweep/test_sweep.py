@@ -68,6 +68,14 @@ def test_a_required_trial_finds_the_bug_and_one_line_repeats_it(
     assert sweep(tmp_path / "again", service, workload, **replay).verdict == "false"
 
 
+@pytest.mark.parametrize("seed", [1, 6, 8])
+def test_one_hold_finds_a_late_write_although_others_have_timed_out(tmp_path, seed):
+    path = tmp_path / "trial.txt"
+    path.write_text("message entry>store:notify:1 during=add entry=app do=hold for=1")
+    run = sweep(tmp_path, model.IgnoresExpiredLease, replay=path, time_limit=1, seed=seed)
+    assert run.verdict == "false"
+
+
 def test_writes_that_are_only_late_are_not_a_finding(tmp_path):
     run = sweep(tmp_path, model.WritesBehind, "set")
     assert (run.verdict, run.gaps) == ("true", set()), run.headline
