@@ -161,8 +161,6 @@ JOBS = (
         seeds=4,
         once=True,  # In some runs, only one worker hangs.
     ),
-    _job_defect("Saq", "repeated-kills.txt", SAQ),
-    _job_defect("Taskiq", "lost-delivery.txt", TASKIQ),
     _celery("no-faults", "--faults none --time-limit 10"),
 )
 
@@ -218,6 +216,8 @@ CASES = (  # The longest ones start first.
     Case("cache-messages", _CACHE, "--faults every-message"),
     Case("cache-no-retry", _CACHE, "--option retry=false --faults every-message", _LOST),
     *JOBS,
+    _job_defect("Saq", "repeated-kills.txt", SAQ),
+    _job_defect("Taskiq", "lost-delivery.txt", TASKIQ),
     Case("etcd-default", "etcd", "--time-limit 30 --rate 40", seeds=5),
     Case(
         "pysyncobj-0.3.15",
