@@ -176,10 +176,14 @@ async def test_a_newcomer_that_found_nobody_is_started_again_and_not_called_lost
     cluster: Cluster,
 ) -> None:
     """As when all others are down for longer than it asks."""
-    members = WantedMembers(cluster)
+    members, others = WantedMembers(cluster), list(cluster.nodes.values())
+    for other in others:  # Otherwise, the new node could become a voter before it exits.
+        await other.pause()
     node = await members.admit()
     os.killpg(cluster.nodes[node].pid, signal.SIGUSR1)  # a stand-in takes that for nobody's answer
     await cluster.nodes[node].gone()
+    for other in others:
+        other.resume()
     await members.reach()
     assert cluster.nodes[node].boot == 2
     assert cluster.unexpected_ends == []
