@@ -1,4 +1,8 @@
-"""Choose the steps of a failure that tell its story, and draw them."""
+"""Choose the steps of a failure that tell its story, and draw them.
+
+A server that counts ticks gets longer diagrams. If its leader does not stay, the diagram can omit
+the timeout that deposed it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Find the calls that probably cause a stall, since no single step of it breaks a rule."""
+"""Find the calls that probably cause a stall, since no single step of it breaks a rule.
+
+Some stalls have no such call, and are reported without a line.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Find the running lines of the learner's code, and interrupt a call that never returns."""
+"""Find the running lines of the learner's code, and interrupt a call that never returns.
+
+On Windows, or outside the main thread, a blocked call cannot be interrupted. The labs then print
+its line, and wait.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""A running copy of the learner's program, which responds to each line with one line."""
+"""A running copy of the learner's program, which responds to each line with one line.
+
+If the labs get SIGKILL, nothing stops a program that is in an endless loop.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""Find the learner's lines in a stack trace of any language."""
+"""Find the learner's lines in a stack trace of any language.
+
+There is no line for a print on stdout, or for a stack overflow in Rust. For a hang, Node.js may
+name only the method's first line. Go's `time.AfterFunc` is not always recognized as the cause of a
+failure.
+"""
 
 from __future__ import annotations
 
