@@ -167,6 +167,7 @@ BUILT_IN: Final = FaultTable(
     Row("outage", "outage:OUTAGE",
         "A role that others call dies silently and stays away, while a caller restarts.",
         least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS), action="outage:Outage",
+        milder="outage:milder_outage",
         follows="kill,kill-all,kill-all-together,kill-all-late-return,crash,kill-mid-request",
         seconds=lambda t: (2 if t.nodes == 2 else 1) * (t.recovery + t.fault + t.restart),
         risk="a caller that hangs or gives up reconnecting goes unnoticed"),

@@ -13,6 +13,7 @@ from random import Random
 from typing import TYPE_CHECKING, Final
 
 from jepsen_lite.machine.proxy.network import BreakableNetwork, BypassableNetwork
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.calls import Calls
 from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import Kill
@@ -20,10 +21,12 @@ from jepsen_lite.nemeses.faults.injection import Injection
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.plan import fault_names
 
 if TYPE_CHECKING:
     from jepsen_lite.machine.cluster import BaseCluster
     from jepsen_lite.nemeses.series import Series
+    from jepsen_lite.target import Target
 
 # ruff: noqa: D102  # `Action` documents the methods and their arguments
 
@@ -87,18 +90,29 @@ class Outage(Kill, frozen=True):
             yield f"{node} exited meanwhile, and was restarted"
 
 
-def outage_kind(*, is_brief: bool = False, spares_replicas: bool = False) -> Kind:
-    """Return the kind, or a milder form for a system that has not promised to survive it.
+def milder_outage(target: Target, *, is_optional: bool, holds_locks: bool) -> Kind:
+    """Return the form of the kind for a system that has not promised to survive it."""
+    spares_replicas = is_optional and not _survives_several_kills(target)
+    series = partial(_outages, is_brief=holds_locks, spares_replicas=spares_replicas)
+    return series_kind(NAME, series, optional=True)
+
+
+def _survives_several_kills(target: Target) -> bool:
+    """Return whether the usual faults of *target* kill more than one node at a time."""
+    known = BUILT_IN.names()
+    usual = {row.name for name in fault_names(target.faults) for row in known.get(name, ())}
+    kills = {kind.name for kind in BUILT_IN.kinds(fault_names(BUILT_IN[NAME].follows or ()))}
+    return bool((usual & kills) - {"kill-one", "kill-leader"})
+
+
+async def _outages(
+    series: Series, *, is_brief: bool = False, spares_replicas: bool = False
+) -> None:
+    """Take away each role that others call. If all nodes are peers, take away one of them.
 
     If *is_brief* is true, an outage lasts as long as other faults. If *spares_replicas* is true, a
     role with failover loses only one node, and no caller restarts meanwhile.
     """
-    series = partial(_outages, is_brief=is_brief, spares_replicas=spares_replicas)
-    return series_kind(NAME, series, optional=True)
-
-
-async def _outages(series: Series, *, is_brief: bool, spares_replicas: bool) -> None:
-    """Take away each role that others call. If all nodes are peers, take away one of them."""
     await _is_bypassed(series.cluster)  # The first call starts the watch.
     await series.hold(1 / 3)
     await series.await_leader()
@@ -156,4 +170,4 @@ async def _is_bypassed(cluster: BaseCluster) -> bool:
     return any(not one.is_udp for one in found)
 
 
-OUTAGE: Final = outage_kind()
+OUTAGE: Final = series_kind(NAME, _outages, optional=True)

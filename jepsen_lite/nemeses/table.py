@@ -12,6 +12,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 
 if TYPE_CHECKING:
     from jepsen_lite.nemeses.kinds import Kind
+    from jepsen_lite.target import Target
 
 ALL: Final = "all"
 EVERYTHING: Final = "everything"
@@ -82,6 +83,7 @@ class Row:
     - *description* is a sentence for the manual.
     - *action* is the place of an `Action` that is defined beside the kind.
     - *without_leader* replaces *source* for a target that does not define `leader()`.
+    - *milder* is the place of a function that implements `milder_kind`.
     - *least_nodes*, *needs* and *only_on* say which runs can inject it.
     - *blackout_size* is the largest cluster in which it cuts the power of all nodes at once.
 
@@ -118,6 +120,7 @@ class Row:
     _: KW_ONLY
     action: str | None = None
     without_leader: str | None = None
+    milder: str | None = None
     least_nodes: int = 1
     needs: tuple[Need, ...] = ()
     only_on: Nodes | None = None
@@ -144,6 +147,15 @@ class Row:
     def kind(self) -> Kind:
         """The code that injects the fault. It is imported when it is first needed."""
         kind: Kind = _load(self.source) if isinstance(self.source, str) else self.source
+        return kind
+
+    def milder_kind(self, target: Target, *, is_optional: bool, holds_locks: bool) -> Kind:
+        """Return the form of `kind` for a run whose user did not name it.
+
+        *is_optional* is true if the user did not select it through a group either.
+        """
+        assert self.milder is not None
+        kind: Kind = _load(self.milder)(target, is_optional=is_optional, holds_locks=holds_locks)
         return kind
 
     @property

@@ -7,7 +7,7 @@ from typing import Final
 
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, kinds_named
 from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.nemeses.catalogue import KILL_LEADER, KILL_ONE, unselected
+from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP, changes_clocks, with_unread_jumps
 from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.nemeses.graceful import forced_exits
@@ -18,14 +18,13 @@ from jepsen_lite.nemeses.messages.budget import BUDGET_FACTOR
 from jepsen_lite.nemeses.messages.lines import MESSAGE
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.obstacles import OBSTACLES
-from jepsen_lite.nemeses.outage import OUTAGE, outage_kind
 from jepsen_lite.nemeses.reach import faults_by_role, missed_links, missed_roles
 from jepsen_lite.nemeses.reelections import longer_absences
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.nemeses.table import ALL, EVERYTHING, NONE
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.plan import InvalidPlan, RunPlan, fault_names
+from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run.background import LIMITS_FOR_JOBS
 from jepsen_lite.run.chaos import Chaos
 from jepsen_lite.run.components import Live
@@ -72,12 +71,13 @@ class TargetFaults(Chaos):
         if plan.only_kinds:
             self.kinds = _reduced(self.kinds, plan, target)
         self.substitutes: dict[Kind, Kind] = {}
-        """The versions of some `kinds` that a feature has bound to the running cluster."""
-        if OUTAGE in self.kinds and (plan.is_optional or OUTAGE.name not in plan.faults):
-            self.substitutes[OUTAGE] = outage_kind(
-                is_brief=issubclass(load.kind, Lock),
-                spares_replicas=plan.is_optional and not _survives_several_kills(target),
-            )
+        """The versions of some `kinds` that are milder, or bound to the running cluster."""
+        for row in BUILT_IN:
+            was_requested = row.name in plan.faults and not plan.is_optional
+            if row.milder and not was_requested and row.kind in self.kinds:
+                self.substitutes[row.kind] = row.milder_kind(
+                    target, is_optional=plan.is_optional, holds_locks=issubclass(load.kind, Lock)
+                )
         self._steps: tuple[str, ...] = ()
         self._by_role: dict[str, int] = {}
 
@@ -175,14 +175,6 @@ class TargetFaults(Chaos):
         """Add the least load for a pass, and how to count the faults."""
         ending = super().report(ending).adding(responses_min=_responses_min(self.plan))
         return ending.adding(faults_by_role=self._by_role, steps=self._steps)
-
-
-def _survives_several_kills(target: Target) -> bool:
-    """Return whether the usual faults of *target* kill more than one node at a time."""
-    known = BUILT_IN.names()
-    usual = {row.name for name in fault_names(target.faults) for row in known.get(name, ())}
-    kills = {kind.name for kind in BUILT_IN.kinds(fault_names(BUILT_IN[OUTAGE.name].follows or ()))}
-    return bool((usual & kills) - {KILL_ONE.name, KILL_LEADER.name})
 
 
 def _responses_min(plan: RunPlan) -> int:
