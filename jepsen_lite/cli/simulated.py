@@ -10,7 +10,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run_checks.record import read_ending, write_ending
 from jepsen_lite.support.folders import new_temporary_folder
-from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.plan import Plan, to_stored
 from jepsen_lite.targets.huffleraft.run import RaftSystem
 from jepsen_lite.targets.huffleraft.run_checks.run_data import Ending
 from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
@@ -20,10 +20,10 @@ from jepsen_lite.targets.huffleraft.simulation.subprocesses import (
 
 
 def plan_of(run: object) -> Plan:
-    """Return the plan of *run*, which was chosen for a simulation."""
+    """Return the stored form of *run*, which was chosen for a simulation."""
     system = run.system if isinstance(run, PlannedRun) else None
     assert isinstance(system, RaftSystem), "no other system can be simulated"
-    return system.plan
+    return to_stored(system.mixed)
 
 
 async def simulate(plan: Plan, folder: Path, console: Console) -> None:

@@ -7,21 +7,22 @@ from collections.abc import Callable
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal, faulty_spans
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.targets.huffleraft.plan import Plan
+from jepsen_lite.targets.huffleraft.mixed import Mixed
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.workload import Recorder
 
 
-def demands_of(plan: Plan) -> Demands | None:
-    """Return the minimum load and faults for *plan*, or None if it has too light a load for any."""
-    if plan.trace or plan.replicated_class is not None:
+def demands_of(mixed: Mixed) -> Demands | None:
+    """Return the minimum load and faults for *mixed*, or None if its load is too light for any."""
+    plan, config = mixed.plan, mixed.config
+    if config.trace or config.replicated_class is not None:
         return None
-    demands = Demands.of(plan.faults_seconds, plan.config.rate)
-    if not plan.has_chosen_faults:
+    demands = Demands.of(plan.time_limit, config.rate)
+    if not mixed.has_chosen_faults:
         return demands
     # The faults of a series or a schedule may be short, so they promise no time under faults.
-    kinds = () if plan.replay else plan.fault_choice().kinds
-    return demands.of_kinds([kind for kind in kinds if kind.series is None], plan.faults_seconds)
+    kinds = () if plan.replay else mixed.fault_choice().kinds
+    return demands.of_kinds([kind for kind in kinds if kind.series is None], plan.time_limit)
 
 
 def watch_demands(

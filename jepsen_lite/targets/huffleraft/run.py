@@ -40,12 +40,13 @@ from jepsen_lite.targets.huffleraft.features import DoubleVote
 from jepsen_lite.targets.huffleraft.host import start_adapted_cluster
 from jepsen_lite.targets.huffleraft.host_speed import Host, explain_adaptation
 from jepsen_lite.targets.huffleraft.minimums import demands_of, watch_demands
+from jepsen_lite.targets.huffleraft.mixed import Mixed
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
 from jepsen_lite.targets.huffleraft.nemeses.choice import needing_mixed
 from jepsen_lite.targets.huffleraft.nemeses.kinds import TIMED_SERIES
 from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay, names_of
 from jepsen_lite.targets.huffleraft.nemeses.running import RaftNemesis
-from jepsen_lite.targets.huffleraft.plan import Plan, as_run_plan, command
+from jepsen_lite.targets.huffleraft.plan import Plan, from_stored
 from jepsen_lite.targets.huffleraft.run_checks.demands import Demands
 from jepsen_lite.targets.huffleraft.run_checks.run_data import SHARED_HISTORY, raft_ending
 from jepsen_lite.targets.huffleraft.schedule import RunContext, Schedule
@@ -92,29 +93,29 @@ async def perform(
     Raise `NodeNotStarted` or `ClusterNotReady` if the cluster fails to start, and `ProxyFailed` if
     the proxy fails.
     """
-    await mixed_run(as_run_plan(plan), RaftSystem(plan, begin), schedule).perform(folder, progress)
+    await mixed_run(RaftSystem(from_stored(plan), begin), schedule).perform(folder, progress)
 
 
-def mixed_run(plan: RunPlan, system: RaftSystem, schedule: Schedule | None = None) -> PlannedRun:
+def mixed_run(system: RaftSystem, schedule: Schedule | None = None) -> PlannedRun:
     """Return the run of `mixed` on *system*."""
-    load = MixedLoad(system, schedule)
+    plan, load = system.plan, MixedLoad(system, schedule)
     faults = Script(system, schedule) if schedule else RaftFaults(plan, system, load)
     features = Disks(system), EarlyStop(plan, system), DoubleVote(system, lambda: system.cluster)
     return PlannedRun(plan, system, load, faults, features, [*plan.gaps])
 
 
 class RaftSystem(System):
-    """The cluster of *plan*, which *begin* starts. Its members can change."""
+    """The cluster of *mixed*, which *begin* starts. Its members can change."""
 
     cluster: Cluster
     members: WantedMembers
 
-    def __init__(self, plan: Plan, begin: StartCluster = start_adapted_cluster) -> None:
-        self.plan, self._begin = plan, begin
-        self.config = plan.config
+    def __init__(self, mixed: Mixed, begin: StartCluster = start_adapted_cluster) -> None:
+        self.mixed, self.plan, self._begin = mixed, mixed.plan, begin
+        self.config = mixed.config
         """The settings of the nodes. `start` adapts them to `host`."""
         self.host: Host | None = None
-        self.is_simulated, self.crash_model = plan.simulated, self.config.crash_model
+        self.is_simulated, self.crash_model = self.plan.simulated, self.config.crash_model
         self._healed_ns: int | None = None
         self._settled_ns: int | None = None
         self._completed = self._unfinished = ""
@@ -134,8 +135,8 @@ class RaftSystem(System):
         return names_of(self.plan.nodes)
 
     def command(self, plan: RunPlan) -> str:
-        """Return the short form of the command, by which stored campaigns recognize their runs."""
-        return command(replace(self.plan, replay=plan.replay, faults_seconds=plan.time_limit))
+        """See `Mixed.command`."""
+        return replace(self.mixed, plan=plan).command()
 
     def settings(self) -> dict[str, object]:
         """Return the settings of the nodes, and the measurements of the host."""
@@ -159,15 +160,17 @@ class RaftSystem(System):
         """Poll the state hashes after the final reads."""
         yield
         if self._settled_ns is not None:  # wait again only if the cluster recovered
-            await self.cluster.settled(within=self.plan.settle_seconds)
+            await self.cluster.settled(within=self.mixed.settle_seconds)
         await self.cluster.final_statuses()
 
     async def recover(self, live: Live) -> None:
         """Complete the membership changes, and wait until every member has caught up."""
-        within = self.limited(self.plan.finish_seconds)
+        within = self.limited(self.mixed.finish_seconds)
         self._completed, self._unfinished = await self.members.finish(within)
         self._healed_ns = self.cluster.now()
-        self._settled_ns = await self.cluster.settled(within=self.limited(self.plan.settle_seconds))
+        self._settled_ns = await self.cluster.settled(
+            within=self.limited(self.mixed.settle_seconds)
+        )
 
     def limited(self, within: float) -> float:
         """Return the timeout *within*, or a shorter one if waiting is hopeless."""
@@ -227,7 +230,7 @@ class MixedLoad(Load):
         plan, cluster = self._system.plan, self._system.cluster
         settings: dict[str, Any] = {
             "seed": plan.seed,
-            "within": cluster.slowed(self._system.limited(plan.final_read_seconds)),
+            "within": cluster.slowed(self._system.limited(self._system.mixed.final_read_seconds)),
             "deadline": cluster.slowed(DEADLINE_SECONDS),
             "transport": cluster.transport,
         }
@@ -242,8 +245,8 @@ class MixedLoad(Load):
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the workloads of the catalogue, unless an option needs this one."""
-        plan = self._system.plan
-        if plan.tls or plan.trace or plan.replicated_class or needing_mixed(plan.faults):
+        config, faults = self._system.config, self._system.mixed.faults
+        if config.tls or config.trace or config.replicated_class or needing_mixed(faults):
             return ()
         return workloads_for(dir(CatalogueClient), Target())
 
@@ -256,7 +259,7 @@ class RaftFaults(Chaos):
 
     def __init__(self, plan: RunPlan, system: RaftSystem, load: MixedLoad) -> None:
         super().__init__(plan, system, RaftReplay(plan.replay, plan.nodes) if plan.replay else None)
-        self._load, self._planned = load, demands_of(system.plan)
+        self._load, self._planned = load, demands_of(system.mixed)
         self._chosen: tuple[str, ...] | None = None
 
     @property
@@ -274,14 +277,14 @@ class RaftFaults(Chaos):
 
     def new_nemesis(self, live: Live, most: float, is_enough: Callable[[], bool]) -> RaftNemesis:
         """Return a nemesis whose faults may overlap."""
-        plan, demands = self.system.plan, self.demands
-        kinds, is_chosen = plan.fault_choice().kinds, plan.has_chosen_faults
+        plan, mixed, demands = self.plan, self.system.mixed, self.demands
+        kinds, is_chosen = mixed.fault_choice().kinds, mixed.has_chosen_faults
         if self.replay:
             self.replay.members = self.system.members
             kinds, self._chosen = (self.replay.kind,), tuple(sorted(self.replay.verbs))
         elif is_chosen:
             self._chosen = tuple(kind.name for kind in kinds)
-        elif plan.faults_seconds < SERIES_FROM_SECONDS:
+        elif plan.time_limit < SERIES_FROM_SECONDS:
             kinds = tuple(kind for kind in kinds if kind not in TIMED_SERIES)
         most = MOST if demands is None and not is_chosen else most
         return RaftNemesis(
@@ -289,8 +292,8 @@ class RaftFaults(Chaos):
             live.journal,
             kinds,
             seed=plan.seed,
-            time_limit=plan.faults_seconds,
-            most=most + ALONE_SECONDS * sum(kind.alone for kind in kinds) / plan.faults_seconds,
+            time_limit=plan.time_limit,
+            most=most + ALONE_SECONDS * sum(kind.alone for kind in kinds) / plan.time_limit,
             owed=kinds if is_chosen or demands is None or demands.every_kind else TIMED_SERIES,
             recovers=is_chosen,
             is_enough=is_enough,
@@ -307,7 +310,7 @@ class RaftFaults(Chaos):
             return
         effective = {fault.kind for fault in outcome.faults if fault.did_bite}
         effective -= set(self.without_effect)
-        for gap in self.system.plan.fault_choice().gaps(effective, explained=tuple(self.gaps)):
+        for gap in self.system.mixed.fault_choice().gaps(effective, explained=tuple(self.gaps)):
             if not (self.stop and gap.code is GapCode.NOT_REACHED):
                 self.gaps.append(gap)
 
@@ -330,19 +333,19 @@ class Script(Faults):
         """Run the schedule."""
         system, self.begin_ns = self._system, live.cluster.now()
         context = RunContext(
-            system.plan, system.cluster, live.recorder, live.journal, system.members
+            system.mixed, system.cluster, live.recorder, live.journal, system.members
         )
         self.stop = await stop_of(self._schedule.run(context))
 
 
 def clients_at_work(
-    plan: Plan, cluster: Cluster, recorder: Recorder, activity: Activity
+    plan: RunPlan, cluster: Cluster, recorder: Recorder, activity: Activity
 ) -> AbstractAsyncContextManager[object]:
     """Run the clients of the keys, or those of the replicated class, during the block."""
-    if plan.replicated_class is not None:
+    if cluster.config.replicated_class is not None:
         from jepsen_lite.targets.huffleraft.workload.class_callers import Callers  # noqa: PLC0415  # needs Hypothesis
 
-        return Callers(plan.replicated_class, cluster, plan.seed, activity).at_work()
+        return Callers(cluster.config.replicated_class, cluster, plan.seed, activity).at_work()
     placed = place_processes(
         cluster.addresses,
         plan.seed,

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 from jepsen_lite.nemeses import Journal
 from jepsen_lite.targets.huffleraft.cluster import Cluster
+from jepsen_lite.targets.huffleraft.mixed import Mixed
 from jepsen_lite.targets.huffleraft.nemeses import WantedMembers
-from jepsen_lite.targets.huffleraft.plan import Plan
 from jepsen_lite.workload import Recorder
 
 
@@ -21,7 +21,7 @@ from jepsen_lite.workload import Recorder
 class RunContext:
     """The parts of a run that a schedule uses."""
 
-    plan: Plan
+    mixed: Mixed
     cluster: Cluster
     recorder: Recorder
     journal: Journal

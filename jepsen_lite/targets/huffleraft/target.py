@@ -26,9 +26,9 @@ from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
 from jepsen_lite.targets.huffleraft.features import DoubleVote, NodeWatch
+from jepsen_lite.targets.huffleraft.mixed import SIMULATED_RATE, WORKLOAD, Mixed, gaps_of_plant
 from jepsen_lite.targets.huffleraft.nemeses.choice import DEFAULT, needing_mixed
 from jepsen_lite.targets.huffleraft.nemeses.playing import RaftReplay
-from jepsen_lite.targets.huffleraft.plan import SIMULATED_RATE, WORKLOAD, Plan, gaps_of_plant
 from jepsen_lite.targets.huffleraft.planted_bugs.catalogue import PLANTED_BUGS
 from jepsen_lite.targets.huffleraft.run import RaftSystem, mixed_run
 
@@ -108,7 +108,7 @@ class Huffleraft(Target):
             return self._catalogue_run(plan)
         is_default = set(plan.faults) - {"power-loss"} == {*DEFAULT} and plan.network == "proxy"
         try:
-            return mixed_run(plan, RaftSystem(self._mixed_plan(plan)))
+            return mixed_run(RaftSystem(self._mixed(plan)))
         except InvalidPlan as error:
             if not (is_default or needs or faults or "workload" in plan.given):
                 with suppress(InvalidPlan):  # If both refuse, the error of `mixed` counts.
@@ -129,8 +129,8 @@ class Huffleraft(Target):
         gap = Gap(GapCode.PARTLY_CHECKED, f"the operations of {WORKLOAD}", reason, remedy)
         return self._catalogue_run(replace(plan, workload="register", gaps=(*plan.gaps, gap)))
 
-    def _mixed_plan(self, plan: RunPlan) -> Plan:
-        """Return the plan of the workload `mixed`. Raise `InvalidPlan` for what it cannot use."""
+    def _mixed(self, plan: RunPlan) -> Mixed:
+        """Add the options to *plan*. Raise `InvalidPlan` for what `mixed` cannot use."""
         if plan.network != "proxy":
             raise InvalidPlan(f"the workload {WORKLOAD} cannot use --network {plan.network}")
         if EVERY_MESSAGE in plan.faults:
@@ -143,25 +143,18 @@ class Huffleraft(Target):
             raise InvalidPlan(f"--plant {self._plant} needs a power loss, which is not simulated")
         if "rate" in plan.given and not plan.simulated:
             raise InvalidPlan("--rate requires --simulated: a real run adapts its rate to the host")
-        mixed = Plan(
-            seed=plan.seed,
-            nodes=plan.nodes,
-            faults_seconds=plan.time_limit,
+        if plan.simulated and "rate" not in plan.given:
+            plan = replace(plan, rate=SIMULATED_RATE)
+        mixed = Mixed(
+            plan,
+            ClusterConfig(
+                plant=self._plant, trace=self._trace, tls=self._tls, replicated_class=self._machine
+            ),
             faults=RaftReplay(plan.replay, plan.nodes).needs if plan.replay else plan.faults,
             power_loss=plan.faults == DEFAULT and not ("faults" in plan.given or plan.simulated),
             crash_model=plan.crash_model or self.crash_model,
-            plant=self._plant,
-            trace=self._trace,
-            tls=self._tls,
-            replicated_class=self._machine,
-            simulated=plan.simulated,
-            rate=plan.rate if "rate" in plan.given else SIMULATED_RATE,
-            values=plan.values,
-            replay=plan.replay,
-            keep_going=plan.keep_going,
-            fail_on_gaps=plan.fail_on_gaps,
         )
-        if mixed.simulated and mixed.config.rate < mixed.rate:
+        if plan.simulated and mixed.config.rate < plan.rate:
             raise InvalidPlan(f"the rate of {WORKLOAD} must be at most {mixed.config.rate:g}")
         try:
             choice = mixed.fault_choice()

@@ -94,7 +94,7 @@ def test_the_tracer_serves_only_power_losses_that_were_named(no_disks, monkeypat
     assert new_run(Lenient).system.crash_model is None
     assert new_run(Lenient, faults="everything").system.crash_model is None
     for faults in None, "everything", "all,power-loss", "everything,power-loss":
-        kinds = new_run("huffleraft", faults=faults).system.plan.fault_choice().kinds
+        kinds = new_run("huffleraft", faults=faults).system.mixed.fault_choice().kinds
         assert any(kind.needs_disks for kind in kinds) == ("power-loss" in (faults or ""))
         assert not any(kind.needs_fuse for kind in kinds)
     with pytest.raises(FaultUnavailable, match=r"allow disk faults: .* --faults power-loss$"):

@@ -68,7 +68,7 @@ class CanaryRun:
     @asynccontextmanager
     async def of(cls, context: RunContext) -> AsyncIterator[Self]:
         """Create the readers and writers for a run, and close their connections on exit."""
-        cluster, seed = context.cluster, context.plan.seed
+        cluster, seed = context.cluster, context.mixed.plan.seed
         run = cls(cluster, context.journal, context.recorder, context.members, seed)
         for offset, processes in ((0, run.readers), (len(cluster.addresses), run.writers)):
             for place, node in enumerate(cluster.addresses):

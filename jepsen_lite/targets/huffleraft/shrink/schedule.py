@@ -57,8 +57,8 @@ class _Replay:
         A node that is not listed keeps its own role.
         """
         self._changing = asyncio.Lock()
-        plan = context.plan
-        self._during_cut = can_cut_during_removal(plan.fault_choice().kinds, plan.nodes)
+        mixed = context.mixed
+        self._during_cut = can_cut_during_removal(mixed.fault_choice().kinds, mixed.plan.nodes)
 
     async def run(self, steps: list[Step]) -> None:
         """Run all *steps*, and return when the last one has finished."""
@@ -98,7 +98,7 @@ class _Replay:
             if step.joined is not None and record.bit.joined is not None:
                 self._roles[step.joined] = record.bit.joined
             return
-        rng = derive_rng(self._context.plan.seed, step.kind)
+        rng = derive_rng(self._context.mixed.plan.seed, step.kind)
         target = self._map_nodes(step.target, tuple[str, ...])
         late = self._map_nodes(step.keep_down, tuple[str, ...])
         async with injected(
@@ -108,7 +108,7 @@ class _Replay:
 
     async def _run_client(self, number: int, operations: list[TimedOperation]) -> None:
         """Run the *operations* of client *number* in order."""
-        rng = derive_rng(self._context.plan.seed, "client", str(number))
+        rng = derive_rng(self._context.mixed.plan.seed, "client", str(number))
         addresses = self._cluster.addresses
         roaming = RoamingSource(addresses, rng)
         process: Process | None = None

@@ -16,7 +16,7 @@ from jepsen_lite.targets.huffleraft.canaries.__main__ import run_one
 from jepsen_lite.targets.huffleraft.canaries.run import why_skipped
 from jepsen_lite.targets.huffleraft.nemeses.kinds import DEFAULT_KINDS
 from jepsen_lite.targets.huffleraft.nemeses.table import MIXED
-from jepsen_lite.targets.huffleraft.plan import Plan, command
+from jepsen_lite.targets.huffleraft.plan import Plan
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.report.runs import make_run, stale_read
 from tests.jepsen_lite.targets.huffleraft.settings import write_plan
@@ -38,7 +38,7 @@ def without_disks(monkeypatch):
 
 
 def plan_of(**arguments):
-    return new_run("huffleraft", seed=1, **arguments).system.plan
+    return new_run("huffleraft", seed=1, **arguments).system.mixed
 
 
 def test_the_default_run_has_every_power_loss_under_the_strict_model(with_disks):
@@ -68,7 +68,7 @@ def test_other_runs_have_no_power_loss_unless_they_ask_for_it(with_disks):
     ],
 )
 def test_the_repeat_command_chooses_the_same_faults_and_model(with_disks, arguments):
-    words = shlex.split(command(plan_of(**arguments)))
+    words = shlex.split(plan_of(**arguments).command())
     given = {
         flag[2:].replace("-", "_"): value
         for flag, value in zip(words[2::2], words[3::2], strict=True)

@@ -86,7 +86,9 @@ def test_the_command_in_the_report_repeats_the_run(tmp_path: Path) -> None:
 
 
 async def break_disks(context: RunContext) -> None:
-    async with clients_at_work(context.plan, context.cluster, context.recorder, activity=None):
+    async with clients_at_work(
+        context.mixed.plan, context.cluster, context.recorder, activity=None
+    ):
         outcome = await run_nemesis(
             context.cluster, context.journal, seed=1, time_limit=2, kinds=(BREAK_DISK,)
         )
