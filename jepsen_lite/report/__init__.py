@@ -11,6 +11,8 @@ It starts with the worst finding and the operations that prove it. Charts on a s
 show the faults, the nodes, throughput, latency and each client's operations. `summary` and
 `disk_summary` build the text that ends a run in the terminal from the same data.
 
+Only a finding of `every-message` has a message diagram. There is no table of final node states.
+
 Suggested reading order: `results`, `data` and `folder` (the input), `markup`, `labels` and `axis`
 (drawing helpers), `lanes`, `clients` and `performance` (the charts), `close_up`, `cycle`,
 `coincidence` and `findings` (the proofs), `missing_writes`, `outages`, `disk_wording` and

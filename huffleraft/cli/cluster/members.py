@@ -1,4 +1,7 @@
-"""Implements the `cluster` commands for membership, leadership, upgrades and log levels."""
+"""Implements the `cluster` commands for membership, leadership, upgrades and log levels.
+
+No command demotes a voter to a learner, drains a node, or replaces a lost node in one step.
+"""
 
 from __future__ import annotations
 

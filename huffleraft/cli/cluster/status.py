@@ -1,6 +1,8 @@
 """Implements `cluster status`, which prints a row for each member and a summary of cluster health.
 
 If a node belongs to a different cluster, its row says so, and it does not count towards a quorum.
+
+The status is printed once. Only the status page refreshes itself.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""The `huffleraft kv` command."""
+"""The `huffleraft kv` command.
+
+There is no interactive shell.
+"""

@@ -11,6 +11,9 @@ A node reads JSON messages from its stdin and writes them to its stdout. The har
 - `cluster` starts the nodes, and `mistakes` describes what they do wrong.
 - `figures` computes the message counts and the latencies.
 - `options` validates the user's choices, `target` takes them, and `run` assembles a run.
+
+Nodes cannot be given other names. Their stderr and messages go to files, and are not printed while
+they run.
 """
 
 from jepsen_lite.targets.maelstrom.target import Maelstrom
