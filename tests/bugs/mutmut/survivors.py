@@ -161,22 +161,6 @@ _EVIDENCE: Reasons = {
 
 _DRIVER: Reasons = {
     (
-        "included = image.snapshot.last_included_index if image.snapshot else 0",
-        "included = image.snapshot.last_included_index if (image.snapshot) or True else 0",
-    ): "a gap, now closed: no test replayed a journal without a snapshot",
-    (
-        "included = image.snapshot.last_included_index if image.snapshot else 0",
-        "included = image.snapshot.last_included_index if image.snapshot else 1",
-    ): "a gap, now closed: no test replayed a journal without a snapshot",
-    (
-        "self._has_begun = True",
-        "self._has_begun = False",
-    ): "a gap, now closed: no test read the chunks of a write twice at once",
-    (
-        "if sender and peer.rival and peer.rival[0] == sender.passport.nonce:",
-        "if sender or peer.rival and peer.rival[0] == sender.passport.nonce:",
-    ): "a gap, now closed: no test required a running copy to stay reported",
-    (
         "assert_never(effect)",
         "assert_never(None)",
     ): "no effect reaches this line",

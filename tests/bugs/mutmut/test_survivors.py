@@ -19,7 +19,7 @@ ADVICE = "run make mutation PART={} ARGS=--write, and explain new survivors in s
 
 
 def test_each_explanation_of_a_surviving_core_mutant_quotes_an_existing_line() -> None:
-    lines = {line.strip() for file in CORE.glob("*.py") for line in file.read_text().splitlines()}
+    lines = {line.strip() for file in CORE.rglob("*.py") for line in file.read_text().splitlines()}
 
     assert [removed for removed, _ in REASONS["core"] if removed not in lines] == []
 
@@ -29,7 +29,7 @@ def test_the_mutation_report_names_only_core_modules_that_exist() -> None:
     modules = set(re.findall(r"^\| (\w+) \| \d", text, re.MULTILINE))
 
     if not modules:
-        pytest.skip("the mutation page gives no rate")
+        pytest.skip("the mutation page lists no modules")
     assert modules <= {file.stem for file in CORE.glob("*.py")}, ADVICE.format("core")
 
 
