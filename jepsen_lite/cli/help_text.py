@@ -1,8 +1,12 @@
 """The examples in `--help`, and the headings under which it lists the options of a run."""
 
+import textwrap
 from typing import Any, Final
 
 from jepsen_lite.cli.maelstrom_options import MaelstromCommand
+from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, WORKLOAD_CLASSES
+from jepsen_lite.support.values import join_names
 
 # A line with only \b stops typer from rewrapping the paragraph.
 EXAMPLES: Final = """\b
@@ -24,13 +28,33 @@ Examples:
   jepsen-lite run --bin ./my-node --workload broadcast"""
 
 _GROUPS: Final = {
-    "What to test": "--target --option --nodes --workload --consistency --rate --thorough",
-    "Faults": "--faults --replay --network --crash-model --time-limit --keep-going --seed",
+    "Main options": "--target --workload --faults --nodes --time-limit --seed --thorough",
     "The campaign": "--for --seeds",
     "In parallel": "--jobs --scheduler",
+    "The target and its load": "--option --consistency --rate",
+    "Faults": "--replay --network --crash-model --keep-going",
     "Results": "--fail-on-gaps --verbose --runs --keep --folder",
     "Only for huffleraft": "--simulated --values --twice --plant --machine --tls --trace",
     "Only for Maelstrom nodes": "--bin --availability",
+}
+
+_NOT_IN_ALL: Final = BUILT_IN.shortened(
+    [row.name for row in BUILT_IN if not (row.in_all or row.variant_of)]
+)
+
+_NAMES: Final = {
+    "Names for --workload": (
+        f"For any target: {', '.join(WORKLOAD_CLASSES)}.",
+        "huffleraft's default is mixed, which also checks the rules of Raft.",
+        f"With --target maelstrom: {', '.join(MAELSTROM_WORKLOAD_CLASSES)}.",
+    ),
+    "Names for --faults": (
+        f"'all' selects the usual faults, without {join_names(_NOT_IN_ALL, 'and')}.",
+        "huffleraft's default run on real nodes adds power loss where FUSE works.",
+        "'everything' selects what the system and this machine allow, except every-message.",
+        f"Groups: {', '.join(BUILT_IN.groups())}.",
+        f"Single faults: {', '.join(row.name for row in BUILT_IN)}.",
+    ),
 }
 
 
@@ -38,9 +62,14 @@ class RunCommand(MaelstromCommand):
     """A command that starts runs. Its help lists the options in groups."""
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
-        """Write each group that has options, and then the options that are in no group."""
+        """Write the options by group, and then the names of the workloads and the faults."""
         rest = {one.opts[0]: one.get_help_record(ctx) for one in self.get_params(ctx)}
         for heading, names in (*_GROUPS.items(), ("Other options", " ".join(rest))):
             if rows := [row for name in names.split() if (row := rest.pop(name, None))]:
                 with formatter.section(heading):
                     formatter.write_dl(rows)
+        # The formatter would break a name at its hyphen, where a search cannot find it.
+        wrapper = textwrap.TextWrapper(formatter.width, "  ", "    ", break_on_hyphens=False)
+        for heading, sentences in _NAMES.items():
+            with formatter.section(heading):
+                formatter.write("".join(f"{wrapper.fill(sentence)}\n" for sentence in sentences))

@@ -4,10 +4,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from jepsen_lite.nemeses.built_in import BUILT_IN
-from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, SHIPPED, WORKLOAD_CLASSES
+from jepsen_lite.shipped import SHIPPED
 from jepsen_lite.support.exits import UsageError
-from jepsen_lite.support.values import join_names
 
 NODES_MAX: Final = 100
 
@@ -26,30 +24,20 @@ TARGET_HELP: Final = (
     "path.py:Class. It sets the defaults of the other options."
 )
 
-_NOT_IN_ALL: Final = BUILT_IN.shortened(
-    [row.name for row in BUILT_IN if not (row.in_all or row.variant_of)]
-)
-
 WorkloadName = Annotated[
     str | None,
     typer.Option(
         "--workload",
         "-w",
         metavar="NAME",
-        help=f"What the clients do: {', '.join(WORKLOAD_CLASSES)}, or your own as module:Class. "
-        "huffleraft's default is mixed, which also checks the rules of Raft. "
-        f"With --target maelstrom: {', '.join(MAELSTROM_WORKLOAD_CLASSES)}.",
+        help="What the clients do: a workload from the list below, or your own as module:Class.",
     ),
 ]
 Faults = Annotated[
     list[str] | None,
     typer.Option(
         metavar="KIND,...",
-        help="The faults to inject. 'all' selects the usual faults, without "
-        f"{join_names(_NOT_IN_ALL, 'and')}. 'everything' selects each fault that the system and "
-        "this machine allow, except every-message, and 'none' selects no fault. "
-        f"Groups: {', '.join(BUILT_IN.groups())}. "
-        f"Single faults: {', '.join(row.name for row in BUILT_IN if not row.variant_of)}.",
+        help="The faults to inject: all, everything, none, or names from the list below.",
     ),
 ]
 Replay = Annotated[

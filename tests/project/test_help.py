@@ -10,8 +10,9 @@ from typer.testing import CliRunner
 import huffleraft.cli
 import jepsen_lite.cli
 from jepsen_lite.cli import run_options
+from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.run.launch import new_run
-from jepsen_lite.shipped import SHIPPED
+from jepsen_lite.shipped import SHIPPED, WORKLOAD_CLASSES
 from jepsen_lite.targets.huffleraft.target import Huffleraft
 
 APPS = {"huffleraft": huffleraft.cli.app, "jepsen-lite": jepsen_lite.cli.app}
@@ -74,3 +75,15 @@ def test_every_option_of_a_run_is_in_a_group(command):
 
 def test_the_default_workload_is_named():
     assert f"default is {Huffleraft.workload}," in " ".join(help_of("jepsen-lite run").split())
+
+
+def test_the_main_options_of_a_run_are_in_the_first_30_lines():
+    first = " ".join(help_of("jepsen-lite run").splitlines()[:30]).split()
+
+    assert {"--target", "--workload", "--faults", "--time-limit", "--thorough"} <= set(first)
+
+
+def test_a_search_of_the_help_finds_every_fault_and_workload():
+    words = set(re.findall(r"[\w-]+", help_of("jepsen-lite run")))
+
+    assert {*BUILT_IN.names(), *WORKLOAD_CLASSES} <= words
