@@ -135,7 +135,7 @@ realtime: with-embeddings with-etcd3gw with-targets ## run the deep tests that d
 repeats: with-embeddings with-etcd3gw with-fuzzing with-proof with-spec with-targets ## run the tests that CI leaves out: most planted bugs, and repeats such as those on trio
 	$(STAGE) -n $(JOBS) --dist worksteal $(ARGS)
 
-examples: with-targets ## run the slow examples of the README and of --help, and check their exit codes (needs etcd and Redis)
+examples: with-targets ## run the slow examples of the README and of --help, and check their exit codes (needs etcd, Redis and Java)
 	$(STAGE) -v $(ARGS)
 
 coverage: with-coverage ## check that the core's tests reach every branch of the core through step() and recover() alone

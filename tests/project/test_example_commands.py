@@ -7,6 +7,7 @@
 import os
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -70,7 +71,14 @@ LONG = {
 }
 
 STAGES_OF_CI = {"make test", "make chaos"}
-INSTALL = "python3 -m venv .venv && . .venv/bin/activate && pip install -e ."
+INSTALL = "pip install path/to/huffleraft"
+IN_A_CHECKOUT = {
+    "pip install -e '.[test,spec,proof]'": "Successfully installed",
+    "pytest tests/verification/properties/test_any_schedule.py": " passed",
+    "huffleraft spec check figure8": "holds",
+    "python -m spec.proof": "Proved for any number of servers",
+}
+"""The commands of the README's evidence in order, each with a part of its output."""
 
 SAVE = "#!/bin/sh\necho new > draft && sync draft && mv draft f && sync . && echo saved\n"
 VERIFY = "#!/bin/sh\nif grep -q saved || [ -e f ]; then grep -qx new f; fi\n"
@@ -91,7 +99,7 @@ FILES = {
 }
 """The reader's own files, which the examples name."""
 
-QUOTED_COMMAND = r"`((?:huffleraft|jepsen-lite|make|pip|python3?|curl)\s[^`]+)`"
+QUOTED_COMMAND = r"`((?:huffleraft|jepsen-lite|make|pip|pytest|python3?|curl)\s[^`]+)`"
 
 
 def commands_in(blocks, quoted):
@@ -109,7 +117,8 @@ def examples_in_help(text):
 
 def examples_in_markdown(text):
     fence = re.compile(r"(?ms)^```(\w*)\n(.*?)^```")
-    fenced = [block for language, block in fence.findall(text) if language not in {"sh", "python"}]
+    ignored = {"sh", "python", "text"}  # The last is for output.
+    fenced = [block for language, block in fence.findall(text) if language not in ignored]
     prose = fence.sub("", text)
     return commands_in(
         fenced + re.findall(r"(?m)^ {4}.*", prose), re.findall(QUOTED_COMMAND, prose)
@@ -140,7 +149,7 @@ def test_every_example_is_run():
     for name, app in APPS.items():
         found.update(*map(examples_in_help, help_pages(name, get_command(app))))
 
-    assert found == {*SHORT, *LONG, *STAGES_OF_CI, INSTALL}
+    assert found == {*SHORT, *LONG, *STAGES_OF_CI, *IN_A_CHECKOUT, INSTALL}
     assert {stage.command for stage in load_stages(ROOT)} >= {*STAGES_OF_CI, "make examples"}
 
 
@@ -197,13 +206,32 @@ def test_an_example_exits_with_its_code(example, reader):
 
 @pytest.mark.release
 @pytest.mark.timeout(600)
-def test_the_quick_start_installs_both_programs_in_a_fresh_clone(tmp_path):
-    subprocess.run(["git", "clone", "--quiet", ROOT, tmp_path], check=True)
+def test_the_quick_start_installs_both_programs_in_another_project(tmp_path):
+    subprocess.run(["git", "clone", "--quiet", ROOT, tmp_path / "path/to/huffleraft"], check=True)
     commands = [INSTALL, *(f".venv/bin/{program} --help" for program in APPS)]
 
-    code, output = shell(" && ".join(commands), tmp_path, {})
+    code, output = shell(" && ".join(commands), tmp_path, new_venv(tmp_path))
 
     assert code == 0, output
+
+
+@pytest.mark.release
+@pytest.mark.timeout(900)
+@pytest.mark.skipif(not shutil.which("java"), reason="Java is not installed")
+def test_the_evidence_holds_in_a_fresh_clone(tmp_path):
+    subprocess.run(["git", "clone", "--quiet", ROOT, tmp_path], check=True)
+    environment = new_venv(tmp_path)
+
+    for command, expected in IN_A_CHECKOUT.items():
+        code, output = shell(command, tmp_path, environment)
+        assert code == 0, output
+        assert expected in output
+
+
+def new_venv(directory):
+    """Create a virtual environment in *directory*, and return the variables that activate it."""
+    subprocess.run([sys.executable, "-m", "venv", directory / ".venv"], check=True)
+    return {"PATH": f"{directory / '.venv/bin'}{os.pathsep}{os.environ['PATH']}"}
 
 
 def shell(command, directory, environment):
