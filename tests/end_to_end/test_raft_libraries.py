@@ -62,3 +62,5 @@ def test_a_sound_library_passes_every_stage_with_no_gap(name, run):
 def test_a_listed_defect_is_found_with_the_default_seeds(arguments, finding, run):
     assert f"`{arguments}`" in (ROOT / "docs/defects.md").read_text("utf-8")
     assert re.search(finding, output := run(arguments, 1)), output
+    if arguments.startswith("pysyncobj"):
+        assert re.search(r"syncobj\.py:\d+: ", output), output

@@ -24,6 +24,15 @@ class Store(SyncObj):
     snapshot = None
     """The labs' snapshot. The library puts it into its dumps, as it does with any attribute."""
 
+    def __init__(self, server, peers):
+        self.server = server  # Dumps omit the attributes that are set before the next line.
+        super().__init__(Node(server.host.id), peers, SETTINGS, transport=server)
+
+    def _SyncObj__doApplyCommand(self, command):  # noqa: N802
+        """Report each entry while the library is on the stack, so that a failure quotes it."""
+        self.server.apply(self.raftLastApplied + 1)
+        return super()._SyncObj__doApplyCommand(command)
+
     @replicated
     def execute(self, command):
         """Do nothing, because the state machine is in the labs."""
@@ -32,12 +41,12 @@ class Store(SyncObj):
 class Server(Transport):
     def __init__(self, host, saved):
         super().__init__(None, None, None)
-        self.host, self.now, self.applied = host, 0.0, 1
+        self.host, self.now = host, 0.0
         self.snapshot = self.disk = self.deadline = None
         self.journal, dump = unpack(saved) if "raw" in saved else (MemoryJournal(), None)
         self.enter()
         peers = [Node(one) for one in host.peers]
-        self.store = Store(Node(host.id), peers, SETTINGS, transport=self)
+        self.store = Store(self, peers)
         self.dumps = self.store._SyncObj__serializer
         if dump:  # The first tick would do this if the dump were in a file.
             self.dumps._Serializer__inMemorySerializedData = dump
@@ -71,7 +80,6 @@ class Server(Transport):
     def propose(self, command, on_success):
         def finish(_result, reason):
             if reason == FAIL_REASON.SUCCESS:
-                self.report()
                 on_success()
 
         if not self.store._isLeader():
@@ -99,7 +107,7 @@ class Server(Transport):
             self.host.emit("set_timer", timer="next", milliseconds=milliseconds)
 
     def report(self):
-        """Emit what the library has saved, restored and applied since the last call."""
+        """Emit what the library has saved and restored since the last call."""
         entries, dump = self.journal[:], self.dumps._Serializer__inMemorySerializedData
         term, vote = self.journal.getCurrentTerm(), self.journal.getVotedForNodeId()
         if self.disk != (term, vote, entries, dump):
@@ -109,12 +117,12 @@ class Server(Transport):
             self.host.emit("save", saved=saved)
         if self.store.snapshot is not self.snapshot:
             self.snapshot = self.store.snapshot
-            self.applied = self.snapshot["last_included_index"] + 1
             self.host.restore(self.snapshot)
-        _, first_index, _ = entries[0]
-        while self.applied < self.store.raftLastApplied:
-            self.applied += 1
-            self.host.apply(show_entry(entries[self.applied - first_index]))
+
+    def apply(self, index):
+        self.report()
+        _, first_index, _ = self.journal[0]
+        self.host.apply(show_entry(self.journal[index - first_index]))
 
     def send(self, node, message):
         """Send a message for the library."""
