@@ -57,6 +57,7 @@ def test_a_correct_program_passes_however_much_it_prints_to_stderr(lab):
         ("1 / 0", "exited with code 1 while n. was running: ZeroDivisionError", True),
         ("os._exit(0)", "exited with code 0", False),
         ("os.kill(os.getpid(), 9)", "killed by signal 9", False),
+        ("sys.exit('a: log.c:7: f: Assertion `n` failed.')", "running: a: log.c:7: f: As", False),
         ("while True: self.vote = 1", "hangs", True),
         ("print('a vote')", "printed 'a vote' on stdout", False),
         ("self.send([9], 'Own')", "but not to 9", True),

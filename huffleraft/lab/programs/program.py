@@ -28,7 +28,8 @@ SLOW_SECONDS: Final = 30.0
 """How long a program may take to start, or to collect the stack traces of an event."""
 
 _CAUSE: Final = re.compile(
-    r"^(?:fatal|panic|thread '|\S*(?:error|exception)\b).*", re.IGNORECASE | re.MULTILINE
+    r"^(?:fatal|panic|thread '|\S*(?:error|exception)\b|.*\bassertion .*failed).*",
+    re.IGNORECASE | re.MULTILINE,
 )
 """The line in which a runtime usually says why it exits."""
 
