@@ -51,8 +51,9 @@ def find_difference(first: Result, second: Result) -> str | None:
                 "Your server's behaviour does not repeat: the same events had another result. "
                 f"When {describe_action(one)}, it {calls[0]} in one run, but "
                 f"{calls[1] if calls[1:] else 'not'} in the other. "
-                "Take random numbers only from the host, and use no clock, thread, file or global "
-                "variable."
+                "That breaks no rule, but makes a failure hard to shrink and repeat. The usual "
+                "causes are random numbers that are not from the host, a clock, a thread, a file "
+                "or a global variable."
             )
     return None
 

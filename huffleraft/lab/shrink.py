@@ -23,6 +23,9 @@ HUNG_STEPS: Final = 5_000
 ISOLATED_STEPS: Final = 1_500
 """What it costs if each start needs a new process."""
 
+DETAILED_TRIES: Final = 5
+"""How often a run is replayed for its diagram. With threads, it may fail only now and then."""
+
 PAIRS_MAX: Final = 24
 """In a run of up to this many actions, every pair of them is tried for removal."""
 
@@ -58,6 +61,11 @@ def shrink(search: Search, failure: Result) -> Result | None:
             return None
         return again if detailed or kind_of(again.broken).thrown_at == thrown_at else None
 
+    def in_detail(run: Run) -> Result | None:
+        is_slow = failure.calm or error is Hung
+        tries = range(1 if is_slow else DETAILED_TRIES)
+        return next(filter(None, (replay(run, PATIENT, detailed=True) for _ in tries)), None)
+
     def shortest(patience: Patience) -> Result | None:
         limit = search.steps + SHRINK_STEPS
 
@@ -65,14 +73,14 @@ def shrink(search: Search, failure: Result) -> Result | None:
             again = replay(run, patience) if search.steps < limit else None
             return again.run if again else None
 
-        return replay(_minimize(failure.run, remaining), PATIENT, detailed=True)
+        return in_detail(_minimize(failure.run, remaining))
 
     # A hasty replay can mistake slow servers for stalled ones. Then a slower one has to do.
     stable = 1 if rule is Rule.LEADER_STAYS else 0.1
     return (
         shortest(Patience(stable, stable + 1))
         or (shortest(Patience(stable, PATIENT.limit)) if failure.calm else None)
-        or replay(failure.run, PATIENT, detailed=True)
+        or in_detail(failure.run)
     )
 
 

@@ -105,7 +105,10 @@ def check_run(
         result = result if result.broken else again
         shortest = shrink(search, result)
     if shortest is None:
-        notes.append("The same events had another result in a replay, so the run is not shrunk.")
+        notes.append(
+            "The same events had another result in a replay, so the run is not shrunk. The diagram "
+            "shows the run that failed, and the command below may need several tries."
+        )
         if isinstance(result.broken, Hung):
             notes.append("An overloaded machine can look like a hang, so try again.")
     return Outcome(steps, {}, explain(server, shortest or result, notes), kind)

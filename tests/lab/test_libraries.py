@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from huffleraft.lab import check_stage
+from huffleraft.lab import AppendEntries, check_stage
 from huffleraft.lab.descriptions import describe_effect
 from huffleraft.lab.design import Design
 from huffleraft.lab.errors import NoServer
@@ -113,6 +113,26 @@ def test_an_ordered_network_still_delivers_messages_from_an_old_term(what, tmp_p
     server = server_from(mistaken(mistake), tmp_path)
     server.design = Design(has_ordered_network=True)
     assert rule.statement in check_stage(server, stage)
+
+
+@pytest.mark.parametrize("replay, has_details", [(2, True), (None, False)])
+def test_a_failure_that_does_not_repeat_is_still_shown(replay, has_details, monkeypatch):
+    monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
+    runs, replays = itertools.count(), itertools.count()
+
+    class Racing(Server):
+        """n1 leads without votes in the first run, and in one of the replays for the diagram."""
+
+        def __init__(self, host, saved):
+            super().__init__(host, saved)
+            if host.id == 1 and (next(replays) == replay if host.is_detailed else next(runs) == 0):
+                host.send(2, AppendEntries(1, 1, 0, 0, [], 0))
+
+    explanation = check_stage(Racing, Stage.ELECTIONS, [0])
+    assert "sends AppendEntries" in explanation
+    assert re.search(r"does not repeat.*That breaks no rule", explanation)
+    assert ("host.send(2" in explanation) == has_details
+    assert ("the run is not shrunk" in explanation) != has_details
 
 
 def test_native_bytes_reach_the_peer_but_not_the_diagram():
