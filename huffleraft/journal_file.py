@@ -39,6 +39,7 @@ from huffleraft.driver.errors import DecodeError, NewerFormatError, ObligationEr
 from huffleraft.driver.file_names import parse_name
 from huffleraft.driver.frames import HEADER_SIZE, frame, unframe
 from huffleraft.driver.journal import decode_journal
+from huffleraft.shipped import page_path
 from huffleraft.snapshot_files import SnapshotFiles, list_snapshots
 from huffleraft.system.file_sync import sync, sync_file
 from huffleraft.system.fork_safety import protect_from_forks
@@ -47,6 +48,8 @@ from huffleraft.system.platforms import refuse_on_windows
 
 if sys.platform != "win32":
     import fcntl
+
+_ADVICE: Final = f"{leftovers.ADVICE} (see {page_path('embed/journal.md')})"
 
 __all__ = ["JournalFile"]
 
@@ -121,7 +124,7 @@ class JournalFile:
                 )
                 raise DecodeError(
                     f"the journal {self.path} is damaged or was replaced, because "
-                    f"{problem if data else 'it is empty'}; {leftovers.ADVICE}"
+                    f"{problem if data else 'it is empty'}; {_ADVICE}"
                 )
             return data
 
@@ -195,7 +198,7 @@ class JournalFile:
 
     def _refuse_if(self, problem: str | None) -> None:
         if problem is not None:
-            raise DecodeError(f"cannot use the journal {self.path}: {problem}; {leftovers.ADVICE}")
+            raise DecodeError(f"cannot use the journal {self.path}: {problem}; {_ADVICE}")
 
     def _lock_file(self) -> FileIO:
         """Return the lock file, which is created if it is missing."""
@@ -331,7 +334,7 @@ def _resolve(path: Path) -> Path:
 def _missing(path: Path, problem: str) -> FileNotFoundError:
     return FileNotFoundError(
         errno.ENOENT,
-        f"the journal {path} {problem}; check the path and the mounts; {leftovers.ADVICE}",
+        f"the journal {path} {problem}; check the path and the mounts; {_ADVICE}",
     )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from huffleraft.errors import ConfigurationInvalid, MachineMismatch
+from huffleraft.shipped import page_path
 
 _log = logging.getLogger("huffleraft.node")
 
@@ -18,7 +19,7 @@ class ClassMismatch(MachineMismatch):
     why: str
 
     def __str__(self) -> str:
-        return f"{self.why}; see docs/embed/changing-a-class.md"
+        return f"{self.why}; see {page_path('embed/changing-a-class.md')}"
 
 
 class Changes:

@@ -4,6 +4,7 @@ import sys
 from pkgutil import resolve_name
 
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.shipped import example_hint
 
 
 def class_named(name: str) -> type:
@@ -17,7 +18,8 @@ def class_named(name: str) -> type:
     try:
         found = resolve_name(name)
     except (ImportError, AttributeError, ValueError) as error:
-        raise ConfigurationInvalid(f"there is no class {name}: {error}") from None
+        hint = example_hint(name) if isinstance(error, ModuleNotFoundError) else ""
+        raise ConfigurationInvalid(f"there is no class {name}: {error}{hint}") from None
     if not isinstance(found, type):
         raise ConfigurationInvalid(f"{name} is not a class, so it cannot be replicated")
     return found

@@ -1,9 +1,10 @@
 """The `huffleraft` command line.
 
 Each command or group of commands has a package: `serve`, `dev`, `kv`, `cluster`, `restore`,
-`inspect` and `spec`. In each package, `commands.py` declares the options and the help text, and the
-other modules do the work. `config`, `conformance`, `lab`, `tls` and `token` are single modules.
-`common` has the code that commands share, including the exit codes (`common/exits.py`).
+`inspect`, `spec` and `examples`. In each package, `commands.py` declares the options and the help
+text, and the other modules do the work. `config`, `conformance`, `lab`, `tls` and `token` are
+single modules. `common` has the code that commands share, including the exit codes
+(`common/exits.py`).
 
 Imports are lazy, so that no command spends time loading another command's libraries. A
 `commands.py` is imported only when its command is looked up, and it imports the modules that do the
@@ -31,6 +32,7 @@ _EPILOG = """\b
 Examples:
   huffleraft playground            # watch Raft work, in a browser
   huffleraft lab new my-raft       # start writing your own Raft
+  huffleraft examples              # find the examples and the manual
   huffleraft dev                   # run three nodes; in another terminal:
   huffleraft kv put greeting hello
   huffleraft kv get greeting

@@ -18,6 +18,7 @@ from huffleraft.system.platforms import refuse_on_windows
 _COMMANDS: Final = {
     "playground": "playground",
     "lab": "lab",
+    "examples": "examples.commands",
     "serve": "serve.commands",
     "dev": "dev.commands",
     "kv": "kv.commands",
@@ -32,7 +33,7 @@ _COMMANDS: Final = {
 }
 """For each command, the module of `huffleraft.cli` that defines its `app`."""
 
-_ON_WINDOWS: Final = ("playground", "lab", "kv", "cluster", "conformance")
+_ON_WINDOWS: Final = ("playground", "lab", "examples", "kv", "cluster", "conformance")
 
 
 class Root(Group):

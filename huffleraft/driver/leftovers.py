@@ -16,7 +16,7 @@ from huffleraft.driver.file_names import FileName, abbreviate, parse_name
 ADVICE: Final = (
     "keep all of these files, and if they were copied or restored, use the member's latest folder "
     "as a whole; otherwise, if the cluster works without this member, remove it and add one with "
-    "a new id (see docs/embed/journal.md)"
+    "a new id"
 )
 
 

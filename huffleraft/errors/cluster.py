@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from huffleraft.errors.base import PlainError, StructuredError
 from huffleraft.errors.exits import Exit
+from huffleraft.shipped import page_path
 
 
 @dataclass(eq=False)
@@ -122,5 +123,5 @@ def divergence_advice(undecided: Sequence[str] = ()) -> str:
         doubt = f"no majority shows whether {' or '.join(undecided)} is right"
     return (
         f"{doubt}, so keep every data directory, and replace no node before you have read "
-        '"When a node\'s state differs" in docs/operate/recovery.md'
+        f'"When a node\'s state differs" in {page_path("operate/recovery.md")}'
     )

@@ -11,6 +11,7 @@ from huffleraft.lab.errors import NoServer
 from huffleraft.lab.interface import ServerClass
 from huffleraft.lab.programs.folder import MANIFEST, Folder
 from huffleraft.lab.programs.program import Program
+from huffleraft.shipped import example_hint
 
 TEMPLATE: Final = Path(__file__).with_name("template")
 
@@ -59,7 +60,8 @@ def load_server(path: Path, *, is_attached: bool = False) -> ServerClass:
 def _import_server(path: Path) -> ServerClass:
     spec = spec_from_file_location(path.stem, path)
     if spec is None or spec.loader is None or not path.is_file():
-        raise NoServer(f"{str(path)!r} is not a Python file or a lab's folder")
+        hint = "" if path.exists() else example_hint(path)
+        raise NoServer(f"{str(path)!r} is not a Python file or a lab's folder{hint}")
     sys.path.insert(0, str(path.resolve().parent))
     module = sys.modules[spec.name] = module_from_spec(spec)
     spec.loader.exec_module(module)

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from huffleraft.errors import SpecificationMissing, SpecificationWrong
+from huffleraft.shipped import SHARE
 from huffleraft.spec.model import Model, used
 from huffleraft.spec.report import Counts
 
@@ -19,9 +20,6 @@ SIMULATION_PREFIX = "Sim"
 """The prefix of the models that are too large to explore, and that TLC only simulates."""
 DEEP_PREFIX = "Deep"
 """The prefix of the models that are too large to check routinely."""
-
-_INSTALLED = Path(__file__).parent / "modules"
-"""The copy of the specification that is shipped in the installed package."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,15 +86,13 @@ class Specification:
 def find_specification(folder: Path | None = None) -> Specification:
     """Return the specification in *folder*. Raise SpecificationMissing if there is none.
 
-    Without a *folder*, look in ``./spec``, then in the source checkout, and then in the installed
-    package.
+    Without a *folder*, look in ``./spec``, and then use the one that comes with the package.
     """
-    checkout = Path(__file__).parents[2] / "spec"
-    places = [folder] if folder else [Path("spec"), checkout, _INSTALLED]
+    places = [folder] if folder else [Path("spec"), SHARE / "spec"]
     for place in places:
         if any(place.glob(f"{PREFIX}*.cfg")):
             return Specification(place)
-    raise SpecificationMissing(tuple(map(str, places[:1] if folder else places[::2])))
+    raise SpecificationMissing(tuple(map(str, places)))
 
 
 def model_name(module: str) -> str:

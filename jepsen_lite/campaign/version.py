@@ -14,11 +14,9 @@ from typing import Final
 import huffleraft
 from huffleraft.classes.loading import class_named
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.shipped import IN_WHEEL
 
 _PACKAGES: Final = (Path(huffleraft.__file__).parent, Path(__file__).parents[1])
-
-_ONLY_IN_WHEELS: Final = _PACKAGES[0] / "spec" / "modules"
-"""These files are left out, so that a checkout has the same version as a wheel built from it."""
 
 
 def read_version(machine: str | None) -> str:
@@ -31,7 +29,7 @@ def read_version(machine: str | None) -> str:
         path
         for package in _PACKAGES
         for path in sorted(package.rglob("[!.]*.py"))
-        if _ONLY_IN_WHEELS not in path.parents
+        if IN_WHEEL not in path.parents  # so that a checkout and its wheel have the same version
     )
     version = (
         f"huffleraft {huffleraft.__version__} (source {_hash(sources)}) on "

@@ -20,7 +20,7 @@ from typer.core import TyperGroup
 
 from jepsen_lite.cli import crash_test, help_text, maelstrom_options
 from jepsen_lite.cli.campaign import campaign
-from jepsen_lite.cli.check import check
+from jepsen_lite.cli.check import FORMAT_HELP, check
 from jepsen_lite.cli.clean import clean
 from jepsen_lite.cli.doctor import doctor
 from jepsen_lite.cli.export import export
@@ -75,7 +75,7 @@ _with_maelstrom = partial(app.command, cls=help_text.RunCommand, epilog=_RUN_EPI
 _with_maelstrom(epilog=f"{help_text.RUN_EXAMPLES}\n\n{_RUN_EPILOG}")(run)
 _with_maelstrom("test", help="The same as run --target maelstrom.")(run)
 app.command(epilog=f"{crash_test.EXAMPLES}\n\n{exits.HELP}")(crash_test.crash_test)
-app.command(epilog=exits.HELP)(check)
+app.command(epilog=f"{FORMAT_HELP}\n\n{exits.HELP}")(check)
 app.command()(export)
 app.command(epilog=exits.HELP)(shrink)
 _with_maelstrom()(campaign)

@@ -19,6 +19,7 @@ from jepsen_lite.model_table import model_names
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
 from jepsen_lite.support.exits import UsageError
+from jepsen_lite.support.manual import page_path
 from jepsen_lite.support.values import printable
 
 if TYPE_CHECKING:
@@ -121,8 +122,7 @@ def check(
 
     A history has two lines for each operation. The first is the invocation, such as {"process": 0,
     "type": "invoke", "f": "write", "value": 1}. The second is the completion, which has the same
-    fields and the type ok, fail or info. See docs/jepsen-lite/checking-histories.md for the
-    full format.
+    fields and the type ok, fail or info.
     """
     flags = {"consistency": consistency, "budget": budget, "mutants": mutants, "seed": seed}
     options = {name: value for name, value in flags.items() if value} | _parse(option or [])
@@ -460,4 +460,6 @@ def _explain_missing_files(folder: Path) -> str | None:
 
 _JEPSEN_FILES = ("history.edn", "history.txt")
 _FINDINGS_SHOWN = 5
-_SEE = "(see docs/jepsen-lite/checking-histories.md for the format)"
+_FORMAT = page_path("jepsen-lite/checking-histories.md")
+_SEE = f"(see {_FORMAT} for the format)"
+FORMAT_HELP = f"\b\nThis page has the full format of a history:\n  {_FORMAT}"

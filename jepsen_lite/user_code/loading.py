@@ -15,6 +15,7 @@ from typing import Any, Final, ForwardRef, TypeVar
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.support.manual import example_hint
 from jepsen_lite.target import Target, signature_of
 from jepsen_lite.user_code.added_names import (
     uncover_mixins,
@@ -62,7 +63,7 @@ def _module_of(name: str, noun: str) -> ModuleType:
     if not where or not attribute or (where.startswith(".") and not where.endswith(".py")):
         raise InvalidPlan(f"{name!a} must have the form module:{noun} or path.py:{noun}")
     if where.endswith(".py") and not os.path.isfile(where):  # noqa: PTH113  # this never raises
-        raise InvalidPlan(f"there is no file {where!a}")
+        raise InvalidPlan(f"there is no file {where!a}{example_hint(where)}")
     if not name.startswith("jepsen_lite."):
         _make_importable(Path.cwd())
     try:
@@ -71,7 +72,7 @@ def _module_of(name: str, noun: str) -> ModuleType:
         raise
     except (Exception, SystemExit) as error:
         if isinstance(error, ModuleNotFoundError) and f"{where}.".startswith(f"{error.name}."):
-            raise InvalidPlan(f"there is no module {where!a}") from None
+            raise InvalidPlan(f"there is no module {where!a}{example_hint(where)}") from None
         raise mistake(f"importing {where} failed", error) from error
 
 

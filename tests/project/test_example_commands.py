@@ -42,6 +42,7 @@ DEV, PUT = "huffleraft dev", "huffleraft kv put greeting hello"
 SHORT = {
     "huffleraft playground": Expected(0, "Press Ctrl-C", is_server=True),
     "huffleraft lab new my-raft": Expected(0, "my-raft"),
+    "huffleraft examples": Expected(0, "guest_list"),
     DEV: Expected(0, "the cluster is ready", is_server=True),
     PUT: Expected(0, "", after=DEV),
     "huffleraft kv get greeting": Expected(0, "hello", after=f"{DEV}\n{PUT}"),

@@ -20,6 +20,7 @@ from huffleraft.codec.levels import IDENTITIES_OFF, IDENTITIES_SINCE
 from huffleraft.core.configuration import Configuration
 from huffleraft.errors import ConfigurationInvalid
 from huffleraft.errors.cluster import divergence_advice
+from huffleraft.shipped import page_path
 from huffleraft.system.asyncio_loop import ASYNCIO_OPTIONS
 
 NOT_SERVING: Final = 30
@@ -173,7 +174,8 @@ class Cluster:
             return (
                 "the nodes belong to more than one cluster, and each may have writes that the "
                 "others lack; unless the endpoints are wrong, stop the clients, keep every data "
-                'directory, and follow "When there are two clusters" in docs/operate/recovery.md'
+                'directory, and follow "When there are two clusters" in '
+                f"{page_path('operate/recovery.md')}"
             )
         if not self.diverged and self._refusing:
             nodes = ", ".join(self._refusing)

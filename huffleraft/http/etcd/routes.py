@@ -108,7 +108,8 @@ class EtcdRoutes:
             raise BodyAwaited
         method = "GET" if request.method == "HEAD" else request.method
         if (route := _BY_REQUEST.get((method, request.path))) is None:
-            why = "this etcd route is not supported; docs/store/etcd-api.md lists those that are"
+            supported = ", ".join(f"{verb} {path}" for verb, path in _BY_REQUEST)
+            why = f"this etcd route is not supported; the supported routes are {supported}"
             return Refusal(Code.NOT_FOUND, why).response()
         try:
             result = await route.handler(self)(request)

@@ -12,14 +12,13 @@ from typing import Final
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
+from huffleraft.shipped import DOCS, SHARE
+
 COMMAND: Final = "huffleraft lab book"
 INTRODUCTION: Final = "README"
 
 ROOT: Final = Path(__file__).parents[3]
 """The folder that contains the package, in a checkout or an installation."""
-
-_INSTALLED: Final = Path(__file__).with_name("docs")
-DOCS: Final = _INSTALLED if _INSTALLED.is_dir() else ROOT / "docs"
 
 MARKDOWN: Final = MarkdownIt().enable("table")
 
@@ -96,15 +95,20 @@ class Link:
         return Path(self.path).stem if self.path.startswith("docs/book/") else None
 
     @property
-    def is_installed(self) -> bool:
-        """Whether the link points to a file of the package, which every reader has."""
-        return self.path.startswith("huffleraft/") and (ROOT / self.path).is_file()
+    def file(self) -> Path | None:
+        """The file that the link points to, if the reader has it."""
+        file = (ROOT if self.path.startswith("huffleraft/") else SHARE) / self.path
+        return file if file.is_file() else None
+
+    @property
+    def is_name(self) -> bool:
+        """Whether the link's text names a symbol or a rule, and so needs no remark."""
+        return bool(self.directive or (self.fragment and self.path.endswith("/rules.md")))
 
     @property
     def remark(self) -> str:
-        """The words that replace a link that cannot be followed. A symbol or a rule needs none."""
-        is_name = self.directive or (self.fragment and self.path == "docs/generated/rules.md")
-        return "" if is_name else f"{self.path} in the repository"
+        """The words that replace a link that cannot be followed."""
+        return "" if self.is_name else f"{self.path} in the repository"
 
 
 def relink(tokens: list[Token], page: str, resolve: Callable[[Link], tuple[str, str]]) -> None:

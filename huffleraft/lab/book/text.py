@@ -12,7 +12,7 @@ from rich.table import Table
 from rich.text import Text
 from rich.theme import Theme
 
-from huffleraft.lab.book.pages import COMMAND, MARKDOWN, ROOT, Link, relink, sections, source
+from huffleraft.lab.book.pages import COMMAND, MARKDOWN, Link, relink, sections, source
 
 _WIDTH_MAX: Final = 100
 _GLUE: Final = "\N{SYMBOL FOR SPACE}"
@@ -64,8 +64,8 @@ def _remark(link: Link) -> str:
         return f"{COMMAND} {link.page}{link.fragment}".replace(" ", _GLUE)
     if link.directive == "play":
         return "with --browser"
-    if link.is_installed and not link.directive:
-        return str(ROOT / link.path).replace(" ", _GLUE)
+    if link.file and not link.is_name:
+        return str(link.file).replace(" ", _GLUE)
     return link.remark
 
 

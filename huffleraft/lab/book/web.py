@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from huffleraft.lab.book import pages
-from huffleraft.lab.book.pages import DOCS, MARKDOWN, ROOT, Link
+from huffleraft.lab.book.pages import MARKDOWN, Link
+from huffleraft.shipped import DOCS
 
 Files = dict[str, tuple[str, bytes]]
 """The content type and the body for each path."""
@@ -30,7 +31,7 @@ _PAGE: Final = """<!doctype html>
 
 
 def files() -> Files:
-    """Return the pages, their pictures, and the source files that they link to."""
+    """Return the pages, their pictures, and the other files that they link to."""
     found = {"/book/style.css": ("text/css", Path(__file__).with_name("style.css").read_bytes())}
     for page in pages.names():
         tokens = MARKDOWN.parse(pages.source(page))
@@ -46,13 +47,13 @@ def files() -> Files:
 
 
 def _resolve(found: Files, link: Link) -> tuple[str, str]:
-    """Return the address and the remark for *link*. Add a linked source file to *found*."""
+    """Return the address and the remark for *link*. Add a linked file to *found*."""
     if link.page:
         return f"/book/{link.page}{link.fragment}", ""
     if link.directive in {"figure", "play"}:
         bug = "".join(f"&{option}" for option in link.options if option.startswith("bug="))
         return f"/#story={Path(link.path).stem}{bug}", ""
-    if link.is_installed:
-        found[f"/{link.path}"] = "text/plain; charset=utf-8", (ROOT / link.path).read_bytes()
+    if link.file:
+        found[f"/{link.path}"] = "text/plain; charset=utf-8", link.file.read_bytes()
         return f"/{link.path}", ""
     return "", link.remark

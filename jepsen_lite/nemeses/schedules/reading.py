@@ -14,6 +14,7 @@ from jepsen_lite.nemeses.schedules import SCHEDULE
 from jepsen_lite.nemeses.schedules.steps import WAITS, Step
 from jepsen_lite.nemeses.tracks import Track
 from jepsen_lite.plan import InvalidPlan
+from jepsen_lite.support.manual import example_hint
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import added
 
@@ -48,9 +49,8 @@ def _text_of(path: str) -> str:
         with Path(path).open("rb") as file:
             data = file.read(BYTES_MAX + 1)
     except OSError as error:
-        raise InvalidPlan(
-            f"cannot read the schedule {path!a}: {error.strerror}; name a run's {SCHEDULE}"
-        ) from None
+        hint = example_hint(path) or f"; name a run's {SCHEDULE}"
+        raise InvalidPlan(f"cannot read the schedule {path!a}: {error.strerror}{hint}") from None
     if len(data) > BYTES_MAX:
         raise InvalidPlan(f"{path} is larger than {BYTES_MAX >> 20} MiB, so it is not a schedule")
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

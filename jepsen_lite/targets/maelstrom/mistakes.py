@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from jepsen_lite.errors import TargetError
+from jepsen_lite.support.manual import example_hint
 from jepsen_lite.support.values import printable, printable_lines
 
 QUOTED_BYTES: Final = 300
@@ -53,7 +54,7 @@ def find_program(name: Path) -> Path:
     path = Path(os.path.expanduser(name))  # noqa: PTH111  # this never raises
     if not os.path.exists(path):  # noqa: PTH110  # likewise
         if (on_path := shutil.which(name)) is None:
-            raise TargetError(f"there is no program {str(name)!a}")
+            raise TargetError(f"there is no program {str(name)!a}{example_hint(name)}")
         path = Path(on_path)
     if not path.is_file():
         raise TargetError(f"{name} is not a file; --bin must name the node's program")

@@ -18,6 +18,8 @@ from tests.jepsen_lite.history.lines import did, fail, info, invoke, ok, text_of
 SOUND = (*did(0, "write", 1), *did(0, "read", 1))
 STALE = (*SOUND, *did(0, "write", 2), *did(1, "read", 1))
 
+PAGE = Path(__file__).parents[3] / "docs" / "jepsen-lite" / "checking-histories.md"
+
 
 @dataclass(frozen=True, slots=True)
 class Told:
@@ -90,9 +92,7 @@ def test_the_exit_code_of_the_process_is_the_verdict(
 
 
 def test_the_example_of_the_page_on_histories_is_judged_as_it_says(check: Check) -> None:
-    page = (
-        Path(__file__).parents[3] / "docs" / "jepsen-lite" / "checking-histories.md"
-    ).read_text()
+    page = (PAGE).read_text()
     history, console = re.findall(r"```(?:json|console)\n(.*?)```", page, re.DOTALL)[:2]
     command, said = console.removeprefix("$ jepsen-lite ").split("\n", 1)
     check.path.write_text(history)
@@ -119,7 +119,7 @@ def test_a_malformed_history_exits_254_and_names_the_line(check: Check) -> None:
     assert told.err.startswith("jepsen-lite: '")
     assert told.err.endswith(
         "history.jsonl' is not a register history: line 5: 'ok' has no invocation: process 0 has "
-        "no operation in flight (see docs/jepsen-lite/checking-histories.md for the format)\n"
+        f"no operation in flight (see {PAGE} for the format)\n"
     )
 
 
@@ -166,10 +166,7 @@ def test_nothing_is_true_of_a_file_in_which_nothing_can_be_judged(
 
     assert (told.code, told.out) == (254, "")
     assert "has no completed operation" in told.err
-    assert (
-        "so there is nothing to check (see docs/jepsen-lite/checking-histories.md for the format)"
-        in told.err
-    )
+    assert f"so there is nothing to check (see {PAGE} for the format)" in told.err
 
 
 def test_unknown_names_the_key_and_the_furthest_event(check: Check) -> None:

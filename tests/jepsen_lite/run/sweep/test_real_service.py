@@ -1,4 +1,4 @@
-"""The example in the guide, with real processes and the real proxy."""
+"""A service of the benchmark, with real processes and the real proxy."""
 
 import pytest
 

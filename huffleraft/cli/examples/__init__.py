@@ -1,0 +1,1 @@
+"""`huffleraft examples`: list the examples, or copy one."""
