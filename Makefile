@@ -42,7 +42,7 @@ EVERYDAY_TESTS = $(BIN)/python -m pytest --stage=test --split-files
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets crash-defects detection embeddings site playground labs wheel newest lowest repeats examples release-check windows planted bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets crash-defects detection embeddings site playground labs wheel guides newest lowest repeats examples release-check windows planted bench clean
 
 help: ## list the main targets
 	@for target in test chaos quick format site release-check; do grep "^$$target:" Makefile; done | \
@@ -232,6 +232,9 @@ labs: with-test ## check the labs' skeletons in Go, Rust and JavaScript, with co
 
 wheel: with-test ## install the wheel on the oldest and the newest Python, and use it as a new user would
 	$(BIN)/python .ci/wheel.py
+
+guides: with-test ## run the first command of every guide with only the wheel installed (ARGS=PAGE)
+	$(BIN)/python .ci/wheel.py --guides $(ARGS)
 
 newest: with-test ## run the tests of the last commit on the newest Python
 	$(BIN)/python .ci/newest.py $(ARGS)

@@ -3,13 +3,17 @@
 This happens on the oldest supported Python and on the newest one, with the newest dependencies, and
 outside the checkout. Extras are installed only for the last steps, so the others show that they
 need none. After a failure, the temporary folder is kept.
+
+The guides are followed only on the oldest Python, and the slow ones only by `make guides`.
 """
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -18,21 +22,29 @@ import tempfile
 import threading
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
 from urllib.parse import urljoin
+from zipfile import ZipFile
 
 import pythons
 
+from huffleraft.cli.dev.layout import lay_out
+from huffleraft.cli.examples.files import source_files
+from tests.project.guides import QUICK, SLOW, Guide
+
 ROOT = Path(__file__).parent.parent
 UV = Path(sys.executable).with_name("uv")
-TIMEOUT = 300.0
+TIMEOUT = 600.0
 """Seconds after which a command is considered to hang."""
 
 FAULTS = "kill-leader,isolate-leader"
 """Few enough faults for a short run. `make chaos` injects the others."""
+
+FIRST_PORT = 7101
+"""Where the search for free ports starts, for the guides that run `huffleraft serve`."""
 
 EXTRAS = "dask,targets,testing,tls"
 """The extras that some module imports."""
@@ -51,6 +63,17 @@ for rule in Rule:
     book(rule.link)
 """
 
+LEFTOVERS = (
+    "examples/guest_list/runs/1/report.html",
+    "examples/guest_list/.hypothesis/a.json",
+    "examples/embedding/data/recordings/n1.rec",
+    "examples/raft_libraries/etcd/build/server.exe",
+    "examples/raft_libraries/etcd/etcd",
+    "docs/runs/1/notes.md",
+    "spec/runs/1/trace.json",
+)
+"""Files that using a checkout can leave in the folders that the wheel ships."""
+
 
 class CheckError(Exception):
     """A step failed. The message says how."""
@@ -68,6 +91,7 @@ class Installation:
             for name, value in os.environ.items()
             if not name.startswith(("PYTHON", "PYTEST", "HUFFLERAFT"))
         }
+        self.environment["BROWSER"] = "true"
         self.bin = folder / "env" / "bin"
         self.environment["PATH"] = f"{self.bin}{os.pathsep}{os.environ['PATH']}"
         subprocess.run([UV, "venv", "--quiet", "--python", python, self.bin.parent], check=True)
@@ -119,10 +143,10 @@ class Process(subprocess.Popen[str]):
                 return match
         raise CheckError(f"{self.name} exited without printing {pattern!r}")
 
-    def finish(self) -> str:
-        """Wait for a successful exit without a traceback or a warning, and return the output."""
+    def finish(self, expected: int = 0) -> str:
+        """Wait for the *expected* exit without a traceback or a warning, and return the output."""
         self.output += self.stdout
-        if code := self.wait():
+        if (code := self.wait()) != expected:
             raise CheckError(f"{self.name} exited with {code}")
         output = "".join(self.output)
         if match := re.search(r"^Traceback |\w+Warning: .*", output, re.MULTILINE):
@@ -158,8 +182,7 @@ def follow_the_quick_start(there: Installation) -> None:
     if not any("# -> " in block for _, block in blocks):
         raise CheckError("the README has no code block with an expected output")
     with there.start(*first.split()) as dev:
-        # The cluster takes other ports if the README's are in use.
-        address = dev.read_until(r"-X PUT .*http://([\d.:]+)")[1]
+        address = read_address(dev)
         for language, block in blocks:
             text = block.replace("127.0.0.1:7201", address)
             for code in text.splitlines() if language == "sh" else [text]:
@@ -168,6 +191,23 @@ def follow_the_quick_start(there: Installation) -> None:
                     expect(expected, output)
         dev.send_signal(signal.SIGINT)
         expect("all nodes have stopped", dev.finish())
+
+
+def read_address(dev: Process) -> str:
+    """Return an address of `huffleraft dev`, which takes other ports if its own are in use."""
+    return dev.read_until(r"-X PUT .*http://([\d.:]+)")[1]
+
+
+def find_the_examples_and_pages(there: Installation) -> None:
+    """Check that all of them are installed, and that both commands point to them."""
+    share = Path(there.run("huffleraft", "examples").partition("Manual: ")[2]).parents[1]
+    expect(str(there.bin.parent), str(share))
+    for file in (*source_files(ROOT / "examples"), *ROOT.glob("docs/**/*.md")):
+        if (share / file.relative_to(ROOT)).read_bytes() != file.read_bytes():
+            raise CheckError(f"{file} differs from the one in the wheel")
+    expect(f"{share}/docs/jepsen-lite/", there.run("jepsen-lite", "check", "--help"))
+    with there.start("jepsen-lite", "run", "--bin", "examples/maelstrom/echo.py") as failure:
+        failure.read_until("`huffleraft examples maelstrom`")
 
 
 def serve_the_playground(there: Installation) -> None:
@@ -235,7 +275,7 @@ def read_the_book(there: Installation) -> None:
         advice = failure.read_until(r"^Read: (.*)")[1]
     expect("## ", there.run("sh", "-c", advice))
     there.run("python", "-c", OPEN_RULES)
-    with there.start("env", "BROWSER=true", "huffleraft", "lab", "book", "--browser") as server:
+    with there.start("huffleraft", "lab", "book", "--browser") as server:
         url = server.read_until(r"http://127\.0\.0\.1:\S+")[0]
         for file in ROOT.glob("docs/book/*.md"):
             page = fetch(urljoin(url, file.stem)).decode()
@@ -266,6 +306,7 @@ STEPS = (
     install_the_wheel,
     run_doctor,
     follow_the_quick_start,
+    find_the_examples_and_pages,
     serve_the_playground,
     pass_a_simulated_run,
     pass_a_real_run,
@@ -291,33 +332,108 @@ def fetch(url: str, document: bytes | None = None) -> bytes:
         return response.read()
 
 
-def check(there: Installation) -> None:
-    """Take all steps, and exit at the first that fails."""
-    python = there.run("python", "--version").strip()
-    print(f"{there.wheel.name} on {python}", flush=True)
-    for step in STEPS:
-        purpose, started = step.__name__.replace("_", " "), time.monotonic()
-        try:
+def follow(there: Installation, guide: Guide, cluster: str | None = None) -> None:
+    """Run the first command of *guide* in an empty folder, with only its own libraries."""
+    *setup, command = guide.steps()
+    install = (UV, "pip", "install", "--python", there.bin / "python", there.wheel)
+    there.run(*install, "--exact")
+    folder = tempfile.mkdtemp(dir=there.folder)
+    lines = [f"cd {shlex.quote(folder)}"]
+    for line in setup:
+        if line.startswith("pip install "):
+            there.run(*install, *shlex.split(line, comments=True)[2:])
+        elif not line.startswith("sudo apt "):  # .ci/programs installs those
+            lines.append(line)
+
+    script = "\n".join([*lines, f"exec env {command}"])
+    if cluster:
+        script = f"export HUFFLERAFT_ENDPOINTS=127.0.0.1:7201\n{script}"
+    free = lay_out(3, Path(f"{folder}-ports"), FIRST_PORT).addresses.values()
+    addresses = [cluster] * 3 if cluster else list(free)
+    script = re.sub(r"127\.0\.0\.1:720([1-3])", lambda port: addresses[int(port[1]) - 1], script)
+    with there.start("sh", "-ec", script) as process:
+        if guide.output:
+            process.read_until(guide.output)
+        if guide.code is not None:
+            output = process.finish(guide.code)
+            for expected in re.findall(r"# -> (.*)", command.replace("'\"'\"'", "'")):
+                expect(expected, output)
+
+
+def follow_all(there: Installation, guides: list[Guide]) -> None:
+    """Follow *guides*. Those that need a cluster share one."""
+    for guide in guides:
+        if not guide.needs_cluster:
+            with reporting(there, f"follow {guide.page}"):
+                follow(there, guide)
+    if rest := [guide for guide in guides if guide.needs_cluster]:
+        with there.start("huffleraft", "dev") as dev:
+            address = read_address(dev)
+            for guide in rest:
+                with reporting(there, f"follow {guide.page}"):
+                    follow(there, guide, address)
+
+
+@contextmanager
+def reporting(there: Installation, purpose: str) -> Iterator[None]:
+    """Print the time that the block takes, or exit if it fails."""
+    started = time.monotonic()
+    try:
+        yield
+    except (CheckError, OSError) as error:
+        sys.exit(f"wheel: could not {purpose}, in {there.folder}: {error}")
+    print(f"  ok  {purpose} ({time.monotonic() - started:.0f} s)", flush=True)
+
+
+def check(there: Installation, steps: Iterable[Callable[[Installation], None]]) -> None:
+    """Take the *steps*, and exit at the first that fails."""
+    print(f"{there.wheel.name} on {there.run('python', '--version').strip()}", flush=True)
+    for step in steps:
+        with reporting(there, step.__name__.replace("_", " ")):
             step(there)
-        except (CheckError, OSError) as error:
-            sys.exit(f"wheel: could not {purpose} on {python}, in {there.folder}: {error}")
-        print(f"  ok  {purpose} ({time.monotonic() - started:.0f} s)", flush=True)
+
+
+def build(folder: Path) -> Path:
+    """Build the wheel from the source distribution, and check that no leftover gets into it."""
+    command = [UV, "build", "--quiet", "--python", sys.executable, "--out-dir", folder]
+    subprocess.run([*command, "--sdist", ROOT], check=True)
+    subprocess.run(["tar", "-xf", *folder.glob("*.tar.gz")], cwd=folder, check=True)
+    (source,) = folder.glob("huffleraft-*/")
+    (source / ".gitignore").unlink()  # The build must not depend on it.
+    for name in LEFTOVERS:
+        (source / name).parent.mkdir(parents=True, exist_ok=True)
+        (source / name).touch()
+    subprocess.run([*command, "--wheel", source], check=True)
+    (wheel,) = folder.glob("*.whl")
+    with ZipFile(wheel) as archive:
+        if found := [name for name in archive.namelist() if name.endswith(LEFTOVERS)]:
+            sys.exit(f"wheel: {wheel} contains {', '.join(found)}")
+    return wheel
 
 
 def main() -> None:
-    """Build the wheel from the source distribution, and check it on both versions of Python."""
+    """Build the wheel, and check it."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument(
+        "--guides", nargs="*", metavar="PAGE", help="only follow these pages of docs/, or all"
+    )
+    pages = parser.parse_args().guides
+    is_ci = pages is None
+    guides = [one for one in (QUICK if is_ci else QUICK + SLOW) if not pages or one.page in pages]
+    if unknown := set(pages or ()) - {guide.page for guide in guides}:
+        parser.error(f"tests/project/guides.py has no {', '.join(unknown)}")
     # A shell's background jobs ignore SIGINT, and the commands would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    interpreters = {"newest": pythons.newest(), "oldest": pythons.oldest()}
     folder = Path(tempfile.mkdtemp(prefix="huffleraft-wheel-"))
     try:
-        build = [UV, "build", "--quiet", "--python", sys.executable, "--out-dir", folder, ROOT]
-        subprocess.run(build, check=True)
-        (wheel,) = folder.glob("*.whl")
-        for name, python in interpreters.items():
-            check(Installation(wheel, python, folder / name))
+        wheel = build(folder)
+        if is_ci:
+            check(Installation(wheel, pythons.newest(), folder / "newest"), STEPS)
+        oldest = Installation(wheel, pythons.oldest(), folder / "oldest")
+        check(oldest, STEPS if is_ci else [install_the_wheel])
+        follow_all(oldest, guides)
     except subprocess.CalledProcessError as error:
-        sys.exit(f"wheel: `uv {error.cmd[1]}` failed; see its output above")
+        sys.exit(f"wheel: `{Path(error.cmd[0]).name} {error.cmd[1]}` failed; see its output above")
     except KeyboardInterrupt:
         shutil.rmtree(folder, ignore_errors=True)
         sys.exit(130)
