@@ -34,6 +34,11 @@ def find_waste(world: World, calm: Calm | None) -> dict[str, str]:
             f"{success} That is safe only if it ignored the request. Figure 2 responds to an old "
             "leader with a failure."
         )
+    if late := world.referee.old_term:
+        advice["old term"] = (
+            f"{late} That is safe if a queue in the server has delayed or dropped a message. "
+            "Otherwise, it must adopt every higher term at once, and never go back."
+        )
     if step := world.without_timer:
         advice["no timer"] = (
             f"After {describe_action(step)}, it has no timer set. If it is then the only server "

@@ -8,15 +8,13 @@ from typing import Any, Final, NamedTuple
 
 from huffleraft.lab.clock import LATENCY_MS, Clock
 from huffleraft.lab.faults import CLIENTS, COMMANDS_MAX
+from huffleraft.lab.interface import AppendEntries, AppendEntriesResponse
 from huffleraft.lab.rules import Rule, Stage, Stalled
 from huffleraft.lab.world import ActionKind, Step, World
 
-STABLE_MS: Final = 2_000
-"""A leader is stable after this long, or after three times the longest timer if that is more."""
-
 
 class Patience(NamedTuple):
-    """How long a leader must be *stable*, and the *limit* of a calm, as multiples of that time."""
+    """How long a leader must be *stable*, and the *limit* of a calm, in units of `stable_ms`."""
 
     stable: float
     limit: float
@@ -26,12 +24,16 @@ PATIENT: Final = Patience(1, 20)
 
 CALM_MESSAGES_MAX: Final = 50_000
 
+REJECTIONS_MAX: Final = 10
+"""How many responses with a higher term an old leader may miss when there are no faults."""
+
 
 class Calm:
     """The servers *connected* can reach each other, and must make progress. The others are down."""
 
     def __init__(self, world: World, connected: Collection[int], random: Random) -> None:
         self._world, self._connected = world, sorted(connected)
+        world.begin_calm()
         # Equal latencies make servers with equal timeouts split their votes every time.
         is_fresh = len(world.steps) == len(world.nodes)
         latency = (5.0, 5.0) if is_fresh else random.choice((LATENCY_MS, (5.0, 5.0)))
@@ -56,23 +58,50 @@ class Calm:
     def demand_progress(self, patience: Patience = PATIENT) -> None:
         """Raise `Stalled` unless a leader emerges and stays, and meets the demands of the stage."""
         referee, clock = self._world.referee, self._clock
-        term, since = -1, 0.0
+        if self._world.stage == Stage.ELECTIONS:
+            self._depose_old_leader()
+        term, since, begun = -1, clock.now, clock.now
         demands: Iterator[bool] | None = None
         # Even one entry for each heartbeat must be enough to catch up.
         limit = patience.limit * max(1, len(referee.commands) / COMMANDS_MAX)
-        while clock.now < limit * self._stable_ms() and (step := clock.advance()):
+        while clock.now - begun < limit * clock.stable_ms and (step := clock.advance()):
             self._count_messages(step)
             if (highest := max(referee.known[node].term for node in self._connected)) != term:
                 term, since, demands = highest, clock.now, None
                 self._command, self._unanswered = None, ""
                 self.terms += 1
             leader = next((one for one in self._connected if referee.known[one].leads == term), 0)
-            if not (term and leader) or clock.now - since < patience.stable * self._stable_ms():
+            if not (term and leader) or clock.now - since < patience.stable * clock.stable_ms:
                 continue
             demands = demands or self._demand(term, leader)
             if not next(demands, False):
                 return
         raise self._explain(term, self._command)
+
+    def _depose_old_leader(self) -> None:
+        """Demand that responses alone depose an old leader, as they must if no rival reaches it."""
+        clock, known = self._clock, [self._world.referee.known[one] for one in self._connected]
+        highest = max(one.term for one in known)
+        if not (old := next((one for one in known if 0 < one.leads == one.term < highest), None)):
+            return
+        clock.dozing, term, rejections = set(self._connected) - {old.node}, old.term, 0
+        while clock.now < 2 * clock.stable_ms and (step := clock.advance()):
+            self._count_messages(step)
+            if step.action.node != old.node:
+                continue
+            if old.term > term or clock.is_campaign(step):
+                break
+            if (got := step.action.packet) and isinstance(got.message, AppendEntriesResponse):
+                rejections += got.message.term > term
+            leads = any(isinstance(one.message, AppendEntries) for one in step.packets)
+            if leads and rejections > REJECTIONS_MAX and clock.now > clock.stable_ms:
+                raise Stalled(
+                    Rule.OLD_LEADER,
+                    f"n{old.node} went on leading term {term} for {self._seconds()}, although "
+                    f"{rejections} responses told it about term {old.heard}. While no other server "
+                    "times out and reaches it, its clients wait in vain.",
+                )
+        clock.dozing = ()
 
     def _demand(self, term: int, leader: int) -> Iterator[bool]:
         """Make the stage's requests of a stable leader. Yield True while one is in progress."""
@@ -101,9 +130,6 @@ class Calm:
             yield True
         self._unanswered = ""
 
-    def _stable_ms(self) -> float:
-        return max(STABLE_MS, 3 * self._clock.longest_timer)
-
     def _count_messages(self, step: Step) -> None:
         self._messages += len(step.packets)
         if self._messages > CALM_MESSAGES_MAX:
@@ -120,7 +146,7 @@ class Calm:
             has_clients = self._world.stage >= Stage.CLIENTS
             raise Stalled(
                 Rule.CLIENTS_GET_ANSWERS if has_clients else Rule.LOGS_CONVERGE,
-                f"n{leader} has been the leader for {self._stable_ms() / 1000:g} s, but did not "
+                f"n{leader} has been the leader for {self._clock.stable_ms / 1000:g} s, but did not "
                 f"accept the {kind} {step.given!r} by returning true.",
             )
         return step.given

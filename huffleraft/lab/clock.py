@@ -19,13 +19,23 @@ from huffleraft.lab.world import Action, ActionKind, Step, World
 LATENCY_MS: Final = (1.0, 10.0)
 """The shortest and the longest time that a message takes, unless a fault holds it back."""
 
+STABLE_MS: Final = 2_000
+
 _RESPONSES: Final = (RequestVoteResponse, AppendEntriesResponse)
 
 
 class Clock:
-    """Takes the steps of *world* in the order of time. *route* returns each packet's delays."""
+    """Takes the steps of *world* in the order of time.
 
-    def __init__(self, world: World, route: Callable[[Packet], Iterable[float]]) -> None:
+    *route* returns each packet's delays, and *follow* is called after each step.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        route: Callable[[Packet], Iterable[float]],
+        follow: Callable[[Step], None] = lambda _: None,
+    ) -> None:
         self.world, self.now, self.longest_timer = world, 0.0, 0.0
         self.stopped: Collection[int] = ()
         """The nodes that take no more steps."""
@@ -33,7 +43,7 @@ class Clock:
         """The nodes whose clocks run only while they owe a response. Their campaigns are lost."""
         self._owing: set[int] = set()
         """The nodes that have sent nothing since a request. They may wait for a disk or a tick."""
-        self._route = route
+        self._route, self._follow = route, follow
         self._queue: list[tuple[float, int, int, str | Packet]] = []
         self._order = itertools.count()
         self._latest: dict[tuple[int, str], int] = {}
@@ -44,6 +54,11 @@ class Clock:
         for node, timers in world.timers.items():
             for name, milliseconds in sorted(timers.items()):
                 self._set_timer(node, name, milliseconds)
+
+    @property
+    def stable_ms(self) -> float:
+        """A time within which any election timeout expires, even one that is counted in ticks."""
+        return max(STABLE_MS, 3 * self.longest_timer)
 
     def take(self, kind: ActionKind, node: int, timer: str = "", **details: Any) -> Step:
         """Take a step now, and schedule its timers and packets."""
@@ -58,11 +73,11 @@ class Clock:
         }
         for name in sorted(timers):
             self._set_timer(node, name, timers[name])
-        if timer and node in self.dozing and self.is_campaign(step):
-            return step
-        for sent in step.packets:
-            for delay in self._route(sent):
-                self._send(sent, self.now + delay)
+        if not (timer and node in self.dozing and self.is_campaign(step)):
+            for sent in step.packets:
+                for delay in self._route(sent):
+                    self._send(sent, self.now + delay)
+        self._follow(step)
         return step
 
     def advance(self) -> Step | None:

@@ -37,6 +37,9 @@ class Elections:
             log = self._logs.ending_with(index, term) if is_possible or is_own else None
         claim = f"n{node} asked for votes with a log that ends at {index}:{term}"
         snapshot = known.saved.snapshot
+        if log is not None and known.is_past_election(request.term):
+            self._candidacies[node, request.term] = log
+            return
         is_wrong = log is None or not starts_with(log, known.holds)
         if is_wrong and (term, index) < (snapshot.last_included_term, snapshot.last_included_index):
             raise Broken(
@@ -54,7 +57,7 @@ class Elections:
                 "conflicts with no later leader's log.",
             )
         known.shown = self._candidacies[node, request.term] = log
-        known.holds = known.surviving(log, self._logs)
+        known.holds = known.surviving(log, self._logs, request.term)
 
     def on_vote(self, node: int, candidate: int, term: int) -> None:
         """Check the vote that *node* grants."""
@@ -64,10 +67,15 @@ class Elections:
                 f"n{node} granted n{candidate} a vote in term {term}, but n{candidate} had not "
                 "asked for one in that term.",
             )
-        own = self._known[node].holds
-        # After the election, the winner's entries may arrive before a copy of its request.
-        is_behind = (theirs[-1:], len(theirs)) < (own[-1:], len(own)) and own[-1] < term
-        if is_behind and self._stage >= Stage.COMMITMENT:
+        known, own = self._known[node], self._known[node].holds
+        if term < known.term and (candidate, term) not in known.candidates_heard:
+            raise Broken(
+                Rule.TERMS,
+                f"n{node} granted n{candidate} a vote in term {term}, although it had reached a "
+                "higher term before that request arrived.",
+            )
+        is_behind = (theirs[-1:], len(theirs)) < (own[-1:], len(own))
+        if is_behind and not known.is_past_election(term) and self._stage >= Stage.COMMITMENT:
             raise Broken(
                 Rule.UP_TO_DATE,
                 f"n{node}, which has entry {last_of(own)}, voted for n{candidate}, whose log ends "

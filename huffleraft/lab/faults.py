@@ -9,11 +9,11 @@ from random import Random
 from typing import Final
 
 from huffleraft.lab.clock import LATENCY_MS, Clock
-from huffleraft.lab.interface import MESSAGES, AppendEntries, AppendEntriesResponse
+from huffleraft.lab.interface import MESSAGES, AppendEntries, AppendEntriesResponse, RequestVote
 from huffleraft.lab.links import Packet
 from huffleraft.lab.programs.values import type_of
 from huffleraft.lab.rules import Stage
-from huffleraft.lab.world import World
+from huffleraft.lab.world import Step, World
 
 COMMANDS_MAX: Final = 60
 """The most commands in a storm, unless it needs more to fill a batch or to cause a snapshot."""
@@ -35,7 +35,7 @@ class Faults:
 
     def __init__(self, world: World, random: Random, *, has_reigns: bool) -> None:
         self._world, self._random = world, random
-        self.clock = Clock(world, self._route)
+        self.clock = Clock(world, self._route, self._follow)
         self._has_reigns = has_reigns
         self._loss = random.choice((0, 0, 0.1, 0.3)) * (not self._has_reigns)
         self._copies = random.choice((0, 0.1, 0.3))
@@ -60,6 +60,8 @@ class Faults:
         self._faults = [(fault, random.choice(odds)) for fault, odds in faults.items()]
         self.cut: set[tuple[int, int]] = set()
         self._held: list[Packet] = []
+        self._vote_requests: dict[tuple[int, int], dict[int, Packet]] = defaultdict(dict)
+        """For each receiver and term, the request of each candidate, even if it was lost."""
         self._last_sent: dict[tuple[int, int, object], Packet] = {}
         self.history: dict[tuple[int, int], dict[str, list[Packet]]] = defaultdict(dict)
         self.rejections = random.choice((1, 18) if self._has_reigns else (1, 1, 4))
@@ -82,7 +84,11 @@ class Faults:
         """Lose the messages in flight, and from now on hold back every message of Figure 2."""
         self.cease()
         self._is_jammed = True
-        self.clock = Clock(self._world, self._route)
+        self.clock = Clock(self._world, self._route, self._follow)
+
+    def end_jam(self) -> None:
+        """Let new messages pass again."""
+        self._is_jammed = False
 
     def wake(self, *nodes: int) -> None:
         """Let the clocks of *nodes* run, and let the other servers doze."""
@@ -116,6 +122,23 @@ class Faults:
             if old := [one for one in packets if getattr(one.message, "term", 0) == term]:
                 self.clock.take("deliver", peer, packet=old[-1])
         self.clock.take("read", leader)
+
+    def _follow(self, step: Step) -> None:
+        for packet in step.packets:
+            if isinstance(packet.message, RequestVote):
+                self._vote_requests[packet.to, packet.message.term][packet.sender] = packet
+        if step.has_restored or step.action.kind == "start":
+            self.tempt(step.action.node)
+
+    def tempt(self, node: int) -> None:
+        """Ask *node*, which may have forgotten its vote, for a second one in its current term."""
+        saved = self._world.referee.known[node].saved
+        key = (node, saved.current_term)
+        requests = self._vote_requests.pop(key, {})  # It may restore again when it gets one.
+        for candidate, packet in requests.items():
+            if candidate != saved.voted_for:
+                self.clock.take("deliver", node, packet=packet)
+        self._vote_requests[key] = requests
 
     def _route(self, packet: Packet) -> list[float]:
         if self._is_jammed and isinstance(packet.message, MESSAGES):

@@ -35,6 +35,8 @@ class RecordingHost:
         self.random = random
         self.effects: list[Effect] = []
         self.is_detailed = detailed
+        self.is_calm = False
+        """Whether the faults have ended, for a server under test that adds faults of its own."""
         self.places: tuple[Place, ...] | None = None
         """The lines that make the next call, if they are not on Python's stack."""
 

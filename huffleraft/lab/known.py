@@ -21,8 +21,12 @@ class Known:
     may_crash: bool
     term: int = 0
     """The highest term in which it has sent a message."""
+    first_term: int = 0
+    """The term that it had promised when it started. No queue can hold an older message."""
+    settled_term: int = 0
+    """The highest term in which it has led, or has acknowledged a leader."""
     heard: int = 0
-    """The highest term that a leader or a follower has told it about since it started."""
+    """The highest term in a request or a response of replication. It may not have read that."""
     leads: int = 0
     """The term that it last acted as the leader of, since it started."""
     holds: Log = ()
@@ -39,10 +43,10 @@ class Known:
     applied: int = 0
     snapshot_given: int = 0
     """The index of the latest snapshot that its state machine has taken since it started."""
-    sent: int = 0
-    """The index at which its latest request as a leader ended."""
-    later_leaders: set[int] = field(default_factory=set)
-    """The terms of the leaders that it has heard from, except those that are already over."""
+    leaders_heard: set[int] = field(default_factory=set)
+    """The terms of the leaders whose requests reached it before it showed a higher term."""
+    candidates_heard: set[tuple[int, int]] = field(default_factory=set)
+    """The same for candidates, each with its term."""
     steps: int = 0
     last_led: int = 0
     """The last of its `steps` in which it acted as a leader."""
@@ -70,16 +74,23 @@ class Known:
     def crash(self) -> None:
         """Note that the server has lost its memory. It may forget whatever it has not promised."""
         self.term, self.heard, self.leads, self.applied = self.promised_term, 0, 0, 0
+        self.first_term = self.promised_term
         self.holds, self.snapshot_given = self.promised, 0
         self.shown = self.shown[: last_saved_index(self.saved)]
 
-    def surviving(self, log: Log, logs: Logs) -> Log:
+    def is_past_election(self, term: int) -> bool:
+        """Return whether `holds` may be newer than its messages in the election of *term*."""
+        return term < self.term or term <= self.settled_term
+
+    def surviving(self, log: Log, logs: Logs, since: int) -> Log:
         """Return the part of *log*, which a message has just revealed, that the server must keep.
 
-        The message may have waited in a queue while a later leader overwrote some entries.
+        Messages may wait in queues, so the leaders from the term *since* on may overwrite some
+        entries, or may have done so already.
         """
-        for term in self.later_leaders:
-            log = logs.shared_with_leader(log, term) if term > self.term else log
+        for term in self.leaders_heard:
+            if term >= since:
+                log = logs.shared_with_leader(log, term)
         return log
 
     def promise(self, act: str, term: int, *, vote: int | None = None, log: Log = ()) -> None:

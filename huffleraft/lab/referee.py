@@ -2,6 +2,9 @@
 
 The referee never looks inside a server. It objects to the first action that would allow harm, such
 as a second vote, and does not wait for the harm. Each such action is wrong in any Raft.
+
+A server may have queues that lose, delay and reorder messages, as the network does. So an arrival
+shows only what it may know, and its messages are ordered by their terms, not by when they leave.
 """
 
 from __future__ import annotations
@@ -54,6 +57,8 @@ class Referee:
         """A sentence on a command that was applied twice, which only stage 6 forbids."""
         self.empty_success = ""
         """A sentence on a success that claimed no entry, and could only depose its receiver."""
+        self.old_term = ""
+        """A sentence on a message from a term that was over, which a queue could explain."""
         self._elections = Elections(self.known, self._logs, stage)
         self.leaders = self._elections.leaders
 
@@ -63,6 +68,8 @@ class Referee:
         known.request = message
         if isinstance(message, RequestVoteResponse) and message.vote_granted:
             self._elections.on_vote_arrival(sender, node, message.term)
+        elif isinstance(message, RequestVote) and message.term >= known.term:
+            known.candidates_heard.add((sender, message.term))
         if isinstance(message, AppendEntries | AppendEntriesResponse | InstallSnapshot):
             known.heard = max(known.heard, message.term)
         if not isinstance(message, AppendEntries | InstallSnapshot) or message.term < known.term:
@@ -71,8 +78,7 @@ class Referee:
             known.offered.update((entry.index, entry.term) for entry in message.entries)
         else:
             known.offered.update(enumerate(self.commits.log[: _index_of(message.snapshot)], 1))
-        known.later_leaders = {one for one in known.later_leaders if one > known.term}
-        known.later_leaders.add(message.term)
+        known.leaders_heard.add(message.term)
         # This leader may overwrite anything that conflicts with its log.
         known.holds = self._logs.shared_with_leader(known.holds, message.term)
         known.promised = self._logs.shared_with_leader(known.promised, message.term)
@@ -83,12 +89,14 @@ class Referee:
             return
         known = self.known[node]
         if message.term < known.term:
-            raise Broken(
-                Rule.TERMS,
+            self.old_term = (
                 f"n{node} sent {type(message).__name__} with term {message.term}, although it had "
-                f"already reached term {known.term}.",
+                f"already reached term {known.term}."
             )
-        known.term = message.term
+            if message.term < known.first_term:
+                raise Broken(Rule.TERMS, self.old_term)
+        else:
+            known.term = message.term
         match message:
             case RequestVote():
                 self._elections.on_candidacy(node, message)
@@ -109,27 +117,26 @@ class Referee:
         known, term = self.known[node], message.term
         if self.leaders.get(term) != node:
             self._elections.elect(node, term)
-        known.leads = term
+        known.leads, known.settled_term = max(known.leads, term), max(known.settled_term, term)
         if known.heard > term and known.last_led != known.steps:
             known.late_steps += 1  # One such step may only have emptied a queue of messages.
         known.last_led, known.late_steps = known.steps, known.late_steps * (known.heard > term)
         if known.late_steps > 1:
-            raise Broken(
-                Rule.OLD_LEADER,
+            self.old_term = (
                 f"n{node} went on leading term {term} after a message had told it about term "
-                f"{known.heard}.",
+                f"{known.heard}."
             )
         if isinstance(message, InstallSnapshot):
             self.commits.check_snapshot(node, "sent", _whole_snapshot(message))
         elif self._stage >= Stage.REPLICATION:
             log = self._check_entries(node, message)
             if len(log) > len(known.holds):
-                known.holds, known.shown = (
-                    max(known.holds, known.surviving(log, self._logs), key=len),
-                    log,
-                )
-            known.sent = len(log)
-            self._count_own_copy(node)
+                known.holds = max(known.holds, known.surviving(log, self._logs, term + 1), key=len)
+                known.shown = log if term == known.term else known.shown
+            if known.may_crash:
+                self._count_saved_copy(node)
+            else:
+                self.commits.add_copy(term, node, len(log))
             if self._stage >= Stage.COMMITMENT and message.leader_commit > 0:
                 act = f"sent leader_commit {message.leader_commit}"
                 self._check_commit(
@@ -182,20 +189,25 @@ class Referee:
                 raise Broken(Rule.OLD_LEADER, sentence)
             self.empty_success = sentence
             return
+        if term < known.term and term not in known.leaders_heard:
+            raise _obeyed_old_leader(node, leader, term)
+        known.settled_term = max(known.settled_term, term)
         if self._stage < Stage.REPLICATION:
             return
         log = self._logs.of_leader(term, max(0, min(index, INDEX_MAX)))
         for at in range(shared_length(log, known.holds) + 1, len(log) + 1):
             if (at, log[at - 1]) not in known.offered and self.leaders[log[at - 1]] != node:
+                if term < known.term:
+                    raise _obeyed_old_leader(node, leader, term)
                 raise Broken(
                     Rule.LOG_MATCHING,
                     f"n{node} reported that its log matches that of n{leader} up to index {index}, "
                     f"but it has never received an entry {last_of(log[:at])}.",
                 )
-        if not starts_with(known.shown, log):
+        if term == known.term and not starts_with(known.shown, log):
             known.has_truncated |= not starts_with(log, known.shown)
             known.shown = log
-        log = known.surviving(log, self._logs)
+        log = known.surviving(log, self._logs, term + 1)
         if len(log) > len(known.holds):
             known.holds, known.denial = log, ""
         known.promise(f"reported success in term {term} up to index {index}", term, log=log)
@@ -221,12 +233,10 @@ class Referee:
 
     # Commitment.
 
-    def _count_own_copy(self, node: int) -> None:
+    def _count_saved_copy(self, node: int) -> None:
         """Count the entries of a leader. Once servers can crash, only those on its disk count."""
-        known, term = self.known[node], self.known[node].leads
-        if term and not known.may_crash:
-            self.commits.add_copy(term, node, known.sent)
-        elif term:
+        known = self.known[node]
+        if term := known.leads:
             log = self._logs.of_leader(term, min(last_saved_index(known.saved), INDEX_MAX))
             self.commits.add_copy(term, node, len(log) if is_saved(log, known.saved) else 0)
 
@@ -304,7 +314,7 @@ class Referee:
         if self._stage < Stage.CRASHES:
             return
         check_saved(node, saved, self.commits, self._logs, self._stage)
-        self._count_own_copy(node)
+        self._count_saved_copy(node)
         if gap := known.not_saved():
             has_snapshot = _index_of(saved.snapshot) or known.snapshot_given
             raise Broken(
@@ -323,6 +333,14 @@ class Referee:
                 f"state machine had already applied index {known.applied}.",
             )
         known.applied = _index_of(snapshot)
+
+
+def _obeyed_old_leader(node: int, leader: int, term: int) -> Broken:
+    return Broken(
+        Rule.OLD_LEADER,
+        f"n{node} reported success to n{leader} in term {term}, although it had reached a higher "
+        "term before any such request arrived.",
+    )
 
 
 def _whole_snapshot(request: InstallSnapshot) -> Snapshot:

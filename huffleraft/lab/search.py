@@ -132,7 +132,8 @@ class Search:
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
         has_backlog = self.stage >= Stage.REPLICATION and seed % 16 == 13
         has_snapshot = self.stage >= Stage.SNAPSHOTS and seed > 10 and seed % 8 == 4
-        size = 5 if has_backlog else 3 if has_snapshot else size
+        has_contest = self.stage == Stage.SNAPSHOTS and seed % 16 == 9
+        size = 5 if has_backlog else 3 if has_snapshot or has_contest else size
         nodes = range(1, size + 1)
         length = min(10 * seed, random.choice((100, 200, 400, 800)))
         majority = sorted(random.sample(nodes, size // 2 + 1)) if seed else nodes
@@ -146,13 +147,15 @@ class Search:
         world = self.new_world(run)
 
         def rage() -> None:
-            has_reigns = has_backlog or has_snapshot or random.choice((True, False))
+            has_reigns = has_backlog or has_snapshot or has_contest or random.choice((True, False))
             storm = Storm(world, random, has_reigns=has_reigns)
             if has_backlog:
                 is_long = self.stage == Stage.COMMITMENT and seed % 64 == 13
                 storm.hand_over_backlog(BACKLOGS if is_long else BACKLOGS[:-1])
             elif has_snapshot:
                 storm.misplace_snapshot(seed % 3)
+            elif has_contest:
+                storm.contest_snapshot()
             elif not is_leaderless:
                 storm.rage(length)
             if is_bare and seed % 2 == 0:

@@ -51,6 +51,7 @@ def find_clue(rule: Rule, world: World, first_step: int) -> Clue | None:
             "always sets its election timer to the same time": _repeated(_candidate_timers(steps)),
             "keeps refusing its vote": [one for one in refusals if known[one[0]].refusal],
         },
+        Rule.OLD_LEADER: {"keeps sending requests in its old term": requests},
         Rule.LEADER_STAYS: {"keeps starting elections": _sends(steps, RequestVote)},
         Rule.LOGS_CONVERGE: {
             "keeps sending a request that was rejected before": _repeated(

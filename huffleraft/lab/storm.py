@@ -8,6 +8,7 @@ from typing import Final
 
 from huffleraft.lab.faults import BURSTS, Faults
 from huffleraft.lab.interface import RequestVote
+from huffleraft.lab.known import KEPT_ENTRIES_MAX
 from huffleraft.lab.links import Packet
 from huffleraft.lab.reigns import Reign, Reigns
 from huffleraft.lab.rules import Stage
@@ -143,6 +144,29 @@ class Storm:
             self._reigns.spread(1, [2, 3])
         faults.run(12)
         self._deliver([packets[0] for packets in faults.history[1, 3].values()])
+
+    def contest_snapshot(self) -> None:
+        """Among three servers, let n3 decide between two rivals, and then need a snapshot."""
+        faults, reigns, voter = self._faults, self._reigns, self._world.referee.known[3]
+        faults.cease()
+        if not reigns.elect(1, [2, 3], [2]):
+            return
+        reigns.strand(1, KEPT_ENTRIES_MAX + 1)
+        reigns.spread(1, [2])
+        faults.run(12)
+        reigns.compact(1, [1])
+        faults.run(4)  # Its disk may be late.
+        faults.clock.take("start", 1)
+        self.split_vote([1, 2])
+        faults.end_jam()
+        reigns.gather(1, [3])
+        for packet in faults.jammed.values():
+            if packet[:2] == (1, 3):
+                faults.clock.take("deliver", 3, packet=packet)
+        faults.run(60, until=lambda: voter.applied > 0)
+        reigns.end_stickiness([3])
+        faults.tempt(3)
+        faults.run(1)
 
     def split_vote(self, candidates: Sequence[int]) -> None:
         """Let each of *candidates* time out and vote for itself, before it hears the others."""

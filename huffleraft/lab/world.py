@@ -46,6 +46,7 @@ class Step:
     given: object = None
     """The command, the read, the snapshot or the saved state that the server was given."""
     is_accepted: bool = False
+    has_restored: bool = False
     requested: Sequence[Effect] = ()
     """All its effects, including those after a broken rule."""
     time: float = 0.0
@@ -119,6 +120,11 @@ class World:
                 step.logs = {node: one.shown for node, one in known.items()}
                 step.leaders = frozenset(node for node, one in known.items() if one.is_leading)
         return step
+
+    def begin_calm(self) -> None:
+        """Note that there will be no more faults."""
+        for host in self._hosts.values():
+            host.is_calm = True
 
     def _react(self, step: Step) -> list[Effect]:
         action, node, referee = step.action, step.action.node, self.referee
@@ -213,6 +219,7 @@ class World:
                     referee.on_apply(node, first)
                 case "restore":
                     referee.on_restore(node, first)
+                    step.has_restored = True
                 case "reply":
                     if self.stage >= Stage.CLIENTS:
                         referee.clients.on_reply(node, first)

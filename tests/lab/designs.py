@@ -5,6 +5,8 @@ Each function extends any version of the solution, so that it can be crossed wit
 
 import math
 from copy import copy
+from functools import partial
+from itertools import count
 from typing import NamedTuple
 
 from huffleraft.lab import RequestVote, Snapshot
@@ -160,8 +162,40 @@ def own_compaction(base):
     return Server
 
 
+def lossy_queues(base, odds=0.1):
+    """An inbox and an outbox that lose, delay and reorder some messages, except in the calm."""
+
+    class Host(WrappedHost):
+        def __init__(self, real):
+            super().__init__(real)
+            self.queued, self.numbers = {}, count()
+
+        def relay(self, call, *arguments):
+            if self.is_calm or self.random.random() > odds:
+                call(*arguments)
+            elif delay := self.random.choice((0, 2, 20, 100, 400)):
+                self.queued[name := f"queue {next(self.numbers)}"] = partial(call, *arguments)
+                self.set_timer(name, delay)
+
+        def send(self, to, message):
+            self.relay(self.real.send, to, message)
+
+    class Server(base):
+        def __init__(self, host, saved):
+            super().__init__(Host(host), saved)
+
+        def on_message(self, sender, message):
+            self.host.relay(super().on_message, sender, message)
+
+        def on_timeout(self, timer):
+            self.host.queued.pop(timer, partial(super().on_timeout, timer))()
+
+    return Server
+
+
 DESIGNS = {
-    one.__name__: one for one in (sticky_pre_vote, large_batches, ticks, late_disk, own_compaction)
+    one.__name__: one
+    for one in (sticky_pre_vote, large_batches, ticks, late_disk, own_compaction, lossy_queues)
 }
 
 FIRST_STAGES = {"large_batches": 2, "own_compaction": 5}

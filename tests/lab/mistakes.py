@@ -27,6 +27,14 @@ CHECK = "if not self.has(previous, request.prev_log_term):"
 RESET_MATCH = "self.match_index = dict.fromkeys(self.host.peers, 0)"
 
 # fmt: off
+SEPARATE_VOTE = (  # Libraries write the vote apart from the log, so the disk does not show its loss.
+    "        self.host = host\n", "        self.host, self.vote = host, (saved.current_term, saved.voted_for)\n",
+    f"self.host.save({SAVED})",
+    "if self.current_term > self.vote[0] or self.voted_for:\n"
+    "            self.vote = (self.current_term, self.voted_for)\n"
+    "        self.host.save(Saved(*self.vote, self.log, self.snapshot))",
+)
+
 MISTAKES = {
     # Elections.
     "same-timeouts": (1, Rule.ELECTION_ENDS,
@@ -69,6 +77,13 @@ MISTAKES = {
         "if term > self.current_term and not isinstance(message, AppendEntriesResponse):"),
     "old-leader-keeps-its-heartbeats": (1, Rule.MAJORITY_OF_VOTES,
         'timer == "heartbeat" and self.role is Role.LEADER', 'timer == "heartbeat"'),
+    "adopts-a-lower-term": (1, None,
+        "if term > self.current_term:", "if term and term != self.current_term:"),
+    "votes-in-the-term-of-the-request": (1, Rule.TERMS,
+        "request.term == self.current_term and is_free", "is_free",
+        "RequestVoteResponse(self.current_term,", "RequestVoteResponse(request.term if granted else self.current_term,"),
+    "follows-a-leader-back-to-its-term": (1, None,
+        "        if request.term < self.current_term:", "        self.current_term = request.term\n        if False:"),
     # Replication.
     "obeys-an-old-leader": (2, Rule.OLD_LEADER,
         "if request.term < self.current_term:", "if False:"),
@@ -166,6 +181,10 @@ MISTAKES = {
         "        self.persist()  # The leader counts its own copy, so that must be on its disk.\n", ""),
     "vote-is-not-loaded": (4, None,
         "self.voted_for = saved.voted_for", "self.voted_for = None"),
+    "term-is-not-loaded": (4, None,
+        "self.current_term = saved.current_term", "self.current_term = 0"),
+    "vote-is-kept-only-on-the-disk": (4, None,
+        *SEPARATE_VOTE, "self.voted_for = saved.voted_for", "self.voted_for = None"),
     "log-is-not-loaded": (4, None,
         "self.log = list(saved.log)", "self.log = []"),
     # Snapshots.
@@ -197,6 +216,8 @@ MISTAKES = {
     "voter-forgets-its-snapshot": (5, Rule.UP_TO_DATE,
         "ours = (self.term_at(self.last_index()), self.last_index())",
         "ours = (self.log[-1].term, self.log[-1].index) if self.log else (0, 0)"),
+    "install-forgets-the-vote": (5, None,
+        *SEPARATE_VOTE, "self.host.restore(snapshot)", "self.host.restore(snapshot)\n            self.voted_for = None"),
     # Clients. These edit the solution with clients.
     "applies-every-retry": (6, Rule.APPLIES_ONCE,
         "stamp.number > self.sessions", "stamp.number >= self.sessions"),
