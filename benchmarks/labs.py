@@ -1,4 +1,4 @@
-"""Time a full pass of the labs, with a correct server in each language.
+"""Time a pass of stages 1 to 6 of the labs, with a correct server in each language.
 
     .venv/bin/python -m benchmarks.labs python go rust javascript
 
@@ -40,7 +40,7 @@ def _time_pass(language: str, jobs: int) -> float:
         command = [sys.executable, "-m", "huffleraft", "lab", "run", folder, "--jobs", str(jobs)]
         began = os.times().elapsed
         done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
-        if done.stdout.count(": passed") != len(Stage):
+        if done.stdout.count(": passed") != Stage.CLIENTS:
             sys.exit(f"the server in {language} did not pass:\n{done.stdout}")
         return os.times().elapsed - began
 

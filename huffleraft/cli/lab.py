@@ -89,7 +89,7 @@ def build(path: _Lab = Path()) -> None:
 def run(
     path: _Lab = Path(),
     stage: Annotated[
-        int | None, typer.Option(min=1, max=6, help="Test only this stage. Default: all of them.")
+        int | None, typer.Option(min=1, max=7, help="Test only this stage. Default: all of them.")
     ] = None,
     seed: Annotated[
         int | None, typer.Option(min=0, help="Perform only the run with this number.")
@@ -115,7 +115,7 @@ def run(
     """Build a server and test it, repeat one run, or search for longer."""
     from huffleraft.lab.reached import find_gaps
     from huffleraft.lab.rules import Stage
-    from huffleraft.lab.stages import has_clients, total
+    from huffleraft.lab.stages import has_clients, total, why_no_membership
     from huffleraft.lab.workers import Workers, default_jobs
 
     # The learner's program has its own process group, so it must be stopped however this one ends.
@@ -135,6 +135,11 @@ def run(
             if one is Stage.CLIENTS and stage is None and not has_clients(server):
                 print(f"{name}: not tested, because the class Server has no method on_read")
                 has_gaps = True
+                break
+            if one is Stage.MEMBERSHIP and (reason := why_no_membership(server)):
+                if stage is not None:
+                    raise typer.BadParameter(f"stage 7 cannot run, because {reason}")
+                print(f"{name}: skipped, because {reason}")
                 break
             with _performing(workers, one, seeds, name) as performed:
                 outcomes = list(performed) if keep_going else [total(performed)]

@@ -44,7 +44,7 @@ def find_waste(world: World, calm: Calm | None) -> dict[str, str]:
             f"After {describe_action(step)}, it has no timer set. If it is then the only server "
             "that can win an election, the cluster may never get a leader."
         )
-    if calm is None:
+    if calm is None or world.stage is Stage.MEMBERSHIP:  # That calm is never idle.
         return advice
     steps, seconds = world.steps[calm.first_step :], calm.milliseconds / 1000
     if (count := _resent(steps)) > REPEATS_MAX:

@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 from huffleraft.lab.clock import LATENCY_MS, Clock
 from huffleraft.lab.faults import CLIENTS, COMMANDS_MAX
 from huffleraft.lab.interface import AppendEntries, AppendEntriesResponse
+from huffleraft.lab.links import Packet
 from huffleraft.lab.rules import Rule, Stage, Stalled
 from huffleraft.lab.world import ActionKind, Step, World
 
@@ -36,8 +37,9 @@ class Calm:
         world.begin_calm()
         # Equal latencies make servers with equal timeouts split their votes every time.
         is_fresh = len(world.steps) == len(world.nodes)
-        latency = (5.0, 5.0) if is_fresh else random.choice((LATENCY_MS, (5.0, 5.0)))
-        self._clock = Clock(world, lambda _: [random.uniform(*latency)])
+        self._random = random
+        self._latency = (5.0, 5.0) if is_fresh else random.choice((LATENCY_MS, (5.0, 5.0)))
+        self._clock = Clock(world, self._route)
         self._clock.stopped = set(world.nodes) - set(connected)
         self._messages = 0
         self._command: object = None
@@ -62,8 +64,7 @@ class Calm:
             self._depose_old_leader()
         term, since, begun = -1, clock.now, clock.now
         demands: Iterator[bool] | None = None
-        # Even one entry for each heartbeat must be enough to catch up.
-        limit = patience.limit * max(1, len(referee.commands) / COMMANDS_MAX)
+        limit = self._limit(patience)
         while clock.now - begun < limit * clock.stable_ms and (step := clock.advance()):
             self._count_messages(step)
             if (highest := max(referee.known[node].term for node in self._connected)) != term:
@@ -77,6 +78,13 @@ class Calm:
             if not next(demands, False):
                 return
         raise self._explain(term, self._command)
+
+    def _route(self, _: Packet, /) -> list[float]:
+        return [self._random.uniform(*self._latency)]
+
+    def _limit(self, patience: Patience) -> float:
+        """Return a limit within which even one entry for each heartbeat is enough to catch up."""
+        return patience.limit * max(1, len(self._world.referee.commands) / COMMANDS_MAX)
 
     def _depose_old_leader(self) -> None:
         """Demand that responses alone depose an old leader, as they must if no rival reaches it."""
@@ -146,8 +154,8 @@ class Calm:
             has_clients = self._world.stage >= Stage.CLIENTS
             raise Stalled(
                 Rule.CLIENTS_GET_ANSWERS if has_clients else Rule.LOGS_CONVERGE,
-                f"n{leader} has been the leader for {self._clock.stable_ms / 1000:g} s, but did not "
-                f"accept the {kind} {step.given!r} by returning true.",
+                f"n{leader} has been the leader for {self._clock.stable_ms / 1000:g} s, but did "
+                f"not accept the {kind} {step.given!r} by returning true.",
             )
         return step.given
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from huffleraft.lab.commits import Commits
 from huffleraft.lab.interface import stamp_of
 from huffleraft.lab.rules import Broken, Rule
+from huffleraft.lab.voters import Configuration
 
 
 class _Seen(NamedTuple):
@@ -58,7 +59,7 @@ class Clients:
 
     def on_reply(self, node: int, command: str) -> None:
         """Check that *node* may report the success of *command*."""
-        if not (index := self.first_index(command)):
+        if not (index := self.first_index(command) or self._claim(command)):
             raise Broken(
                 Rule.TRUE_REPLIES,
                 f"n{node} replied that {command!r} has taken effect, but no committed entry has "
@@ -69,10 +70,31 @@ class Clients:
             self._finished[stamp.client] = max(self._finished[stamp.client], stamp.number)
             self._note_seen(_Seen(index, command, f"n{node} had reported its success"))
 
-    def on_serve(self, node: int, read: int, applied: int, witnesses: Collection[int]) -> None:
-        """Check a read that sees *applied* entries, and that the *witnesses* have confirmed."""
-        needed, size = self.reads.pop((node, read)), self._commits.size
-        if size - len(witnesses) >= self._commits.majority:
+    def _claim(self, command: str) -> int:
+        """Commit *command* if a leader may, and return its index. A reply can be the first sign."""
+        for _, log in sorted(self._commits.allowed.items(), reverse=True):
+            for index, term in enumerate(log, 1):
+                if self._commands.get((index, term)) == command:
+                    self._commits.claim(log[:index])
+                    return index
+        return 0
+
+    def on_serve(
+        self,
+        node: int,
+        read: int,
+        applied: int,
+        witnesses: Collection[int],
+        configurations: Collection[Configuration],
+    ) -> None:
+        """Check a read that sees *applied* entries, and that the *witnesses* have confirmed.
+
+        In one of the *configurations* that they used, the other voters must not be a quorum.
+        """
+        needed = self.reads.pop((node, read))
+        if all(
+            one.is_quorum(one.members.difference(witnesses)) for one in configurations if one.voters
+        ):
             others = ", ".join(f"n{one}" for one in sorted(witnesses) if one != node)
             raise Broken(
                 Rule.CONFIRMS_READS,

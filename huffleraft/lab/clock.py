@@ -99,13 +99,15 @@ class Clock:
         return None
 
     def is_campaign(self, step: Step) -> bool:
-        """Return whether a timer made a server ask all peers for votes, or perhaps for PreVotes."""
+        """Return whether a timer made a server ask its voters for votes, or perhaps PreVotes."""
+        if not (step.action.timer and step.packets):
+            return False
         asked = {
             one.to
             for one in step.packets
             if isinstance(one.message, RequestVote) or not isinstance(one.message, MESSAGES)
         }
-        return bool(step.action.timer) and len(asked) == len(self.world.nodes) - 1
+        return bool(asked) and step.voters[-1].members <= {*asked, step.action.node}
 
     def _send(self, packet: Packet, arrival: float) -> None:
         if self.world.design.has_ordered_network:

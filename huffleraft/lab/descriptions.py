@@ -21,6 +21,7 @@ from huffleraft.lab.interface import (
 )
 from huffleraft.lab.logs import Log
 from huffleraft.lab.programs.values import OwnMessage, own_fields
+from huffleraft.lab.voters import Configuration
 from huffleraft.lab.world import Step
 
 
@@ -35,6 +36,9 @@ def describe_action(step: Step) -> str:
             return f"{name} times out: {action.timer!r}"
         case "command":
             return f"{name} gets the command {step.given!r}"
+        case "change":
+            assert isinstance(step.given, tuple)
+            return f"{name} is asked for the voters {Configuration(step.given)}"
         case "read":
             return f"{name} gets read {step.given}"
         case "snapshot":
@@ -51,6 +55,8 @@ def describe_effect(effect: Effect) -> str:
         return f"sends {_show(rest[0])} to n{first}"
     if effect.method == "set_timer":
         return f"sets the timer {first!r} to {rest[0]:.0f} ms"
+    if effect.method == "use_voters":
+        return f"uses the voters {first}"
     verbs = {
         "cancel_timer": "cancels the timer",
         "save": "saves",

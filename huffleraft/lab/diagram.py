@@ -16,7 +16,8 @@ from huffleraft.lab.logs import Log
 from huffleraft.lab.programs.values import type_of
 from huffleraft.lab.rules import Stage
 from huffleraft.lab.search import Result
-from huffleraft.lab.world import Step
+from huffleraft.lab.voters import Configuration
+from huffleraft.lab.world import Step, World
 from huffleraft.notation.diagram import Diagram, Kind, Row
 
 ROWS_MAX: Final = 60
@@ -32,6 +33,7 @@ _KINDS: Final = {
     "deliver": Kind.ARRIVES,
     "command": Kind.ASKED,
     "read": Kind.ASKED,
+    "change": Kind.ASKED,
     "snapshot": Kind.DURABLE,
 }
 
@@ -41,11 +43,13 @@ def draw(failure: Result) -> Diagram:
     stage, nodes = failure.world.stage, tuple(map(_name, failure.world.nodes))
     hidden = {"save"} if stage < Stage.CRASHES else set()
     hidden |= {"reply"} if stage < Stage.CLIENTS else set()
+    hidden |= {"use_voters"} if stage < Stage.MEMBERSHIP else set()
     if stage > Stage.ELECTIONS and not failure.calm:
         hidden |= {"set_timer", "cancel_timer"}
     rows: list[Row] = []
     numbers: dict[int, int] = {}
     logs: dict[int, Log] = dict.fromkeys(failure.world.nodes, ())
+    voters, shown = _voters_after_steps(failure.world), ""
     for part in (*_storm(failure), *_calm(failure)):
         if isinstance(part, str):
             rows.append(Row(Kind.TOGETHER, part, nodes))
@@ -53,7 +57,25 @@ def draw(failure: Result) -> Diagram:
         numbers[part.action.number] = len(numbers) + 1
         rows += _rows(part, numbers, logs, hidden)
         logs = part.logs or logs
+        if voters and (voters[part.action.number] != shown or part is failure.world.steps[-1]):
+            shown = voters[part.action.number]
+            rows.append(Row(Kind.REMARK, f"      voters: {shown}", (), leaders=rows[-1].leaders))
     return Diagram("", nodes, tuple(rows))
+
+
+def _voters_after_steps(world: World) -> dict[int, str]:
+    """Describe every server's voters after each action, if they can change."""
+    using, described = dict.fromkeys(world.nodes, world.referee.voters.initial), {}
+    for step in world.steps if world.stage is Stage.MEMBERSHIP else ():
+        if step.voters:
+            using[step.action.node] = step.voters[-1]
+        groups: dict[Configuration, list[str]] = {}
+        for node, configuration in using.items():
+            groups.setdefault(configuration, []).append(_name(node))
+        described[step.action.number] = "  ".join(
+            f"{','.join(names)} {one}" for one, names in groups.items()
+        )
+    return described
 
 
 def _storm(failure: Result) -> list[Step | str]:
@@ -75,7 +97,10 @@ def _calm(failure: Result) -> Iterator[Step | str]:
     if failure.calm is None:
         return
     names = ", ".join(map(_name, failure.run.calm))
-    yield f"From here on, there are no faults, and only {names} are running."
+    if failure.world.stage is Stage.MEMBERSHIP:
+        yield "From here on, there are no faults. Non-voters stop once the voters agree."
+    else:
+        yield f"From here on, there are no faults, and only {names} are running."
     yield f"Their timers: {_timers(failure.calm.first_timers)}"
     steps = failure.world.steps[failure.calm.first_step :]
     busy = [one for one in steps if not (_is_idle(one) and one.effects)]

@@ -4,19 +4,25 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from huffleraft.lab.commits import Commits
 from huffleraft.lab.interface import RequestVote
 from huffleraft.lab.known import Known
 from huffleraft.lab.logs import INDEX_MAX, Log, Logs, last_of, shared_length, starts_with
 from huffleraft.lab.rules import Broken, Rule, Stage
+from huffleraft.lab.voters import Voters, names_of
 
 
 class Elections:
     """The elections among the *known* servers. Each winner's log is added to *logs*."""
 
-    def __init__(self, known: dict[int, Known], logs: Logs, stage: Stage) -> None:
-        self.leaders: dict[int, int] = {}
+    def __init__(
+        self, known: dict[int, Known], voters: Voters, logs: Logs, commits: Commits, stage: Stage
+    ) -> None:
+        self.leaders = logs.leaders
         self._known, self._logs, self._stage = known, logs, stage
-        self._majority = len(known) // 2 + 1
+        self._voters, self._commits = voters, commits
+        self._won: dict[tuple[int, int], bool] = {}
+        """The candidates and terms that had a quorum, and whether that needs their own vote."""
         self._candidacies: dict[tuple[int, int], Log] = {}
         self._votes_cast: dict[tuple[int, int], int] = {}
         self._votes_received: dict[tuple[int, int], set[int]] = defaultdict(set)
@@ -24,13 +30,27 @@ class Elections:
     def on_vote_arrival(self, voter: int, node: int, term: int) -> None:
         """Note that the vote of *voter* has reached *node*."""
         self._votes_received[node, term].add(voter)
+        self._count(node, term)
+
+    def recount(self, node: int) -> None:
+        """Count the votes for *node* with its new voters, since it may not have read them yet."""
+        for candidate, term in self._votes_received:
+            if candidate == node and term >= self._known[node].term:
+                self._count(node, term)
+
+    def _count(self, node: int, term: int) -> None:
+        votes = self._votes_received[node, term] | {node}
+        for configuration in self._voters.recent[node]:
+            if configuration.is_quorum(votes):
+                is_voter = node in configuration.members
+                self._won[node, term] = is_voter and self._won.get((node, term), True)
 
     def on_candidacy(self, node: int, request: RequestVote) -> None:
         """Check the *request* for votes that *node* sends."""
         known, index, term = self._known[node], request.last_log_index, request.last_log_term
         log: Log | None = ()
         if self._stage >= Stage.REPLICATION:
-            if term not in self.leaders and self._has_majority(node, term):
+            if term not in self.leaders and (node, term) in self._won:
                 self.elect(node, term)  # It added an entry as leader, but never sent that.
             is_possible = index == 0 or (index, term) in known.offered
             is_own = self.leaders.get(term) == node and index < INDEX_MAX
@@ -110,20 +130,43 @@ class Elections:
         act = f"led term {term}" if candidate == node else f"voted for n{candidate} in term {term}"
         self._known[node].promise(act, term, vote=candidate)
 
-    def _has_majority(self, node: int, term: int) -> bool:
-        votes = len(self._votes_received[node, term] | {node})
-        return (node, term) in self._candidacies and votes >= self._majority
-
     def elect(self, node: int, term: int) -> None:
         """Check that *node* has won *term*, and note that it is the leader."""
-        if not self._has_majority(node, term):
-            voters = ", ".join(f"n{one}" for one in sorted(self._votes_received[node, term]))
-            others = f"only {voters} had" if voters else "no other server had"
+        if (node, term) in self._won:
+            log = self._candidacies[node, term]
+            if self._won[node, term]:
+                self._cast_vote(node, node, term)
+        elif self._voters.is_quorum(node, {node}):
+            log = self._saved_before(node, term)
+        else:
+            raise self._explain_defeat(node, term)
+        self._known[node].promise(f"led term {term}", term)
+        if (rival := self.leaders.setdefault(term, node)) != node:
             raise Broken(
-                Rule.MAJORITY_OF_VOTES,
-                f"n{node} acted as the leader of term {term}, but {others} granted it a vote in "
-                f"that term, and {len(self._known)} servers need {self._majority} votes.",
+                Rule.QUORUMS_OVERLAP,
+                f"n{rival} and n{node} both won term {term}, each with a quorum of its own voters.",
             )
-        self._cast_vote(node, node, term)
-        self.leaders[term] = node
-        self._logs.at_election[term] = self._candidacies[node, term]
+        self._logs.at_election[term] = log
+        self._commits.check_leader(term)
+
+    def _saved_before(self, node: int, term: int) -> Log:
+        """Return the log with which a lone voter won *term*. It need not have asked anyone."""
+        saved = self._known[node].saved
+        covered = saved.snapshot.last_included_index
+        log = (
+            *self._commits.log[:covered],
+            *(one.term for one in saved.log if one.index > covered),
+        )
+        return tuple(one for one in log if one < term)
+
+    def _explain_defeat(self, node: int, term: int) -> Broken:
+        voters, size = names_of(self._votes_received[node, term]), len(self._known)
+        others = f"only {voters} had" if voters else "no other server had"
+        need = f"{size} servers need {size // 2 + 1} votes"
+        if self._stage >= Stage.MEMBERSHIP:
+            need = f"it needs a quorum of its voters {self._voters.of(node)}"
+        return Broken(
+            Rule.MAJORITY_OF_VOTES,
+            f"n{node} acted as the leader of term {term}, but {others} granted it a vote in that "
+            f"term, and {need}.",
+        )

@@ -96,15 +96,27 @@ class Faults:
 
     def run(self, length: int, until: Callable[[], bool] = lambda: False) -> None:
         """Take up to *length* steps that involve a message, with faults."""
-        end = self.taken + length
+        end, active = self.taken + length, self.clock.now
         for _ in range(length * 100):
             if self.taken == end or until() or (step := self.clock.advance()) is None:
                 break
             if step.packets or step.action.packet:
-                self.taken += 1
-                for fault, odds in self._faults:
-                    if self._random.random() < odds:
-                        fault()
+                self.taken, active = self.taken + 1, self.clock.now
+                self.strike()
+            elif self.is_silent_since(active):
+                break
+
+    def is_silent_since(self, time: float) -> bool:
+        """Return whether to stop waiting. A non-voter or a lone voter may never send anything."""
+        return (
+            self._world.stage is Stage.MEMBERSHIP and self.clock.now - time > self.clock.stable_ms
+        )
+
+    def strike(self) -> None:
+        """Give each random fault one chance to happen."""
+        for fault, odds in self._faults:
+            if self._random.random() < odds:
+                fault()
 
     def echo(self, leader: int) -> None:
         """Deliver the last messages of the previous reign of *leader* once more."""

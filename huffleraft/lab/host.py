@@ -4,17 +4,27 @@ from __future__ import annotations
 
 import math
 import sys
+from collections.abc import Iterable
 from random import Random
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from huffleraft.lab.interface import Entry, Saved, Snapshot
+from huffleraft.lab.voters import Configuration
 from huffleraft.lab.watchdog import Endless, Place, running_places
 
 EFFECTS_MAX: Final = 10_000
 """A step that asks its host for more than this is taken to be endless."""
 
 Method: TypeAlias = Literal[
-    "send", "set_timer", "cancel_timer", "save", "apply", "restore", "reply", "serve_read"
+    "send",
+    "set_timer",
+    "cancel_timer",
+    "save",
+    "apply",
+    "restore",
+    "reply",
+    "serve_read",
+    "use_voters",
 ]
 
 
@@ -32,6 +42,7 @@ class RecordingHost:
     def __init__(self, node: int, size: int, random: Random, *, detailed: bool = False) -> None:
         self.id = node
         self.peers = tuple(one for one in range(1, size + 1) if one != node)
+        self.initial_voters = tuple(range(1, size + 1))
         self.random = random
         self.effects: list[Effect] = []
         self.is_detailed = detailed
@@ -75,6 +86,13 @@ class RecordingHost:
     def serve_read(self, read: int) -> None:
         """See `Host.serve_read`."""
         self._record("serve_read", _checked(read, int))
+
+    def use_voters(self, voters: Iterable[int], old_voters: Iterable[int] = ()) -> None:
+        """See `Host.use_voters`."""
+        new, old = set(voters), set(old_voters)
+        if unknown := (new | old) - {self.id, *self.peers}:
+            raise ValueError(f"a voter must be a server's number, not {min(map(repr, unknown))}")
+        self._record("use_voters", Configuration(tuple(sorted(new)), tuple(sorted(old))))
 
     def _record(self, method: Method, *arguments: object) -> None:
         if len(self.effects) >= EFFECTS_MAX:

@@ -5,7 +5,7 @@ The names are those of Figure 2 in the Raft paper. Servers, terms and log indexe
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Final, NamedTuple, Protocol, TypeAlias
@@ -157,7 +157,7 @@ class Stamp(NamedTuple):
 
 
 def stamp_of(command: str | None) -> Stamp | None:
-    """Return the stamp of a command such as "ada#3". Only those of stage 6 have one."""
+    """Return the stamp of a command such as "ada#3". None has one before stage 6."""
     client, mark, number = (command or "").partition("#")
     return Stamp(client, int(number)) if mark and number.isdecimal() else None
 
@@ -173,6 +173,8 @@ class Host(Protocol):
     """The number of this server."""
     peers: tuple[int, ...]
     """The numbers of the other servers."""
+    initial_voters: tuple[int, ...]
+    """The voters with which the cluster began. Before stage 7, those are all servers."""
     random: Random
     """The source of all random numbers, so that a run can be repeated."""
 
@@ -200,9 +202,12 @@ class Host(Protocol):
     def serve_read(self, read: int) -> None:
         """Answer *read* from this server's state machine, as it is now."""
 
+    def use_voters(self, voters: Iterable[int], old_voters: Iterable[int] = ()) -> None:
+        """Report that this server now needs a majority of *voters*, and of any *old_voters*."""
+
 
 class Server(Protocol):
-    """The methods that a host calls. The skeleton describes them, and `on_read` for stage 6."""
+    """The methods that a host calls. The skeleton describes them, `on_read` and `on_change`."""
 
     def on_timeout(self, timer: str) -> None:
         """Handle the expiry of a timer."""

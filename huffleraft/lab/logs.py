@@ -21,6 +21,7 @@ class Logs:
     """The logs that can exist, given the elections so far."""
 
     def __init__(self) -> None:
+        self.leaders: dict[int, int] = {}
         self.at_election: dict[int, Log] = {}
         """For each term that has a leader, the log with which it was elected."""
 

@@ -99,6 +99,8 @@ class Node:
                     self._applied, self._snapshot_index = None, first.last_included_index
                 case "reply":
                     pass  # These clients never retry, so `_apply` has responded.
+                case "use_voters":
+                    pass  # This host asks for no changes.
                 case "serve_read":
                     if request := self._reads.pop(first, None):
                         respond(request, self._execute(request["body"]))

@@ -8,7 +8,7 @@ from enum import Enum
 from itertools import groupby
 from typing import Final, NamedTuple
 
-from huffleraft.lab.interface import AppendEntries, Saved
+from huffleraft.lab.interface import AppendEntries, InstallSnapshot, Saved
 from huffleraft.lab.reigns import COMPACTION_BURSTS
 from huffleraft.lab.rules import Stage
 from huffleraft.lab.storm import BATCH_MAX
@@ -26,6 +26,12 @@ class Situation(Enum):
     INSTALLED_SNAPSHOT = "a follower installed a leader's snapshot"
     RETRY = "a server accepted a retry"
     READ = "a server served a read"
+    GROWTH = "a lone voter gained another"
+    SHRINKAGE = "a cluster shrank to one voter"
+    REMOVED_LEADER = "a leader was removed, and another took over"
+    RESTART_IN_CHANGE = "a server restarted while its voters had different configurations"
+    TAKEOVER_IN_CHANGE = "a leader took over while its voters had different configurations"
+    VOTERS_IN_SNAPSHOT = "a server got new voters from a leader's snapshot"
 
 
 class Need(NamedTuple):
@@ -33,7 +39,7 @@ class Need(NamedTuple):
 
     runs: int
     first: Stage
-    last: Stage = Stage.CLIENTS
+    last: Stage = Stage.MEMBERSHIP
     hint: str = ""
 
 
@@ -55,6 +61,12 @@ NEEDS: Final = {
     ),
     Situation.RETRY: Need(5, Stage.CLIENTS),
     Situation.READ: Need(5, Stage.CLIENTS),
+    Situation.GROWTH: Need(5, Stage.MEMBERSHIP),
+    Situation.SHRINKAGE: Need(5, Stage.MEMBERSHIP),
+    Situation.REMOVED_LEADER: Need(5, Stage.MEMBERSHIP),
+    Situation.RESTART_IN_CHANGE: Need(5, Stage.MEMBERSHIP),
+    Situation.TAKEOVER_IN_CHANGE: Need(5, Stage.MEMBERSHIP),
+    Situation.VOTERS_IN_SNAPSHOT: Need(5, Stage.MEMBERSHIP),
 }
 
 
@@ -85,6 +97,8 @@ def find_gaps(stage: Stage, reached: tuple[Situation, ...]) -> list[Gap]:
 def reached_in(world: World) -> tuple[Situation, ...]:
     """Return the situations that a finished run has reached."""
     reached = set(_in_steps(world))
+    if world.stage is Stage.MEMBERSHIP:
+        reached.update(_in_changes(world))
     leaders = [node for node, _ in groupby(world.referee.leaders.values())]
     if len(leaders) > 1:
         reached.add(Situation.TAKEOVER)
@@ -93,6 +107,36 @@ def reached_in(world: World) -> tuple[Situation, ...]:
     if any(one.has_truncated for one in world.referee.known.values()):
         reached.add(Situation.TRUNCATION)
     return tuple(one for one in Situation if one in reached)
+
+
+def _in_changes(world: World) -> Iterator[Situation]:
+    using = dict.fromkeys(world.nodes, world.referee.voters.initial)
+    leader, term, is_removed = 0, 0, False
+    for step in filter(lambda one: one.voters, world.steps):
+        node, got = step.action.node, step.action.packet
+        before, after = using[node], step.voters[-1]
+        is_split = any(using[one] != before for one in before.members)
+        using[node] = after
+        if step.action.kind == "start":
+            if is_split and node in before.members and step.action.number >= 0:
+                yield Situation.RESTART_IN_CHANGE
+            continue
+        if step.leads > term:
+            if leader not in {0, node} and is_split:
+                yield Situation.TAKEOVER_IN_CHANGE
+            if is_removed and leader not in after.members:
+                yield Situation.REMOVED_LEADER
+            leader, term, is_removed = node, step.leads, False
+        if after.members == before.members:
+            continue
+        if step.has_restored or (got and isinstance(got.message, InstallSnapshot)):
+            yield Situation.VOTERS_IN_SNAPSHOT
+        elif node == leader:
+            is_removed = node not in after.members
+            if len(before.members) == 1:
+                yield Situation.GROWTH
+            elif len(after.members) == 1:
+                yield Situation.SHRINKAGE
 
 
 def _in_steps(world: World) -> Iterator[Situation]:
@@ -107,7 +151,7 @@ def _in_steps(world: World) -> Iterator[Situation]:
             own[node] = step.given.snapshot.last_included_index
             if step.given.log:
                 yield Situation.RESTART
-        elif step.is_accepted:
+        elif step.is_accepted and step.action.kind == "command":
             if step.given in accepted:
                 yield Situation.RETRY
             accepted.add(step.given)

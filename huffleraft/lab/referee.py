@@ -38,12 +38,13 @@ from huffleraft.lab.logs import (
 from huffleraft.lab.programs.values import own_fields
 from huffleraft.lab.rules import Broken, Rule, Stage
 from huffleraft.lab.saves import check_saved
+from huffleraft.lab.voters import Configuration, Voters
 
 
 class Referee:
     """Watches *size* servers. Its methods raise `Broken` for the rules of *stage* and before."""
 
-    def __init__(self, size: int, stage: Stage) -> None:
+    def __init__(self, size: int, stage: Stage, initial_voters: int) -> None:
         self.known = {node: Known(node, stage >= Stage.CRASHES) for node in range(1, size + 1)}
         self.commands: dict[tuple[int, int], str | None] = {}
         self.accepted: set[str | None] = {None}
@@ -51,7 +52,8 @@ class Referee:
         self.entries_sent = 0
         self._stage = stage
         self._logs = Logs()
-        self.commits = Commits(size, self._logs)
+        self.voters = Voters(self.known, tuple(range(1, initial_voters + 1)))
+        self.commits = Commits(self.voters, self._logs, stage)
         self.clients = Clients(self.commits, self.commands)
         self.applied_twice = ""
         """A sentence on a command that was applied twice, which only stage 6 forbids."""
@@ -59,8 +61,15 @@ class Referee:
         """A sentence on a success that claimed no entry, and could only depose its receiver."""
         self.old_term = ""
         """A sentence on a message from a term that was over, which a queue could explain."""
-        self._elections = Elections(self.known, self._logs, stage)
+        self._elections = Elections(self.known, self.voters, self._logs, self.commits, stage)
         self.leaders = self._elections.leaders
+
+    def on_voters(self, node: int, configuration: Configuration) -> None:
+        """Note that *node* uses *configuration*, in which its votes or copies may be a quorum."""
+        self.voters.recent[node] += (configuration,)
+        self._elections.recount(node)
+        if term := self.known[node].leads:
+            self.commits.count(term)
 
     def on_arrival(self, sender: int, node: int, message: object) -> None:
         """Note that *message* is about to be passed to *node*."""
@@ -113,11 +122,15 @@ class Referee:
 
     # Replication.
 
-    def _on_leading(self, node: int, message: AppendEntries | InstallSnapshot) -> None:
-        known, term = self.known[node], message.term
+    def _note_leader(self, node: int, term: int) -> None:
+        known = self.known[node]
         if self.leaders.get(term) != node:
             self._elections.elect(node, term)
         known.leads, known.settled_term = max(known.leads, term), max(known.settled_term, term)
+
+    def _on_leading(self, node: int, message: AppendEntries | InstallSnapshot) -> None:
+        known, term = self.known[node], message.term
+        self._note_leader(node, term)
         if known.heard > term and known.last_led != known.steps:
             known.late_steps += 1  # One such step may only have emptied a queue of messages.
         known.last_led, known.late_steps = known.steps, known.late_steps * (known.heard > term)
@@ -243,7 +256,7 @@ class Referee:
     def _check_commit(self, node: int, act: str, log: Log) -> None:
         """Check that *log* is committed, which *node* has claimed by *act*."""
         known, commits = self.known[node], self.commits
-        if starts_with(commits.log, log):
+        if commits.claim(log):
             return
         if self.leaders.get(known.term) != node or known.heard > known.term:
             rival = commits.log[: len(log)]
@@ -263,6 +276,8 @@ class Referee:
         known, act = self.known[node], f"applied entry {entry.index}:{entry.term}"
         if self._stage < Stage.COMMITMENT:
             return
+        log = self._logs.ending_with(min(entry.index, INDEX_MAX), entry.term)
+        self.commits.claim(log or ())
         skipped = enumerate(self.commits.log[known.applied : entry.index - 1], known.applied + 1)
         missed = [self.commands.get(one) for one in skipped if not self.clients.is_retry(*one)]
         has_skipped = any(missed)
@@ -283,7 +298,6 @@ class Referee:
                 Rule.APPLIES_COMMITTED,
                 f"n{node} {act}, but its state machine needs index {known.applied + 1} next.",
             )
-        log = self._logs.ending_with(min(entry.index, INDEX_MAX), entry.term)
         if log is None:
             raise Broken(Rule.APPLIES_COMMITTED, f"n{node} {act}, which no leader has sent.")
         self._check_commit(node, act, log)
@@ -313,6 +327,8 @@ class Referee:
         known.saved = saved
         if self._stage < Stage.CRASHES:
             return
+        if self._stage >= Stage.MEMBERSHIP:
+            self._note_own_entries(node, saved)
         check_saved(node, saved, self.commits, self._logs, self._stage)
         self._count_saved_copy(node)
         if gap := known.not_saved():
@@ -321,6 +337,18 @@ class Referee:
                 Rule.SNAPSHOT_REPLACES_LOG if has_snapshot and "entry" in gap else Rule.SAVE_FIRST,
                 f"n{node} saved a state that {gap}, which takes back what it had promised earlier.",
             )
+
+    def _note_own_entries(self, node: int, saved: Saved) -> None:
+        """Learn a leader's entries from its disk, because a lone voter need not send them."""
+        known, covered = self.known[node], _index_of(saved.snapshot)
+        for entry in saved.log:
+            name = (entry.index, entry.term)
+            if covered < entry.index < INDEX_MAX and name not in known.offered:
+                self._note_leader(node, entry.term)
+                self._check_command(node, "saved", entry)
+                known.offered.add(name)
+                known.term = max(known.term, entry.term)
+                known.shown = self._logs.of_leader(entry.term, entry.index)
 
     def on_restore(self, node: int, snapshot: Snapshot) -> None:
         """Check a snapshot that *node* passes to its state machine."""

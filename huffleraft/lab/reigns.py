@@ -37,6 +37,7 @@ class Reigns:
     def __init__(self, world: World, faults: Faults, random: Random) -> None:
         self._world, self._faults, self._random = world, faults, random
         self._known, self._leaders = world.referee.known, world.referee.leaders
+        self._voters = world.referee.voters
         self._may_be_sticky = False
         self._may_compact = True
 
@@ -82,7 +83,9 @@ class Reigns:
         self._may_be_sticky = True
         others = [one for one in self._world.nodes if one not in {ruler, unaware}]
         ends = {node: (one.shown[-1:], len(one.shown)) for node, one in self._known.items()}
-        can_win = sum(ends[one] <= ends[ruler] for one in others) >= len(ends) // 2
+        can_win = self._voters.is_quorum(
+            ruler, {ruler, *(one for one in others if ends[one] <= ends[ruler])}
+        )
         return can_win and self._campaign(ruler, others, audience)
 
     def latest_leader(self) -> int:
@@ -94,7 +97,7 @@ class Reigns:
         if self._may_be_sticky:
             # A leader's heartbeats would make the others sticky again.
             followers = [one for one in voters if not self._known[one].is_leading]
-            voters = followers if len(followers) >= len(self._known) // 2 else voters
+            voters = followers if self._voters.is_quorum(ruler, {ruler, *followers}) else voters
             self.end_stickiness(voters)
         faults.wake(ruler)
         faults.split({ruler, *voters})
@@ -119,11 +122,15 @@ class Reigns:
             if voter != latest and self._known[voter].is_leading:
                 self._depose(voter, latest)
         faults.cut = set(itertools.permutations(self._world.nodes, 2))
-        waiting = set(voters)
+        waiting, begun = set(voters), faults.clock.now
         sent: Counter[int] = Counter()
         for _ in range(1_000 * len(voters)):
             faults.wake(*waiting)
-            if not waiting or (step := faults.clock.advance()) is None:
+            if (
+                not waiting
+                or faults.is_silent_since(begun)
+                or (step := faults.clock.advance()) is None
+            ):
                 return
             if step.action.timer and step.packets:
                 sent[node := step.action.node] += 1

@@ -20,6 +20,7 @@ class Stage(IntEnum):
     CRASHES = 4
     SNAPSHOTS = 5
     CLIENTS = 6
+    MEMBERSHIP = 7
 
 
 class Rule(Enum):
@@ -139,6 +140,21 @@ class Rule(Enum):
         "A read sees every command that had finished before the read began.",
         "10-reads",
         "A leader that is too new",
+    )
+    QUORUMS_OVERLAP = (
+        "Voters change in such steps that any two quorums that could be in use share a server.",
+        "12-membership",
+        "The rule",
+    )
+    VOTERS_FOLLOW_LOG = (
+        "A server's voters come from its log or snapshot, even after a truncation or a crash.",
+        "labs",
+        "Stage 7: membership",
+    )
+    CHANGES_FINISH = (
+        "A leader can be elected at any point of a change, finishes it, and accepts the next.",
+        "12-membership",
+        "Joining and leaving",
     )
     PROTOCOL = (
         "A program writes one line of JSON to stdout for each event, and nothing else.",

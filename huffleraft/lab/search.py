@@ -13,6 +13,8 @@ from typing import Any, Final
 
 from huffleraft.lab.calm import PATIENT, Calm, Patience
 from huffleraft.lab.interface import ServerClass
+from huffleraft.lab.membership_calm import MembershipCalm
+from huffleraft.lab.membership_storm import INITIAL_VOTERS, SERVERS, MembershipStorm
 from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.program import Program
 from huffleraft.lab.rules import Broken, Stage, Stalled
@@ -35,6 +37,8 @@ class Run:
     size: int
     actions: tuple[Action, ...] = ()
     calm: tuple[int, ...] = ()
+    spare: int = 0
+    """How many of the servers are not voters at first."""
 
 
 @dataclass(frozen=True)
@@ -93,7 +97,13 @@ class Search:
         else:
             global_random.seed(run.seed)
         self._world = World(
-            self.server, self.stage, run.size, run.seed, detailed=detailed, careful=careful
+            self.server,
+            self.stage,
+            run.size,
+            run.seed,
+            initial_voters=run.size - run.spare,
+            detailed=detailed,
+            careful=careful,
         )
         return self._world
 
@@ -110,7 +120,8 @@ class Search:
                 world.take(Action(-node, "start", node))
             storm()
             if run.calm:
-                calm = Calm(world, run.calm, Random(run.seed))
+                kind = MembershipCalm if self.stage is Stage.MEMBERSHIP else Calm
+                calm = kind(world, run.calm, Random(run.seed))
                 calm.demand_progress(patience)
         except Broken as broken:
             # A step that breaks a rule in the calm can be shrunk like those of the storm.
@@ -129,6 +140,8 @@ class Search:
     def try_seed(self, seed: int) -> Result:
         """Perform the run that *seed* stands for. The first runs are the simplest."""
         random = Random(seed)
+        if self.stage is Stage.MEMBERSHIP:
+            return self._try_changes(seed, random)
         size = 3 if seed < 10 else random.choice((3, 3, 3, 4, 5, 5, 5))
         has_backlog = self.stage >= Stage.REPLICATION and seed % 16 == 13
         has_snapshot = self.stage >= Stage.SNAPSHOTS and seed > 10 and seed % 8 == 4
@@ -162,5 +175,21 @@ class Search:
                 storm.split_vote(majority)
             elif seed > 10 and seed % 4 == 3:
                 storm.shuffle_votes()
+
+        return self.perform(run, world, rage)
+
+    def _try_changes(self, seed: int, random: Random) -> Result:
+        calm = tuple(range(1, SERVERS + 1)) if seed < 10 or seed % 2 else ()
+        spare = SERVERS - INITIAL_VOTERS[seed % len(INITIAL_VOTERS)]
+        world = self.new_world(run := Run(seed, SERVERS, calm=calm, spare=spare))
+        rounds, has_reigns = min(seed // 2, random.choice((3, 4, 6))), random.random() < 0.75
+
+        def rage() -> None:
+            storm = MembershipStorm(world, random, has_reigns=has_reigns)
+            if seed % 4 == 3:
+                storm.rage(rounds // 4)
+                storm.interrupt_change()
+            else:
+                storm.rage(rounds)
 
         return self.perform(run, world, rage)

@@ -108,7 +108,7 @@ def _minimize(run: Run, remaining: Callable[[Run], Run | None]) -> Run:
 
 def _simpler(run: Run) -> Iterator[Run]:
     """Yield the runs that lack something of *run* which is not a single piece."""
-    if len(run.calm) > run.size // 2 + 1:
+    if len(run.calm) > run.size // 2 + 1 and not run.spare:
         for calm in combinations(run.calm, len(run.calm) - 1):
             yield replace(run, calm=calm)
     for node in sorted({one.node for one in run.actions}):

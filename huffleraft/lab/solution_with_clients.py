@@ -67,9 +67,13 @@ class Server(solution.Server):
 
     def on_snapshot(self, snapshot: Snapshot) -> None:
         """Save the sessions together with the state that they belong to."""
+        super().on_snapshot(self.complete(snapshot))
+
+    def complete(self, snapshot: Snapshot) -> Snapshot:
+        """Return the state machine's *snapshot* with a copy of the sessions."""
         index, term = snapshot.last_included_index, snapshot.last_included_term
         sessions = tuple(self.sessions.items())
-        super().on_snapshot(SnapshotWithSessions(index, term, snapshot.data, sessions))
+        return SnapshotWithSessions(index, term, snapshot.data, sessions)
 
     def on_install_snapshot(self, request: InstallSnapshot) -> None:
         """Take the leader's sessions if we take its snapshot."""
@@ -106,8 +110,16 @@ class Server(solution.Server):
                 self.host.send(sender, ConfirmResponse(self.current_term, message.read))
             case ConfirmResponse() if message.read in self.reads:
                 self.reads[message.read].confirmed_by.add(sender)
+        self.serve_reads()
+
+    def is_confirmed(self, read: Read) -> bool:
+        """Return whether a majority, of which we are one, has confirmed *read*."""
+        return len(read.confirmed_by) + 1 >= self.majority
+
+    def serve_reads(self) -> None:
+        """Serve the reads that have nothing more to wait for."""
         for number, read in list(self.reads.items()):
-            if len(read.confirmed_by) + 1 >= self.majority and self.last_applied >= read.index:
+            if self.is_confirmed(read) and self.last_applied >= read.index:
                 self.host.serve_read(number)
                 del self.reads[number]
 

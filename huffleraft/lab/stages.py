@@ -23,6 +23,7 @@ STEPS: Final = {
     Stage.CRASHES: 78_000,
     Stage.SNAPSHOTS: 132_000,
     Stage.CLIENTS: 70_000,
+    Stage.MEMBERSHIP: 130_000,
 }
 """How many steps each stage takes by default. It counts steps, so that every machine agrees."""
 
@@ -49,13 +50,15 @@ def check_stage(
     advise: Callable[[str], object] | None = None,
     fail_on_gaps: bool = False,
 ) -> str | None:
-    """Test the class *server* in the lab *stage*, from 1 to 6. Explain its failure, or return None.
+    """Test the class *server* in the lab *stage*, from 1 to 7. Explain its failure, or return None.
 
     *seeds* are the runs to try instead of the usual ones. *advise* is called once for each kind of
     waste that the runs show, and once if the usual runs pass only in part. With *fail_on_gaps*,
     any runs that pass only in part count as a failure.
     """
     stage = Stage(stage)
+    if stage is Stage.MEMBERSHIP and (reason := why_no_membership(server)):
+        raise ValueError(f"stage 7 cannot run, because {reason}")
     outcomes = (check_run(server, stage, one) for one in (count() if seeds is None else seeds))
     outcome = total(usual_runs(outcomes, stage) if seeds is None else outcomes)
     if advise:
@@ -73,6 +76,15 @@ def check_stage(
 def has_clients(server: ServerClass) -> bool:
     """Return whether *server* was written for six stages. Version 0.4.0 had only five."""
     return isinstance(server, Program) or hasattr(server, "on_read")
+
+
+def why_no_membership(server: ServerClass) -> str:
+    """Return what *server* lacks to opt in to stage 7, or "" if it has opted in."""
+    if getattr(server, "membership", False) is True:
+        return ""
+    if isinstance(server, Program):
+        return "lab.toml does not set membership = true"
+    return "the class Server does not set membership = True"
 
 
 def check_run(

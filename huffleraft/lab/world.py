@@ -19,9 +19,12 @@ from huffleraft.lab.prints import Prints
 from huffleraft.lab.programs.values import own_text
 from huffleraft.lab.referee import Referee
 from huffleraft.lab.rules import NOT_WRITTEN, Broken, Hung, Rule, Stage
+from huffleraft.lab.voters import Configuration
 from huffleraft.lab.watchdog import Endless, counting_lines, places_in
 
-ActionKind: TypeAlias = Literal["start", "timeout", "deliver", "command", "snapshot", "read"]
+ActionKind: TypeAlias = Literal[
+    "start", "timeout", "deliver", "command", "snapshot", "read", "change"
+]
 
 
 class Action(NamedTuple):
@@ -36,6 +39,8 @@ class Action(NamedTuple):
     """Who sends the command, in stage 6."""
     age: int = 0
     """0 for the client's command in flight, 1 for a copy of the one before, and so on."""
+    voters: tuple[int, ...] = ()
+    """The voters that a change asks for."""
 
 
 @dataclass(slots=True)
@@ -44,9 +49,11 @@ class Step:
 
     action: Action
     given: object = None
-    """The command, the read, the snapshot or the saved state that the server was given."""
+    """The command, read, voters, snapshot or saved state that the server was given."""
     is_accepted: bool = False
     has_restored: bool = False
+    leads: int = 0
+    """The latest term that the server has led since it started."""
     requested: Sequence[Effect] = ()
     """All its effects, including those after a broken rule."""
     time: float = 0.0
@@ -55,6 +62,8 @@ class Step:
     printed: str = ""
     logs: dict[int, Log] = field(default_factory=dict)
     leaders: frozenset[int] = frozenset()
+    voters: tuple[Configuration, ...] = ()
+    """The configurations on which the step may rest. The server now uses the last one."""
 
 
 class World:
@@ -71,11 +80,12 @@ class World:
         size: int,
         seed: int,
         *,
+        initial_voters: int,
         detailed: bool = False,
         careful: bool = False,
     ) -> None:
         self.stage, self.design = stage, design_of(server)
-        self.referee = Referee(size, stage)
+        self.referee = Referee(size, stage, initial_voters)
         self.nodes = tuple(self.referee.known)
         self.timers: dict[int, dict[str, float]] = {node: {} for node in self.nodes}
         self.steps: list[Step] = []
@@ -90,6 +100,8 @@ class World:
             node: RecordingHost(node, size, Random(f"{seed}/{node}"), detailed=detailed)
             for node in self.nodes
         }
+        for host in self._hosts.values():
+            host.initial_voters = self.referee.voters.initial.voters
         self._detailed, self._careful = detailed, careful
         self._commands = 0
         self._reads: list[int] = []
@@ -98,9 +110,11 @@ class World:
     def take(self, action: Action) -> Step:
         """Let *action* happen, and carry out its effects. Raise `Broken` if that breaks a rule.
 
-        If the network could not deliver its packet, nothing happens, and no step is recorded.
+        If its packet cannot arrive, or its change has no voters, nothing happens or is recorded.
         """
-        step = Step(action)
+        step, voters = Step(action), self.referee.voters
+        if action.kind == "change" and not voters.permitted(action.node, action.voters):
+            return step
         if self._links:
             if action.packet and not self._links.admit(action.packet):
                 return Step(action._replace(packet=None))
@@ -108,11 +122,17 @@ class World:
         self.steps.append(step)
         try:
             step.requested = self._react(step)
+            if self.stage is Stage.MEMBERSHIP:
+                self._note_voters(step)
+            step.voters = voters.recent[action.node]
             for effect in step.requested:
                 step.effects.append(effect)
                 self._carry_out(step, effect)
             step.packets = _packets(step, is_ordered=self.design.has_ordered_network)
-            if not self.timers[action.node]:
+            step.leads = self.referee.known[action.node].leads
+            if len(step.voters) > 1 and any(one.method == "save" for one in step.effects):
+                voters.recent[action.node] = step.voters[-1:]
+            if not self.timers[action.node] and self.stage < Stage.MEMBERSHIP:
                 self.without_timer = step
         finally:
             if self._detailed:
@@ -125,6 +145,21 @@ class World:
         """Note that there will be no more faults."""
         for host in self._hosts.values():
             host.is_calm = True
+
+    def _note_voters(self, step: Step) -> None:
+        """Take the reports of voters first, so that their place in a step does not matter."""
+        node, referee, effects = step.action.node, self.referee, []
+        if is_start := step.action.kind == "start":
+            referee.voters.recent[node] = (referee.voters.initial,)
+        for effect in step.requested:
+            if effect.method == "use_voters":
+                if effect.arguments[0] == referee.voters.of(node):
+                    continue
+                referee.on_voters(node, effect.arguments[0])
+            effects.append(effect)
+        if is_start:
+            referee.voters.recent[node] = (referee.voters.of(node),)
+        step.requested = effects
 
     def _react(self, step: Step) -> list[Effect]:
         action, node, referee = step.action, step.action.node, self.referee
@@ -160,6 +195,11 @@ class World:
                 step.given = read = len(self._reads)
                 referee.clients.send_read(node, read)
                 step.is_accepted = bool(self._call(step, lambda: self._servers[node].on_read(read)))
+            case "change":
+                step.given = wanted = referee.voters.permitted(node, action.voters)
+                if self._call(step, lambda: self._servers[node].on_change(wanted)):
+                    step.is_accepted = True
+                    referee.voters.retired |= referee.voters.of(node).members.difference(wanted)
             case "snapshot":
                 step.given = snapshot = referee.commits.snapshot_at(referee.known[node].applied)
                 referee.known[node].snapshot_given = snapshot.last_included_index
@@ -225,13 +265,19 @@ class World:
                         referee.clients.on_reply(node, first)
                 case "serve_read":
                     if (node, first) in referee.clients.reads:
-                        witnesses = _witnesses(self.steps[self._reads[first - 1] :])
-                        referee.clients.on_serve(
-                            node, first, referee.known[node].applied, witnesses
-                        )
+                        self._serve(node, first)
+                case "use_voters":
+                    pass
         except Broken as broken:
             broken.places = effect.places
             raise
+
+    def _serve(self, node: int, read: int) -> None:
+        steps, referee = self.steps[self._reads[read - 1] :], self.referee
+        witnesses = _witnesses(steps)
+        deciders = {node, *witnesses.intersection(referee.leaders.values())}
+        used = {one for step in steps if step.action.node in deciders for one in step.voters}
+        referee.clients.on_serve(node, read, referee.known[node].applied, witnesses, used)
 
 
 def _packets(step: Step, *, is_ordered: bool) -> list[Packet]:

@@ -41,8 +41,16 @@ def sticky_pre_vote(base):
             twin.on_request_vote(RequestVote(term, candidate, *last))
             return twin.voted_for == candidate
 
+        def has_support(self):
+            if hasattr(self, "configuration"):
+                return self.configuration.is_quorum(self.supporters)
+            return len(self.supporters) >= self.majority
+
         def start_election(self):
             self.supporters = {self.host.id}
+            if self.has_support():
+                super().start_election()
+                return
             self.reset_election_timer()
             for peer in self.host.peers:
                 self.host.send(peer, Poll(self.current_term + 1, self.last()))
@@ -69,7 +77,7 @@ def sticky_pre_vote(base):
                 case PollResponse(_, term, True) if self.supporters and not has_leader:
                     if term == self.current_term + 1:
                         self.supporters.add(sender)
-                    if len(self.supporters) >= self.majority:
+                    if self.has_support():
                         self.supporters = None
                         super().start_election()
 

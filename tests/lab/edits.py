@@ -1,12 +1,14 @@
 """Copies of the solution with some of its text replaced."""
 
+import re
 from pathlib import Path
 
-from huffleraft.lab import solution, solution_with_clients
+from huffleraft.lab import solution, solution_with_clients, solution_with_membership
 from huffleraft.lab.files import load_server
 
 SOURCE = Path(solution.__file__).read_text(encoding="utf-8")
 _CLIENTS = Path(solution_with_clients.__file__).read_text(encoding="utf-8")
+_MEMBERSHIP = Path(solution_with_membership.__file__).read_text(encoding="utf-8")
 
 
 def with_clients(basic=SOURCE):
@@ -15,10 +17,20 @@ def with_clients(basic=SOURCE):
     return basic + edited(rebased, _CLIENTS)
 
 
+def with_membership():
+    """Return one file with the solutions to all stages."""
+    own = re.sub(r"from huffleraft\.lab\.solution.*\n", "", _MEMBERSHIP)
+    return with_clients() + edited(("solution_with_clients.Server", "Server"), own)
+
+
+def solution_to(stage):
+    return {6: with_clients(), 7: with_membership()}.get(stage, SOURCE)
+
+
 def mistaken(mistake):
     """Return the source of the solution with a value of `MISTAKES` planted in it."""
     stage, _, *replacements = mistake
-    return edited(replacements, with_clients() if stage == 6 else SOURCE)
+    return edited(replacements, solution_to(stage))
 
 
 def edited(replacements, source=SOURCE):

@@ -9,8 +9,12 @@ from huffleraft.lab.rules import Rule
 from tests.lab.variants import (
     CONFIRMED,
     EMPTY_HEARTBEATS,
+    ENTERS_JOINT,
+    IS_NEW_LEADER,
     LACKS_OWN_ENTRY,
+    ONE_AT_A_TIME,
     READ_INDEX,
+    REFUSES_CHANGE,
     REPLIES,
     SESSIONS,
     VARIANTS,
@@ -25,6 +29,9 @@ APPEND = "self.log = [entry for entry in self.log if entry.index < new[0].index]
 STALE_RESPONSE = "if self.role is not Role.LEADER or response.term != self.current_term:"
 CHECK = "if not self.has(previous, request.prev_log_term):"
 RESET_MATCH = "self.match_index = dict.fromkeys(self.host.peers, 0)"
+ELECTED = "self.configuration.is_quorum(self.votes)"
+COPIED = "self.configuration.is_quorum(holders)"
+ADOPTS = "self.changed_at, self.configuration = self.configuration_at(self.last_index())"
 
 # fmt: off
 SEPARATE_VOTE = (  # Libraries write the vote apart from the log, so the disk does not show its loss.
@@ -269,5 +276,67 @@ MISTAKES = {
         "        self.reads.clear()\n", ""),
     "read-waits-for-a-command": (6, Rule.CLIENTS_GET_ANSWERS,
         LACKS_OWN_ENTRY, "if False:"),
+    # Membership. These edit the solution with membership, first with one server at a time.
+    # The bug of 2015, in the errata of the dissertation.
+    "changes-before-it-commits-in-its-term": (7, Rule.QUORUMS_OVERLAP,
+        *ONE_AT_A_TIME, IS_NEW_LEADER, "False"),
+    "changes-before-the-last-change-commits": (7, Rule.QUORUMS_OVERLAP,
+        *ONE_AT_A_TIME, REFUSES_CHANGE, "if self.role is not Role.LEADER:"),
+    "changes-two-servers-at-once": (7, Rule.QUORUMS_OVERLAP,
+        *ONE_AT_A_TIME, "steps[:1]", "steps[:2]"),
+    "removed-server-never-campaigns": (7, Rule.CHANGES_FINISH,
+        *ONE_AT_A_TIME, "self.configuration.voters or self.is_changing()", "self.configuration.voters"),
+    "skips-the-joint-configuration": (7, Rule.QUORUMS_OVERLAP,
+        ENTERS_JOINT, "self.append_change(Configuration(voters))"),
+    "leaves-joint-before-it-commits": (7, Rule.QUORUMS_OVERLAP,
+        ENTERS_JOINT, f"{ENTERS_JOINT}\n        self.append_change(Configuration(voters))"),
+    "changes-again-while-joint": (7, Rule.QUORUMS_OVERLAP,
+        REFUSES_CHANGE, "if self.role is not Role.LEADER:"),
+    "uses-only-committed-configurations": (7, None,
+        ADOPTS, f"{ADOPTS}\n        _, self.configuration = self.configuration_at(self.commit_index)",
+        "                self.continue_change()\n",
+        "                self.continue_change()\n\n"
+        "    def commit(self, index):\n        super().commit(index)\n        self.adopt_configuration()\n"),
+    "only-its-author-leaves-joint": (7, Rule.CHANGES_FINISH,
+        "if self.configuration.old:",
+        "if self.configuration.old and self.changed_at and self.term_at(self.changed_at) == self.current_term:"),
+    "new-voters-elect-alone": (7, Rule.MAJORITY_OF_VOTES,
+        ELECTED, "Configuration(self.configuration.voters).is_quorum(self.votes)"),
+    "new-voters-commit-alone": (7, None,
+        COPIED, "Configuration(self.configuration.voters).is_quorum(holders)"),
+    "old-voters-commit-alone": (7, Rule.MAJORITY_OF_COPIES,
+        COPIED, "Configuration(self.configuration.old or self.configuration.voters).is_quorum(holders)"),
+    "joint-is-a-majority-of-the-union": (7, None,
+        "for half in self if half)", "for half in [{*self.voters, *self.old}])"),
+    "counts-the-votes-of-non-voters": (7, Rule.MAJORITY_OF_VOTES,
+        ELECTED, "all(2 * len(self.votes) > len(half) for half in self.configuration)"),
+    "removed-leader-counts-its-own-copy": (7, Rule.MAJORITY_OF_COPIES,
+        COPIED, "all(2 * len(holders & {*half, self.host.id}) > len(half) for half in self.configuration)"),
+    "non-voters-confirm-a-read": (7, Rule.CONFIRMS_READS,
+        "self.configuration.is_quorum({self.host.id, *read.confirmed_by})",
+        "all(2 * len(read.confirmed_by) + 2 > len(half) for half in self.configuration)"),
+    "lone-voter-waits-to-serve-a-read": (7, Rule.CLIENTS_GET_ANSWERS,
+        "        self.serve_reads()  # A lone voter may never get a message.\n", ""),
+    "lone-voter-waits-for-a-vote": (7, Rule.CHANGES_FINISH,
+        "request)\n        self.count_votes()\n", "request)\n"),
+    "votes-only-for-its-own-voters": (7, Rule.CHANGES_FINISH,
+        "and is_free and", "and is_free and {request.candidate_id, self.host.id} <= set(sum(self.configuration, ())) and"),
+    "follows-only-its-own-voters": (7, None,
+        "        term: int = getattr(",
+        "        if isinstance(message, AppendEntries | InstallSnapshot) and sender not in sum(self.configuration, ()):\n"
+        "            return\n        term: int = getattr("),
+    "truncation-keeps-the-voters": (7, None,
+        ADOPTS,
+        "found = self.configuration_at(self.last_index())\n"
+        "        if max(found[0], self.snapshot.last_included_index) >= getattr(self, 'changed_at', 0):\n"
+        "            self.changed_at, self.configuration = found"),
+    "snapshot-has-no-voters": (7, None,
+        "configuration=configuration", "configuration=None"),
+    "snapshot-has-the-latest-voters": (7, Rule.VOTERS_FOLLOW_LOG,
+        "self.configuration_at(snapshot.last_included_index)", "self.configuration_at(self.last_index())"),
+    "restarts-with-the-voters-of-its-snapshot": (7, None,
+        "self.adopt_configuration()  # A crash does not undo a change.",
+        "self.loaded = {id(one): one for one in self.log}\n        self.adopt_configuration()",
+        "isinstance(entry, Change) and", "isinstance(entry, Change) and id(entry) not in self.loaded and"),
 }
 # fmt: on

@@ -12,7 +12,7 @@ from huffleraft.lab.rules import Stage
 from huffleraft.lab.search import Search
 from huffleraft.lab.stages import STEPS
 from tests.lab.designs import DESIGNS, FIRST_STAGES, HARMLESS
-from tests.lab.edits import mistaken, server_from, with_clients
+from tests.lab.edits import mistaken, server_from, solution_to, with_clients
 from tests.lab.mistakes import MISTAKES
 from tests.support.planted import first_in_ci
 
@@ -48,9 +48,9 @@ def test_a_design_passes_the_first_runs(design, tmp_path):
 @pytest.mark.release
 @pytest.mark.parametrize(
     "design, stage",
-    [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 7)],
+    [(one, stage) for one in DESIGNS for stage in range(FIRST_STAGES.get(one, 1), 8)],
 )
 def test_a_design_passes_without_a_gap(design, stage, tmp_path):
-    server = DESIGNS[design](server_from(with_clients(), tmp_path))
+    server = DESIGNS[design](server_from(solution_to(max(stage, 6)), tmp_path))
     explanation = check_stage(server, stage, fail_on_gaps=True)
     assert explanation is None, explanation

@@ -13,9 +13,9 @@ from huffleraft.lab import check_stage, solution
 from huffleraft.lab.files import TEMPLATE, load_server, write_lab
 from huffleraft.lab.rules import Rule, Stage
 from huffleraft.lab.watchdog import Endless, watching
-from tests.lab.edits import SOURCE, edited, mistaken, server_from, with_clients
+from tests.lab.edits import SOURCE, edited, mistaken, server_from, with_clients, with_membership
 from tests.lab.mistakes import MISTAKES
-from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
+from tests.lab.variants import CLIENT_VARIANTS, MEMBERSHIP_VARIANTS, VARIANTS
 from tests.project.test_docs import headings
 
 BOOK = Path(__file__).parents[2] / "docs" / "book"
@@ -49,8 +49,10 @@ def test_every_edit_still_fits_the_solution():
         assert edited(replacements) != SOURCE
     for replacements in CLIENT_VARIANTS.values():
         assert edited(replacements, with_clients()) != with_clients()
+    for replacements in MEMBERSHIP_VARIANTS.values():
+        assert edited(replacements, with_membership()) != with_membership()
     for mistake in MISTAKES.values():
-        assert mistaken(mistake) not in {SOURCE, with_clients()}
+        assert mistaken(mistake) not in {SOURCE, with_clients(), with_membership()}
     assert len(MISTAKES) >= 20
 
 

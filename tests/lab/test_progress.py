@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from huffleraft.lab import check_stage
-from tests.lab.designs import ticks
+from huffleraft.lab import check_stage, solution
+from tests.lab.designs import lossy_queues, ticks
 from tests.lab.edits import edited, mistaken, server_from
 from tests.lab.mistakes import MISTAKES, SEND_VOTE
 from tests.lab.variants import FORWARDS, VARIANTS
@@ -52,6 +52,12 @@ def test_a_server_without_a_timer_is_warned_before_that_stalls_a_stage(tmp_path)
     server = server_from(mistaken(MISTAKES["old-leader-has-no-timer"]), tmp_path)
     assert check_stage(server, 1, range(12), advise=advice.append) is None
     assert ["has no timer set" in one for one in advice] == [True]
+
+
+def test_lossy_queues_get_advice_and_pass():
+    advice, server = [], lossy_queues(solution.Server, odds=0.4)
+    assert check_stage(server, 5, range(10, 20), advise=advice.append) is None
+    assert any("a queue in the server" in one for one in advice)
 
 
 WASTE = {

@@ -8,11 +8,11 @@ import re
 
 import pytest
 
-from huffleraft.lab import check_stage, solution, solution_with_clients
+from huffleraft.lab import check_stage, solution, solution_with_clients, solution_with_membership
 from huffleraft.lab.rules import Stage
-from tests.lab.edits import edited, mistaken, server_from, with_clients
+from tests.lab.edits import edited, mistaken, server_from, with_clients, with_membership
 from tests.lab.mistakes import MISTAKES
-from tests.lab.variants import CLIENT_VARIANTS, VARIANTS
+from tests.lab.variants import CLIENT_VARIANTS, MEMBERSHIP_VARIANTS, VARIANTS
 from tests.support.planted import first_in_ci
 
 pytestmark = pytest.mark.deep
@@ -22,14 +22,22 @@ IN_CI = bool(os.environ.get("HUFFLERAFT_CI"))
 
 @pytest.mark.parametrize("stage", Stage)
 def test_the_solution_passes_without_advice_or_gaps(stage):
-    module = solution_with_clients if stage is Stage.CLIENTS else solution
-    assert check_stage(module.Server, stage, advise=pytest.fail, fail_on_gaps=True) is None
+    module = {6: solution_with_clients, 7: solution_with_membership}.get(stage, solution)
+    seeds = range(60) if IN_CI and stage is Stage.MEMBERSHIP else None
+    assert check_stage(module.Server, stage, seeds, advise=pytest.fail, fail_on_gaps=True) is None
 
 
 @pytest.mark.parametrize("name", first_in_ci(CLIENT_VARIANTS))
 def test_another_correct_way_to_serve_clients_passes(name, tmp_path):
     server = server_from(edited(CLIENT_VARIANTS[name], with_clients()), tmp_path)
     explanation = check_stage(server, Stage.CLIENTS, range(40) if IN_CI else None)
+    assert explanation is None, explanation
+
+
+@pytest.mark.parametrize("name", first_in_ci(MEMBERSHIP_VARIANTS))
+def test_another_correct_way_to_change_voters_passes(name, tmp_path):
+    server = server_from(edited(MEMBERSHIP_VARIANTS[name], with_membership()), tmp_path)
+    explanation = check_stage(server, Stage.MEMBERSHIP, range(20) if IN_CI else None)
     assert explanation is None, explanation
 
 

@@ -156,4 +156,43 @@ CLIENT_VARIANTS = {
         "            case Confirm():\n",
     ),
 }
+
+ENTERS_JOINT = "self.append_change(Configuration(voters, old=self.configuration.voters))"
+REFUSES_CHANGE = "if self.role is not Role.LEADER or self.is_changing():"
+IS_NEW_LEADER = "self.term_at(self.commit_index) != self.current_term"
+ONE_AT_A_TIME = (
+    ENTERS_JOINT,
+    f"if {IS_NEW_LEADER}:\n"
+    "            return False\n"
+    "        now = set(self.configuration.voters)\n"
+    "        steps = sorted(set(voters) - now) + sorted(now - set(voters))\n"
+    "        self.append_change(Configuration(tuple(sorted(now ^ set(steps[:1])))))",
+)
+ONLY_VOTERS = (  # A removed server never hears of it, and keeps campaigning.
+    "    # Changes.\n",
+    "    def send_to(self, peer):\n"
+    "        if peer in sum(self.configuration, ()):\n"
+    "            super().send_to(peer)\n",
+    SEND_VOTE_REQUESTS,
+    SEND_VOTE_REQUESTS.replace("self.host.peers", "set(sum(self.configuration, ())) - {self.host.id}"),
+)
+NO_NO_OP = (
+    "Role.LEADER\n        self.log.append(Entry(self.last_index() + 1, self.current_term, None))\n", "Role.LEADER\n",
+    "self.host.peers, self.last_index())", "self.host.peers, self.last_index() + 1)",
+)
+
+# Edits of the solution with membership.
+MEMBERSHIP_VARIANTS = {
+    "one-at-a-time-and-silent": (*ONE_AT_A_TIME, *ONLY_VOTERS, *NO_NO_OP),
+    "one-at-a-time": ONE_AT_A_TIME,
+    "contacts-only-voters": ONLY_VOTERS,
+    "removed-leader-stays": ("elif self.host.id not in self.configuration.voters:", "elif False:"),
+    "leaves-joint-when-asked": (
+        "self.append_change(Configuration(self.configuration.voters))", "pass",
+        REFUSES_CHANGE,
+        "if self.role is Role.LEADER and self.configuration.old and self.changed_at <= self.commit_index:\n"
+        "            self.append_change(Configuration(self.configuration.voters))\n"
+        f"            return True\n        {REFUSES_CHANGE}",
+    ),
+}
 # fmt: on

@@ -30,6 +30,7 @@ class _Manifest(msgspec.Struct, forbid_unknown_fields=True):
     network: str = "unordered"
     compaction: str = "requested"
     sources: tuple[str, ...] = ()
+    membership: bool = False
 
     def __post_init__(self) -> None:
         if self.network not in {"unordered", "ordered"}:
@@ -59,6 +60,7 @@ class Folder:
     build_command: tuple[str, ...]
     design: Design
     sources: tuple[str, ...]
+    membership: bool
 
     @classmethod
     def read(cls, path: Path) -> Folder:
@@ -71,7 +73,14 @@ class Folder:
         if not manifest.run:
             raise NoServer(f"set `run` in {file} to the command that starts your program")
         design = Design(manifest.network == "ordered", manifest.compaction == "own")
-        return cls(path.resolve(), manifest.run, manifest.build, design, manifest.sources)
+        return cls(
+            path.resolve(),
+            manifest.run,
+            manifest.build,
+            design,
+            manifest.sources,
+            manifest.membership,
+        )
 
     def build(self) -> None:
         """Run the build command, if there is one. Raise `BuildFailed` with its output."""

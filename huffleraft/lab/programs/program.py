@@ -38,7 +38,7 @@ class Program:
     """The program in *folder*. Calling it starts a server. See `Process` for *is_attached*."""
 
     def __init__(self, folder: Folder, *, is_attached: bool = False) -> None:
-        self.folder, self.design = folder, folder.design
+        self.folder, self.design, self.membership = folder, folder.design, folder.membership
         self._is_attached = is_attached
         self._is_isolated = self._hangs = False
         self._processes: dict[int, Process] = {}
@@ -50,7 +50,14 @@ class Program:
         assert isinstance(host, RecordingHost)
         self._stop(host.id)
         seed = host.random.randrange(1, 1 << 31)
-        self.handle(host, "start", peers=host.peers, seed=seed, saved=as_written(saved))
+        self.handle(
+            host,
+            "start",
+            peers=host.peers,
+            voters=host.initial_voters,
+            seed=seed,
+            saved=as_written(saved),
+        )
         return _Proxy(self, host)
 
     def begin_run(self, *, is_isolated: bool, hangs: bool) -> None:
@@ -187,3 +194,6 @@ class _Proxy:
 
     def on_read(self, read: int) -> bool:
         return self._program.handle(self._host, "read", read=read)
+
+    def on_change(self, voters: tuple[int, ...]) -> bool:
+        return self._program.handle(self._host, "change", voters=voters)

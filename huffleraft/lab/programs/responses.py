@@ -54,7 +54,14 @@ class _ServeRead(_Effect, tag="serve_read"):
     read: int
 
 
-Call: TypeAlias = _Send | _SetTimer | _CancelTimer | _Save | _Apply | _Restore | _Reply | _ServeRead
+class _UseVoters(_Effect, tag="use_voters"):
+    voters: list[int] | None = None
+    old_voters: list[int] | None = None
+
+
+Call: TypeAlias = (
+    _Send | _SetTimer | _CancelTimer | _Save | _Apply | _Restore | _Reply | _ServeRead | _UseVoters
+)
 
 
 class Response(Struct, forbid_unknown_fields=True):
@@ -84,7 +91,7 @@ def decode_response(line: bytes, number: int, event: str) -> Response:
         return response
     if event == "hello" and response.protocol != VERSION:
         raise _malformed(line, f'these labs need "protocol": {VERSION} in the response to hello')
-    if response.accepted is None and event in {"command", "read"}:
+    if response.accepted is None and event in {"command", "read", "change"}:
         raise _malformed(line, f'the response to a {event} needs "accepted", true or false')
     return response
 
@@ -131,3 +138,5 @@ def call_host(host: Host, call: Call) -> None:
             host.reply(call.command)
         case _ServeRead():
             host.serve_read(call.read)
+        case _UseVoters():
+            host.use_voters(call.voters or (), call.old_voters or ())

@@ -2,10 +2,12 @@
 
 import json
 import shlex
+from contextlib import closing
 
 import pytest
 
 from huffleraft.lab.rules import NOT_WRITTEN, Rule, Stage
+from huffleraft.lab.world import Action, World
 from jepsen_lite import run_target
 from tests.lab.languages.labs import IN_CI, TOOLS
 
@@ -54,7 +56,7 @@ def test_the_skeleton_builds_without_warnings_and_points_at_its_first_gap(labs, 
 
 
 @pytest.mark.parametrize("language", TOOLS)
-@pytest.mark.parametrize("stage", [Stage.CLIENTS] if IN_CI else Stage)
+@pytest.mark.parametrize("stage", [Stage.CLIENTS] if IN_CI else range(1, 7))
 def test_the_solution_passes(labs, language, stage):
     explanation = labs(language).solution().check(stage, range(30) if IN_CI else None)
     assert explanation is None, explanation
@@ -179,6 +181,30 @@ def test_long_lines_and_any_text_survive_the_adapter(labs, language, added):
     escaped, plain = map(json.loads, done.stdout.strip().split("\n"))
     assert escaped == plain
     assert plain["effects"][0] == {"effect": "restore", "snapshot": snapshot}
+
+
+@in_each(
+    "before,method",
+    go=[
+        "func (s *Server) OnRead(",
+        "func (s *Server) OnChange(v []int) bool {s.host.UseVoters(v, s.host.InitialVoters)",
+    ],
+    rust=[
+        "pub fn on_read(",
+        (
+            "pub fn on_change(&mut self, v: Vec<u64>) -> bool {"
+            "self.host.use_voters(&v, &self.host.initial_voters())"
+        ),
+    ],
+    javascript=["  onRead(", "onChange(v) {this.host.useVoters(v, this.host.initialVoters)"],
+)
+def test_voters_pass_through_the_adapter_in_both_directions(labs, language, before, method):
+    lab = labs(language).solution(before, f"{method}; return true }}\n{before}")
+    with closing(lab.build()) as program:
+        world = World(program, Stage.MEMBERSHIP, 6, 0, initial_voters=2)
+        world.take(Action(0, "start", 1))
+        assert world.take(Action(1, "change", 1, voters=(2, 5))).is_accepted
+    assert world.referee.voters.of(1) == ((2, 5), (1, 2))
 
 
 def test_the_go_solution_passes_the_last_step(labs, tmp_path):

@@ -22,6 +22,7 @@ type labEvent struct {
 	Server   int        `json:"server"`
 	Trace    bool       `json:"trace"`
 	Peers    []int      `json:"peers"`
+	Voters   []int      `json:"voters"`
 	Seed     int64      `json:"seed"`
 	Saved    Saved      `json:"saved"`
 	Timer    string     `json:"timer"`
@@ -79,7 +80,7 @@ func (e *labEvent) handle(servers map[int]*Server, effects *labEffects) (fields 
 	case "hello":
 		return `,"protocol":1`
 	case "start":
-		host := &Host{e.Server, e.Peers, rand.New(rand.NewSource(e.Seed)), effects}
+		host := &Host{e.Server, e.Peers, e.Voters, rand.New(rand.NewSource(e.Seed)), effects}
 		servers[e.Server] = NewServer(host, e.Saved)
 	case "timeout":
 		server.OnTimeout(e.Timer)
@@ -91,6 +92,9 @@ func (e *labEvent) handle(servers map[int]*Server, effects *labEffects) (fields 
 		server.OnSnapshot(e.Snapshot)
 	case "read":
 		return fmt.Sprintf(`,"accepted":%t`, server.OnRead(e.Read))
+	case "change": // Only stage 7 needs this method.
+		changer := any(server).(interface{ OnChange(voters []int) bool })
+		return fmt.Sprintf(`,"accepted":%t`, changer.OnChange(e.Voters))
 	}
 	return ""
 }

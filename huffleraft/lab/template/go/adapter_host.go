@@ -14,10 +14,11 @@ import (
 // Host is a server's only way to affect the world. It records each call, and carries them out in the
 // same order once the server's method has returned. The server can crash between any two of them.
 type Host struct {
-	ID      int        // the number of this server
-	Peers   []int      // the numbers of the other servers
-	Rand    *rand.Rand // the source of all random numbers, so that a run can be repeated
-	effects *labEffects
+	ID            int        // the number of this server
+	Peers         []int      // the numbers of the other servers
+	InitialVoters []int      // the voters with which the cluster began; before stage 7, all servers
+	Rand          *rand.Rand // the source of all random numbers, so that a run can be repeated
+	effects       *labEffects
 }
 
 // Send sends a message to a peer. It may be lost, delayed, reordered or duplicated.
@@ -58,6 +59,11 @@ func (h *Host) Reply(command string) {
 // ServeRead answers a read from the state machine as it is now.
 func (h *Host) ServeRead(read int) {
 	h.effects.add("serve_read", `"read":%d`, read)
+}
+
+// UseVoters reports that this server now needs a majority of voters, and of oldVoters unless nil.
+func (h *Host) UseVoters(voters, oldVoters []int) {
+	h.effects.add("use_voters", `"voters":%s,"old_voters":%s`, labJSON(voters), labJSON(oldVoters))
 }
 
 // TermOf returns the Term of any message, or 0 if it has no such field.

@@ -1,7 +1,7 @@
-// My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the six stages.
+// My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the stages.
 //
 // The names are those of Figure 2 in the Raft paper, and the messages are in messages.go. Only
-// Server, NewServer and the five On methods are required, so change everything else as you like.
+// Server, NewServer and the On methods are required, so change everything else as you like.
 //
 // The server handles one event at a time, without goroutines, locks, clocks or I/O. It tells its
 // host what to do, which happens in the same order:
@@ -14,6 +14,7 @@
 //	host.Restore(snapshot)             stage 5: replaces the state machine's state
 //	host.Reply(command)                stage 6: tells the client that its command has taken effect
 //	host.ServeRead(read)               stage 6: answers a read from the state machine as it is now
+//	host.UseVoters(voters, oldVoters)  stage 7: reports whose majority this server now needs
 //
 // host.ID and host.Peers are the servers' numbers. Take random numbers from host.Rand. To debug, use
 // log.Printf, which appears in the diagram of a failure. The standard output belongs to the adapter.
@@ -107,6 +108,12 @@ func (s *Server) OnSnapshot(snapshot Snapshot) {
 // has confirmed that it still leads. Others may return false.
 func (s *Server) OnRead(read int) bool {
 	return false
+}
+
+// Stage 7, which you turn on in lab.toml: a leader takes a step towards these voters if it safely
+// can, and returns true. The cluster begins with host.InitialVoters.
+func (s *Server) OnChange(voters []int) bool {
+	panic("not written yet")
 }
 
 // Stage 1: set a timer, after which we stop waiting for a leader.

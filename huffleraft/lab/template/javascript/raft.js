@@ -1,7 +1,7 @@
-// My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the six stages.
+// My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the stages.
 //
 // The names are those of Figure 2 in the Raft paper, and the messages are in messages.js. Only
-// Server, its constructor and its five `on` methods are required, so change the rest as you like.
+// Server, its constructor and its `on` methods are required, so change the rest as you like.
 //
 // The server handles one event at a time, without promises, setTimeout, clocks or I/O. It tells
 // its host what to do, which happens in the same order:
@@ -14,6 +14,7 @@
 //   host.restore(snapshot)             stage 5: replaces the state machine's state
 //   host.reply(command)                stage 6: tells the client that its command has taken effect
 //   host.serveRead(read)               stage 6: answers a read from the state machine as it is now
+//   host.useVoters(voters, oldVoters)  stage 7: reports whose majority this server now needs
 //
 // host.id and host.peers are the servers' numbers. Use host.random() instead of Math.random(). To
 // debug, use console.error, which appears in the diagram of a failure. The standard output belongs
@@ -94,6 +95,14 @@ export class Server {
    */
   onRead(read) {
     return false;
+  }
+
+  /**
+   * Stage 7, which you turn on in lab.toml: a leader takes a step towards these voters if it
+   * safely can, and returns true. The cluster begins with host.initialVoters.
+   */
+  onChange(voters) {
+    throw new Error("not written yet");
   }
 
   /** Stage 1: set a timer, after which we stop waiting for a leader. */

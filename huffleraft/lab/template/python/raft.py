@@ -1,6 +1,6 @@
 """My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the stages.
 
-The names are those of Figure 2 in the Raft paper. Only `Server`, its constructor and its five
+The names are those of Figure 2 in the Raft paper. Only `Server`, its constructor and its
 public `on_` methods are required, so change everything else as you like.
 
 The server does no I/O. It tells `self.host` what to do, which happens in the same order:
@@ -13,6 +13,7 @@ The server does no I/O. It tells `self.host` what to do, which happens in the sa
     host.restore(snapshot)               stage 5: replaces the state machine's state
     host.reply(command)                  stage 6: tells the client that the command has taken effect
     host.serve_read(read)                stage 6: answers a read from the state machine
+    host.use_voters(voters, old_voters)  stage 7: reports whose majority this server now needs
 
 `host.id` and `host.peers` are the servers' numbers. Take random numbers from `host.random`.
 """
@@ -45,6 +46,8 @@ class Role(Enum):
 
 class Server:
     """One server. After a crash, the host creates a new one from what the old one last saved."""
+
+    membership = False  # Set this to True when you begin stage 7.
 
     def __init__(self, host: Host, saved: Saved) -> None:
         self.host = host
@@ -95,6 +98,13 @@ class Server:
     def on_read(self, read: int) -> bool:
         """Stage 6: a leader returns True, and serves *read* once that cannot be stale."""
         return False
+
+    def on_change(self, voters: tuple[int, ...]) -> bool:
+        """Stage 7: a leader takes a step towards *voters* if it safely can, and returns True.
+
+        The cluster begins with `host.initial_voters`.
+        """
+        raise NotImplementedError
 
     def reset_election_timer(self) -> None:
         """Stage 1: set a timer, after which we stop waiting for a leader."""

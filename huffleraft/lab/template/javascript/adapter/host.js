@@ -11,11 +11,13 @@ export class Host {
   #seed;
   #record;
 
-  constructor(id, peers, seed, record) {
+  constructor(id, peers, voters, seed, record) {
     /** The number of this server. */
     this.id = id;
     /** The numbers of the other servers. */
     this.peers = Object.freeze(peers);
+    /** The voters with which the cluster began. Before stage 7, those are all servers. */
+    this.initialVoters = Object.freeze(voters);
     this.#seed = seed;
     this.#record = record;
   }
@@ -73,6 +75,15 @@ export class Host {
   /** Answers a read from the state machine as it is now. */
   serveRead(read) {
     this.#record({ effect: "serve_read", read: encode(read, 0, "the read") });
+  }
+
+  /** Reports that this server now needs a majority of the voters, and of any old ones. */
+  useVoters(voters, oldVoters = []) {
+    this.#record({
+      effect: "use_voters",
+      voters: encode(voters, [0], "the voters"),
+      old_voters: encode(oldVoters, [0], "the old voters"),
+    });
   }
 }
 

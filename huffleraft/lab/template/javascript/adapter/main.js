@@ -31,7 +31,7 @@ function handle(event) {
     case "hello":
       return { protocol: 1 };
     case "start": {
-      const host = new Host(event.server, event.peers, event.seed, record);
+      const host = new Host(event.server, event.peers, event.voters, event.seed, record);
       servers.set(event.server, new Server(host, decode(event.saved, Saved)));
       break;
     }
@@ -48,6 +48,8 @@ function handle(event) {
       return { accepted: Boolean(server.onCommand(event.command)) };
     case "read":
       return { accepted: Boolean(server.onRead(event.read)) };
+    case "change":
+      return { accepted: Boolean(server.onChange(event.voters)) };
   }
 }
 

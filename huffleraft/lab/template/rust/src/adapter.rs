@@ -20,6 +20,16 @@ use adapter::stacks;
 use json::Json;
 use raft::Server;
 
+/// Lets a server build without the method of stage 7. Its own method takes precedence.
+#[allow(dead_code)]
+trait WithoutMembership {
+    fn on_change(&mut self, _voters: Vec<u64>) -> bool {
+        panic!("stage 7 needs the public method Server::on_change")
+    }
+}
+
+impl WithoutMembership for Server {}
+
 fn main() -> io::Result<()> {
     stacks::install_handlers();
     let mut servers = BTreeMap::new();
@@ -48,7 +58,8 @@ fn handle(event: &Json, servers: &mut BTreeMap<u64, Server>, effects: &Rc<Effect
     match (event.get::<String>("event").as_str(), servers.get_mut(&id)) {
         ("hello", _) => return response.with_value("protocol", &1),
         ("start", _) => {
-            let host = Host::new(id, event.get("peers"), event.get("seed"), effects.clone());
+            let (peers, voters) = (event.get("peers"), event.get("voters"));
+            let host = Host::new(id, peers, voters, event.get("seed"), effects.clone());
             servers.insert(id, Server::new(host, event.get("saved")));
         }
         ("timeout", Some(server)) => server.on_timeout(&event.get::<String>("timer")),
@@ -59,6 +70,9 @@ fn handle(event: &Json, servers: &mut BTreeMap<u64, Server>, effects: &Rc<Effect
         }
         ("read", Some(server)) => {
             return response.with_value("accepted", &server.on_read(event.get("read")));
+        }
+        ("change", Some(server)) => {
+            return response.with_value("accepted", &server.on_change(event.get("voters")));
         }
         (other, _) => panic!("unexpected event {other}"),
     }

@@ -1,7 +1,7 @@
-//! My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the six stages.
+//! My Raft. `huffleraft lab run` tests it, and `huffleraft lab book labs` describes the stages.
 //!
 //! The names are those of Figure 2 in the Raft paper, and the messages are in messages.rs. Only
-//! `Server`, `new` and the five `on_` methods are required, so change everything else as you like.
+//! `Server`, `new` and the `on_` methods are required, so change everything else as you like.
 //!
 //! The server handles one event at a time, without threads, clocks or I/O. It tells its host what
 //! to do, which happens in the same order:
@@ -15,6 +15,7 @@
 //! host.restore(&snapshot)             stage 5: replaces the state machine's state
 //! host.reply(command)                 stage 6: tells the client that its command has taken effect
 //! host.serve_read(read)               stage 6: answers a read from the state machine as it is now
+//! host.use_voters(&voters, &old)      stage 7: reports whose majority this server now needs
 //! ```
 //!
 //! `host.id()` and `host.peers()` are the servers' numbers. Take random numbers from
@@ -112,6 +113,12 @@ impl Server {
     /// majority has confirmed that it still leads. Others may return false.
     pub fn on_read(&mut self, read: u64) -> bool {
         false
+    }
+
+    /// Stage 7, which you turn on in lab.toml: a leader takes a step towards these voters if it
+    /// safely can, and returns true. The cluster begins with `host.initial_voters()`.
+    pub fn on_change(&mut self, voters: Vec<u64>) -> bool {
+        todo!()
     }
 
     /// Stage 1: set a timer, after which we stop waiting for a leader.

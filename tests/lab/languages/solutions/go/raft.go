@@ -1,4 +1,4 @@
-// A solution to all six stages. It confirms reads with a round number in its heartbeats.
+// A solution to stages 1 to 6. It confirms reads with a round number in its heartbeats.
 // It ranges over maps on purpose, because their random order must not change a run.
 package main
 

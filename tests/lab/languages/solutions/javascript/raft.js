@@ -1,4 +1,4 @@
-// A solution to all six stages. It has messages of its own for pre-votes and for confirming reads,
+// A solution to stages 1 to 6. It has messages of its own for pre-votes and for confirming reads,
 // and a leader begins its term with a no-op.
 
 import { stampOf } from "./adapter/host.js";

@@ -20,15 +20,23 @@ pub type Effects = RefCell<Vec<Json>>;
 pub struct Host {
     id: u64,
     peers: Vec<u64>,
+    voters: Vec<u64>,
     seed: Cell<u64>,
     effects: Rc<Effects>,
 }
 
 impl Host {
-    pub fn new(id: u64, peers: Vec<u64>, seed: u64, effects: Rc<Effects>) -> Self {
+    pub fn new(
+        id: u64,
+        peers: Vec<u64>,
+        voters: Vec<u64>,
+        seed: u64,
+        effects: Rc<Effects>,
+    ) -> Self {
         Self {
             id,
             peers,
+            voters,
             seed: Cell::new(seed),
             effects,
         }
@@ -42,6 +50,11 @@ impl Host {
     /// The numbers of the other servers. This is a copy, so a loop over it may change the server.
     pub fn peers(&self) -> Vec<u64> {
         self.peers.clone()
+    }
+
+    /// The voters with which the cluster began. Before stage 7, those are all servers.
+    pub fn initial_voters(&self) -> Vec<u64> {
+        self.voters.clone()
     }
 
     /// The source of all random numbers, so that a run can be repeated. It uses SplitMix64.
@@ -94,6 +107,12 @@ impl Host {
     /// Answers a read from the state machine as it is now.
     pub fn serve_read(&self, read: u64) {
         self.record(effect("serve_read").with_value("read", &read));
+    }
+
+    /// Reports that this server now needs a majority of `voters`, and of any `old_voters`.
+    pub fn use_voters(&self, voters: &[u64], old_voters: &[u64]) {
+        let report = effect("use_voters").with_value("voters", &voters.to_vec());
+        self.record(report.with_value("old_voters", &old_voters.to_vec()));
     }
 
     fn record(&self, effect: Json) {

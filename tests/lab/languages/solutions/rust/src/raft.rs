@@ -1,4 +1,4 @@
-//! A solution to all six stages. Each read waits for a no-op of its own to be committed.
+//! A solution to stages 1 to 6. Each read waits for a no-op of its own to be committed.
 
 use std::collections::{HashMap, HashSet};
 
