@@ -332,13 +332,20 @@ def fetch(url: str, document: bytes | None = None) -> bytes:
         return response.read()
 
 
+def new_folder(parent: Path | None = None) -> Path:
+    """Create a folder that others can read, because root runs PostgreSQL as another user."""
+    folder = Path(tempfile.mkdtemp(prefix="huffleraft-wheel-", dir=parent))
+    folder.chmod(0o755)
+    return folder
+
+
 def follow(there: Installation, guide: Guide, cluster: str | None = None) -> None:
     """Run the first command of *guide* in an empty folder, with only its own libraries."""
     *setup, command = guide.steps()
     install = (UV, "pip", "install", "--python", there.bin / "python", there.wheel)
     there.run(*install, "--exact")
-    folder = tempfile.mkdtemp(dir=there.folder)
-    lines = [f"cd {shlex.quote(folder)}"]
+    folder = new_folder(there.folder)
+    lines = [f"cd {shlex.quote(str(folder))}"]
     for line in setup:
         if line.startswith("pip install "):
             there.run(*install, *shlex.split(line, comments=True)[2:])
@@ -424,7 +431,7 @@ def main() -> None:
         parser.error(f"tests/project/guides.py has no {', '.join(unknown)}")
     # A shell's background jobs ignore SIGINT, and the commands would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    folder = Path(tempfile.mkdtemp(prefix="huffleraft-wheel-"))
+    folder = new_folder()
     try:
         wheel = build(folder)
         if is_ci:

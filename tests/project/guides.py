@@ -92,6 +92,7 @@ OWN_TARGET = (
 OWN_TEST = (
     "pip install pytest",
     *OWN_TARGET,
+    "rm examples/guest_list/test_guest_list.py",
     "cp my_target.py test_mine.py",
     """echo 'def test(jepsen): jepsen.assert_caught(MyTarget, faults="none")' >> test_mine.py""",
 )
