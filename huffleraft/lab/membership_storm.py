@@ -13,8 +13,8 @@ from huffleraft.lab.voters import Configuration
 from huffleraft.lab.world import World
 
 SERVERS: Final = 6
-INITIAL_VOTERS: Final = (3, 1, 4, 2, 4, 5, 3, 4, 4)
-"""The runs take these in turn. Rival changes of one server can split only an even number."""
+INITIAL_VOTERS: Final = (3, 1, 4, 2, 4, 5, 3, 4, 2)
+"""The runs take these numbers in turn."""
 
 
 class MembershipStorm:
@@ -47,6 +47,17 @@ class MembershipStorm:
             if ruler := self._elect():
                 self._rule(ruler, random.choice(turns))
 
+    def compete(self) -> None:
+        """Let new leaders change one server at once. Only every second one is heard, and barely."""
+        self._faults.cease()
+        self._strides, self._growth = (1,), 0.3
+        for is_heard in (False, True, False):
+            if ruler := self._elect():
+                self._change(ruler, is_new=True)
+                self._faults.run(2)
+                if is_heard:
+                    self._replicate(ruler, self._audience(ruler))
+
     def interrupt_change(self) -> None:
         """Leave the calm a change that meets a snapshot, a crash or a rival.
 
@@ -71,6 +82,9 @@ class MembershipStorm:
         for node in random.choice(((), (ruler,), nodes)):
             faults.clock.take("start", node)
         if not is_heard and (rival := self._elect()) not in {0, ruler}:
+            if random.choice((True, False)):  # A snapshot will replace the change.
+                self._replicate(rival, set(nodes) - {ruler})
+                faults.snapshot(rival)
             self._replicate(rival, nodes)
 
     def _change(self, node: int, *, is_new: bool) -> bool:
@@ -123,11 +137,10 @@ class MembershipStorm:
                     self._replicate(ruler, random.choice((nodes, joiners | self._audience(ruler))))
                     self._reigns.gather(ruler, ())
                     self._change(ruler, is_new=False)
-            match random.randrange(8):
-                case 0 | 1 | 2 | 3:
-                    self._replicate(ruler, self._audience(ruler))
-                case 4:
-                    self._replicate(ruler, random.sample(nodes, random.randint(2, len(nodes))))
+            if (draw := random.randrange(8)) < 4:
+                self._replicate(ruler, self._audience(ruler))
+            elif draw == 4:
+                self._replicate(ruler, random.sample(nodes, random.randint(2, len(nodes))))
             if random.random() < 0.2:
                 faults.snapshot(ruler)
 

@@ -114,7 +114,15 @@ class Referee:
             case RequestVoteResponse():
                 self._elections.on_refusal(node)
             case AppendEntries() | InstallSnapshot():
-                self._on_leading(node, message)
+                try:
+                    self._on_leading(node, message)
+                except Broken as broken:
+                    if message.term < known.term:
+                        broken.sentence += (
+                            f" (The request has term {message.term}, and n{node} had already "
+                            f"reached term {known.term}.)"
+                        )
+                    raise
             case AppendEntriesResponse() if message.success:
                 self._on_acknowledgement(node, to, message)
             case AppendEntriesResponse():
@@ -141,6 +149,12 @@ class Referee:
             )
         if isinstance(message, InstallSnapshot):
             self.commits.check_snapshot(node, "sent", _whole_snapshot(message))
+            if (later := message.snapshot.last_included_term) > term:
+                raise Broken(
+                    Rule.TERMS,
+                    f"n{node} sent a snapshot from term {later} as the leader of term {term}, so "
+                    "it built that request after its term was over.",
+                )
         elif self._stage >= Stage.REPLICATION:
             log = self._check_entries(node, message)
             if len(log) > len(known.holds):
@@ -332,6 +346,12 @@ class Referee:
         check_saved(node, saved, self.commits, self._logs, self._stage)
         self._count_saved_copy(node)
         if gap := known.not_saved():
+            if "voted_for" in gap and saved.voted_for:
+                raise Broken(
+                    Rule.ONE_VOTE,
+                    f"n{node} voted twice in term {saved.current_term}: for "
+                    f"n{known.promised_vote}, and then for n{saved.voted_for}, which it saved.",
+                )
             has_snapshot = _index_of(saved.snapshot) or known.snapshot_given
             raise Broken(
                 Rule.SNAPSHOT_REPLACES_LOG if has_snapshot and "entry" in gap else Rule.SAVE_FIRST,

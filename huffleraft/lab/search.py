@@ -180,13 +180,16 @@ class Search:
 
     def _try_changes(self, seed: int, random: Random) -> Result:
         calm = tuple(range(1, SERVERS + 1)) if seed < 10 or seed % 2 else ()
-        spare = SERVERS - INITIAL_VOTERS[seed % len(INITIAL_VOTERS)]
+        has_rivals = seed % 8 == 6  # Their changes can split only an even number of voters.
+        spare = SERVERS - (4 if has_rivals else INITIAL_VOTERS[seed % len(INITIAL_VOTERS)])
         world = self.new_world(run := Run(seed, SERVERS, calm=calm, spare=spare))
         rounds, has_reigns = min(seed // 2, random.choice((3, 4, 6))), random.random() < 0.75
 
         def rage() -> None:
-            storm = MembershipStorm(world, random, has_reigns=has_reigns)
-            if seed % 4 == 3:
+            storm = MembershipStorm(world, random, has_reigns=has_reigns or has_rivals)
+            if has_rivals:
+                storm.compete()
+            elif seed % 4 == 3:
                 storm.rage(rounds // 4)
                 storm.interrupt_change()
             else:

@@ -190,7 +190,7 @@ MISTAKES = {
         "self.voted_for = saved.voted_for", "self.voted_for = None"),
     "term-is-not-loaded": (4, None,
         "self.current_term = saved.current_term", "self.current_term = 0"),
-    "vote-is-kept-only-on-the-disk": (4, None,
+    "vote-is-kept-only-on-the-disk": (4, Rule.ONE_VOTE,
         *SEPARATE_VOTE, "self.voted_for = saved.voted_for", "self.voted_for = None"),
     "log-is-not-loaded": (4, None,
         "self.log = list(saved.log)", "self.log = []"),
@@ -223,7 +223,7 @@ MISTAKES = {
     "voter-forgets-its-snapshot": (5, Rule.UP_TO_DATE,
         "ours = (self.term_at(self.last_index()), self.last_index())",
         "ours = (self.log[-1].term, self.log[-1].index) if self.log else (0, 0)"),
-    "install-forgets-the-vote": (5, None,
+    "install-forgets-the-vote": (5, Rule.ONE_VOTE,
         *SEPARATE_VOTE, "self.host.restore(snapshot)", "self.host.restore(snapshot)\n            self.voted_for = None"),
     # Clients. These edit the solution with clients.
     "applies-every-retry": (6, Rule.APPLIES_ONCE,
@@ -280,6 +280,7 @@ MISTAKES = {
     # The bug of 2015, in the errata of the dissertation.
     "changes-before-it-commits-in-its-term": (7, Rule.QUORUMS_OVERLAP,
         *ONE_AT_A_TIME, IS_NEW_LEADER, "False"),
+    # redpanda-data/redpanda, pull request 17675
     "changes-before-the-last-change-commits": (7, Rule.QUORUMS_OVERLAP,
         *ONE_AT_A_TIME, REFUSES_CHANGE, "if self.role is not Role.LEADER:"),
     "changes-two-servers-at-once": (7, Rule.QUORUMS_OVERLAP,
@@ -330,8 +331,23 @@ MISTAKES = {
         "found = self.configuration_at(self.last_index())\n"
         "        if max(found[0], self.snapshot.last_included_index) >= getattr(self, 'changed_at', 0):\n"
         "            self.changed_at, self.configuration = found"),
+    # databendlabs/openraft, issue 1808
+    "install-keeps-overwritten-voters": (7, None,
+        ADOPTS,
+        "if getattr(self, 'changed_at', 0) > self.commit_index < self.snapshot.last_included_index:\n"
+        "            self.kept = self.configuration\n"
+        f"        {ADOPTS}\n"
+        "        self.kept = None if self.changed_at else getattr(self, 'kept', None)\n"
+        "        self.configuration = self.kept or self.configuration"),
+    # scylladb/scylladb, issue 10618
+    "old-voter-does-not-vote-for-itself": (7, Rule.CHANGES_FINISH,
+        "self.votes = {self.host.id}", "self.votes = {self.host.id} & {*self.configuration.voters}"),
+    # tikv/tikv, issue 3572
+    "joiner-does-not-save-its-vote": (7, Rule.SAVE_FIRST,
+        SAVE_VOTE, f"            if self.last_index() or self.host.id in self.host.initial_voters:\n    {SAVE_VOTE}"),
     "snapshot-has-no-voters": (7, None,
         "configuration=configuration", "configuration=None"),
+    # canonical/raft, issue 250
     "snapshot-has-the-latest-voters": (7, Rule.VOTERS_FOLLOW_LOG,
         "self.configuration_at(snapshot.last_included_index)", "self.configuration_at(self.last_index())"),
     "restarts-with-the-voters-of-its-snapshot": (7, None,

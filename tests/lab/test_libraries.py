@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from huffleraft.lab import AppendEntries, check_stage
+from huffleraft.lab import AppendEntries, InstallSnapshot, check_stage
 from huffleraft.lab.descriptions import describe_effect
 from huffleraft.lab.design import Design
 from huffleraft.lab.errors import NoServer
@@ -183,3 +183,18 @@ def test_keep_going_explains_each_kind_of_failure_once(tmp_path):
         "AssertionError",
         "AssertionError",
     ]
+
+
+def test_a_late_request_may_not_carry_a_later_state():
+    referee = Search(Server, Stage.SNAPSHOTS).try_seed(9).world.referee
+    term, leader = min(referee.leaders.items())
+    referee.known[leader].first_term = 0  # as if it had never restarted
+
+    def send(index):
+        referee.on_send(
+            leader, 3, InstallSnapshot(term, leader, referee.commits.snapshot_at(index))
+        )
+
+    send(1)
+    with pytest.raises(Broken, match="after its term was over"):
+        send(len(referee.commits.log))
