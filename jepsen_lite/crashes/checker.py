@@ -16,7 +16,7 @@ from jepsen_lite.crashes.options import Action, UserCheck
 from jepsen_lite.crashes.places import filled
 from jepsen_lite.crashes.recording import lines_of
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, why_no_mounts
-from jepsen_lite.crashes.states import Point, State
+from jepsen_lite.crashes.states import Key, Point, State
 from jepsen_lite.crashes.workspace import Workspace
 from jepsen_lite.machine.disks.model import SnapshotEntry
 from jepsen_lite.machine.disks.mounts import Mounts
@@ -47,7 +47,7 @@ class Checked(NamedTuple):
 
     point: Point
     rank: int
-    key: Hashable
+    key: Key
     is_new: bool
     rejection: Rejection | None = None
 

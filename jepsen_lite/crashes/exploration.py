@@ -21,6 +21,8 @@ _TURNS_MIN: Final = 8
 _ROUNDS_MAX: Final = 12
 """Duplicates do not count against the budget. This bounds the time spent on finding them."""
 _FIRST_BATCH: Final = 64
+_CROWDED_POINTS: Final = 3
+"""How many points of a shape are tried if one has so many files that they need representatives."""
 
 
 class Exploration:
@@ -46,6 +48,10 @@ class Exploration:
             self.groups = {point: [point] for point in _spread(sorted(only))}
         self.sizes = dict.fromkeys(sorted(chain(*self.groups.values())), 1)
         """How many outcomes each point has. They are counted only when its turn comes near."""
+        ends = {point for points in self.groups.values() for point in points[:2]}
+        disks = visit(self._recording, ends if only is None else ())
+        self.crowded = {point for point, disk, _ in disks if disk.represented()}
+        """The first and last points of shapes at which a few files stand for many."""
 
     def last_calls(self) -> dict[Point, Call | None]:
         """Return the call before each point."""
@@ -62,6 +68,10 @@ class Exploration:
         limit, end = len(seen) + self._budget, max(self.sizes, default=None)
         # The end comes first, because all the work and all the promises precede it.
         groups = sorted(self.groups.items(), key=lambda group: group[1][0] != end)
+        groups = [
+            (shape, points if self.crowded.isdisjoint(points) else points[:_CROWDED_POINTS])
+            for shape, points in groups
+        ]
         firsts = [points[0] for shape, points in groups if shape not in finished]
         rests = [points if shape in finished else points[1:] for shape, points in groups]
         if (yield from self._states_at(firsts, seen, limit)):

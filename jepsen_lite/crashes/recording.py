@@ -10,6 +10,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
+from jepsen_lite.crashes.representatives import represented
 from jepsen_lite.machine.disks.model.trail import TracedDisk
 from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -20,7 +21,7 @@ PRINT: Final = "print"
 BEGIN_SYNC: Final = "begin_sync"
 """Precedes one of the `SYNCS`, with the same ticket, if anything happened while that was held."""
 SYNCS: Final = frozenset({"sync", "write_back"})
-WRITES: Final = frozenset({"write", "truncate", "fallocate"})
+WRITES: Final = frozenset({"write", "truncate", "fallocate", "change_attributes"})
 CREATIONS: Final = frozenset({"create", "mknod", "mkdir", "symlink"})
 NAMINGS: Final = CREATIONS | {"link", "unlink", "rmdir", "rename"}
 CHANGES: Final = WRITES | NAMINGS
@@ -43,6 +44,12 @@ class Event(NamedTuple):
 
 class StillDisk(TracedDisk):
     """A disk on which nothing becomes durable with age, so the program's speed does not matter."""
+
+    has_representatives = True
+
+    def represented(self) -> set[int]:
+        """Return the inodes for which a few similar ones stand."""
+        return represented(self) if self.has_representatives else set()
 
     def advance(self, now: int) -> None:
         """Set the time that files are stamped with."""
@@ -118,7 +125,8 @@ class Recording:
 class SavedRecording(msgspec.Struct, frozen=True):
     """The content of the file `recording` in a crash test's folder, as MessagePack."""
 
-    version: Literal[1, 2]
+    version: Literal[1, 2, 3]
+    """A recording keeps the states that it had when its version was current."""
     directory: bytes
     setup: list[Event]
     """The events that lead from an empty disk to the start of the run."""
@@ -136,6 +144,7 @@ class SavedRecording(msgspec.Struct, frozen=True):
         """Return the run, on a disk with the crash model *model*."""
         start = Recording(StillDisk(model, now=0), self.setup).final_disk()
         start.tears_alone = self.tears_alone
+        start.tracks_times = start.has_representatives = self.version > 2
         return Recording(start, self.run)
 
     def write(self, folder: Path) -> None:
@@ -159,7 +168,7 @@ class SavedRecording(msgspec.Struct, frozen=True):
             for text in sentences
         ]
         return cls(
-            2,
+            max(saved.version, 2),
             saved.directory,
             saved.setup,
             saved.run,

@@ -25,6 +25,13 @@ TIMEOUTS_MAX: Final = 5
 _SHARE_MIN: Final = 10
 """The smallest budget of a further recording."""
 
+_REPRESENTED: Final = Gap(
+    GapCode.SAMPLED,
+    "each of many similar files",
+    "a few of them were lost and torn one by one, and the others only together",
+    "test an unusual file in a smaller run",
+)
+
 _T = TypeVar("_T")
 
 
@@ -59,6 +66,7 @@ class Search:
         """
         self._progress(stage or "listing the crash states")
         exploration = Exploration(recording, budget, every_call=self._every_call)
+        self.gaps += [_REPRESENTED] * bool(exploration.crowded)
         tallies = {
             point: PointTally(_kind(recording, point), call, recording.context, left_out=1)
             for point, call in exploration.last_calls().items()

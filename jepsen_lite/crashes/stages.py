@@ -117,8 +117,8 @@ def _search(
 
 def _refuse_a_wrong_check(main: Recording, checker: Checker, search: Search) -> None:
     """Raise InvalidPlan if the check also fails without a crash."""
-    untouched = key_of(main.start.walk(), b"")
-    is_suspect = any(failed.state.key == untouched for failed in search.failures)
+    files, output, _ = key_of(main.start.walk(), b"")
+    is_suspect = any(failed.state.key[:2] == (files, output) for failed in search.failures)
     if is_suspect and (ended := checker.check_alone(main.start.walk(), b"")).status != 0:
         raise refusal(
             "the check fails without a crash, on the files from before the run",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from typing import NamedTuple
 
@@ -19,6 +19,14 @@ class Point(NamedTuple):
     is_added: bool = False
 
 
+class Key(NamedTuple):
+    """Hashes that tell states apart. Inode numbers do not count."""
+
+    files: int
+    output: int
+    revisions: int
+
+
 class State(NamedTuple):
     """One result of a crash."""
 
@@ -29,7 +37,7 @@ class State(NamedTuple):
     before: StillDisk
     after: StillDisk
     acknowledged: bytes
-    key: Hashable
+    key: Key
     is_new: bool
     untouched: Untouched = NOTHING
     """The files of the state that *before* and *after* leave out."""
@@ -68,9 +76,11 @@ def rebuild(recording: Recording, point: Point, rank: int) -> tuple[StillDisk, b
 
 def key_of(
     entries: Iterable[SnapshotEntry], acknowledged: bytes, untouched: Untouched = NOTHING
-) -> Hashable:
-    """Return a small value that tells states apart. Times and inode numbers do not count."""
-    return digest_of(entries) + untouched.digest, hash(acknowledged)
+) -> Key:
+    """Return the key of the state with the files *entries* and *untouched*."""
+    entries = list(entries)
+    revised = ((one.path, one.attributes.revision) for one in entries if one.attributes.revision)
+    return Key(digest_of(entries) + untouched.digest, hash(acknowledged), hash(tuple(revised)))
 
 
 def points_of(recording: Recording, every_call: bool) -> Iterator[Point]:

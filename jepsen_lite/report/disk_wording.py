@@ -92,6 +92,8 @@ def _describe_file(loss: FileLoss) -> str:
 
 
 def _describe_name(loss: NameLoss, data: FileLoss | None) -> str:
+    if loss.change == "attributes":
+        return "a change to its mode, owner or times was undone; no fsync had followed it"
     what = {
         "create": "its creation",
         "link": "the link with this name",

@@ -116,11 +116,13 @@ def describe_amount(losses: Sequence[Losses]) -> str:
     """Return a phrase on how many bytes and names are in *losses*, which must not all be empty."""
     files = [file for one in losses for file in one.files if not file.only_name]
     names, omitted = sum(len(one.names) for one in losses), sum(one.omitted for one in losses)
+    attributes = sum(name.change == "attributes" for one in losses for name in one.names)
     size = sum(one.lost for one in files)
     parts = (
         size and count(size, "byte"),
         files and not size and count(len(files), "file change"),
-        names and count(names, "directory change"),
+        names > attributes and count(names - attributes, "directory change"),
+        attributes and count(attributes, "attribute change"),
         omitted and count(omitted, "further change"),
     )
     return join_names([part for part in parts if isinstance(part, str)] or ["a name"], "and")

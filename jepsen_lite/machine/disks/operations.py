@@ -11,6 +11,7 @@ import errno
 import mmap
 import os
 import stat
+import time
 from collections.abc import Callable
 from typing import Final
 
@@ -101,15 +102,18 @@ class Operations:
         flags, size, atime, mtime, atime_ns, mtime_ns, mode, uid, gid = fuse.SETATTR_IN.unpack(body)
         if flags & fuse.SET_SIZE:
             self._disk.truncate(inode, size)
+        now = time.time_ns()  # The kernel's clock lags behind the one that stamps our writes.
         asked = (
             (fuse.SET_MODE, "mode", stat.S_IMODE(mode)),
             (fuse.SET_UID, "uid", uid),
             (fuse.SET_GID, "gid", gid),
             (fuse.SET_ATIME, "atime", atime * _NANOSECONDS + atime_ns),
             (fuse.SET_MTIME, "mtime", mtime * _NANOSECONDS + mtime_ns),
+            (fuse.SET_ATIME_NOW, "atime", now),
+            (fuse.SET_MTIME_NOW, "mtime", now),
         )
         if changes := {name: value for flag, name, value in asked if flags & flag}:
-            self._disk.set_attributes(inode, **changes)
+            self._disk.change_attributes(inode, **changes)
         return self._getattr(inode, body)
 
     def _statfs(self, _inode: int, _body: memoryview) -> bytes:

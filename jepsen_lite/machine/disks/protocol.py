@@ -68,6 +68,8 @@ SET_GID: Final = 1 << 2
 SET_SIZE: Final = 1 << 3
 SET_ATIME: Final = 1 << 4
 SET_MTIME: Final = 1 << 5
+SET_ATIME_NOW: Final = 1 << 7
+SET_MTIME_NOW: Final = 1 << 8
 
 # The flag of FSYNC.
 DATA_ONLY: Final = 1

@@ -40,9 +40,9 @@ class FileLoss(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class NameLoss(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An unsynced change to a directory, which was undone."""
+    """An unsynced change to a directory or to the attributes of a file, which was undone."""
 
-    change: Literal["create", "link", "remove", "rename"]
+    change: Literal["create", "link", "remove", "rename", "attributes"]
     path: str
     to: str | None = None
     """The new path, for a rename."""

@@ -42,7 +42,7 @@ def changed_pages(disk: Disk, inode: int, descriptor: int) -> Iterator[tuple[int
 
 
 def first_difference(files: Files) -> bytes | None:
-    """Return the path of a file whose name, mode or content is not as the model has it."""
+    """Return the path of a file whose name, mode, time or content is not as the model has it."""
     with ExitStack() as cleanup:
         for entry in files.disk.walk():
             path, inode = os.path.join(files.directory, entry.path), entry.attributes.inode
@@ -53,6 +53,8 @@ def first_difference(files: Files) -> bytes | None:
             if (status.st_mode ^ entry.attributes.mode) & ~(
                 stat.S_ISUID | stat.S_ISGID
             ) and entry.path:
+                return path
+            if status.st_mtime_ns != entry.attributes.mtime and stat.S_ISREG(status.st_mode):
                 return path
             if stat.S_ISDIR(status.st_mode):
                 if not os.access(path, os.R_OK | os.X_OK):

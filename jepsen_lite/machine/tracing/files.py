@@ -43,6 +43,13 @@ class Files:
         if self.inode_of(status) != inode:
             self._inodes[status.st_dev, status.st_ino] = inode
             self.disk.hold(inode)
+            self.copy_time(inode, status)
+
+    def copy_time(self, inode: int, status: os.stat_result | None = None) -> None:
+        """Give *inode* the time that the kernel has stamped on a file that is in use."""
+        mtime = (status or os.fstat(self.descriptors[inode])).st_mtime_ns
+        if mtime != self.disk.attributes(inode).mtime:
+            self.disk.set_attributes(inode, mtime=mtime)
 
     def inode_of(self, status: os.stat_result | None) -> int | None:
         """Return the model's inode for a real file, or None if it is not one of ours."""

@@ -103,6 +103,7 @@ class Mappings:
                 except OSError as error:  # The program still sees what it has stored.
                     self.errors[inode] = error.errno or errno.EIO
                     disk.write(inode, offset, data)
+            self._files.copy_time(inode)
 
     def keep_those_of(self, threads: Iterable[int]) -> set[int]:
         """Return the inodes that *threads* have mapped, and stop comparing the others."""

@@ -146,6 +146,8 @@ class Names:
                 if not has_failed(result) and self._files.inode_of(old.status()) != moved:
                     extra = [flags & 0xFFFF_FFFF] if flags & 0xFFFF_FFFF else []
                     self._disk.rename(old.parent, old.name, new.parent, new.name, *extra)
+                    if moved and (status := new.status()):  # XFS stamps a directory that moves.
+                        self._files.copy_time(moved, status)
             elif ROOT in {moved, self._files.inode_of(new.status())}:
                 os.lstat(old.path)
                 outside = new.path if moved == ROOT else old.path
@@ -163,7 +165,10 @@ class Names:
         path = call.resolve(base, text, follow=follow)
         status = os.stat(path, follow_symlinks=follow)
         inode = self._files.keep(path, status)
-        if inode and not has_failed((yield Run.ALONE)):
+        if not inode:
+            return
+        self._mappings.collect(inode)
+        if not has_failed((yield Run.ALONE)):
             status = os.fstat(self._files.descriptors[inode])
             values = {
                 "mode": stat.S_IMODE(status.st_mode),
@@ -172,7 +177,7 @@ class Names:
                 "atime": status.st_atime_ns,
                 "mtime": status.st_mtime_ns,
             }
-            self._disk.set_attributes(inode, **{field: values[field] for field in fields.split()})
+            self._disk.change_attributes(inode, **{one: values[one] for one in fields.split()})
 
     @contextmanager
     def _place(self, path: bytes) -> Iterator[_Place]:
@@ -181,6 +186,8 @@ class Names:
         with opened(folder, os.O_PATH | os.O_DIRECTORY) as descriptor:
             parent = self._files.inode_of(os.fstat(descriptor))
             yield _Place(parent, name, own_path(descriptor) + b"/" + name)
+            if parent:
+                self._files.copy_time(parent, os.fstat(descriptor))
 
     def _create(self, path: bytes) -> Steps:
         with self._place(path) as place:

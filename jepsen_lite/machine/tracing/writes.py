@@ -101,6 +101,7 @@ class Writes:
             self._disk.truncate(inode, size)
             if size == 0:
                 self._closes.watch(inode)
+        self._files.copy_time(inode)
 
     def allocate(self, call: Call, descriptor: int, mode: int, offset: int, length: int) -> Steps:
         """Handle `fallocate`. Modes that the model lacks fail, as on many file systems."""
@@ -116,6 +117,7 @@ class Writes:
             result is None and self._has_changed(inode, offset, length)
         ):
             self._disk.fallocate(inode, mode, offset, length)
+        self._files.copy_time(inode)
 
     def _write(
         self,
@@ -150,6 +152,7 @@ class Writes:
         if size is None:
             self._copy_changes(inode, offset, offset)
         if size is None or size <= 0:
+            self._files.copy_time(inode)
             return
         start, end = offset, offset + size
         if uses_position and _position(call, descriptor) != end:  # Another thread has moved it.
@@ -165,7 +168,9 @@ class Writes:
     def _copy_range(self, inode: int, start: int, end: int) -> None:
         if inode in self._mappings.writable:  # Earlier stores to these pages cannot come later.
             start, end = start - start % PAGE, end + -end % PAGE
-        self._disk.write(inode, start, os.pread(self._files.descriptors[inode], end - start, start))
+        descriptor = self._files.descriptors[inode]
+        self._disk.advance(os.fstat(descriptor).st_mtime_ns)
+        self._disk.write(inode, start, os.pread(descriptor, end - start, start))
 
     def _copy_changes(self, inode: int, start: int, end: int) -> tuple[int, int]:
         """Search the file for a write, and return its range, or else the one that was expected."""
@@ -173,6 +178,7 @@ class Writes:
         for offset, data in changes:
             self._disk.write(inode, offset, data)
             end = offset + len(data)
+        self._files.copy_time(inode)
         return changes[0][0] if changes else start, end
 
     def _has_changed(self, inode: int, offset: int, length: int) -> bool:

@@ -5,6 +5,7 @@
 import ctypes
 import os
 from functools import partial
+from pathlib import Path
 from random import Random
 
 from jepsen_lite.machine.namespaces.privileges import call_libc
@@ -16,7 +17,7 @@ AT_FDCWD = -100
 
 
 def program(seed, length=60):
-    """Return a function that makes *length* calls, and prints the result of each."""
+    """Return a function that makes *length* calls, and prints each result and the `times`."""
     return partial(_run, seed, length)
 
 
@@ -31,9 +32,14 @@ def _run(seed, length):
             call()
         except OSError as error:
             name += f": {error.strerror}"
-        os.write(1, f"{name}\n".encode())
+        os.write(1, f"{name}\t{times()}\n".encode())
     for file in files:  # The order of the closes at an exit is up to the kernel.
         os.close(file)
+
+
+def times():
+    """Return the times of all files, in ascending order."""
+    return sorted(path.lstat().st_mtime_ns for path in (Path(), *Path().rglob("*")))
 
 
 def _calls(random, files, folder):
@@ -81,5 +87,7 @@ def _calls(random, files, folder):
         "rmdir": lambda: os.rmdir(name),
         "chmod": lambda: os.chmod(name, 0o700),
         "fchmod": lambda: os.fchmod(file, 0o640),
+        "utime": lambda: os.utime(name, (offset, size)),
+        "touch": lambda: os.utime(file),
     }
     return [*common.items()] * 4 + [*rare.items()]

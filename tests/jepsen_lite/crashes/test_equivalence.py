@@ -4,13 +4,14 @@ Set RECORDER_SEEDS to try more programs.
 """
 
 import os
+import stat
 
 import pytest
 
 from jepsen_lite.crashes.recorders import record_with
 from jepsen_lite.crashes.recording import PRINT, Recording, StillDisk
 from jepsen_lite.crashes.states import key_of
-from jepsen_lite.machine.tracing import closes, syncs, writes
+from jepsen_lite.machine.tracing import closes, files, syncs, writes
 from jepsen_lite.machine.tracing.numbers import NATIVE
 from jepsen_lite.machine.tracing.steps import Sync
 from jepsen_lite.plan import CrashModel
@@ -53,7 +54,10 @@ def states(recorder, seed, directory):
     for index, disk in Recording(start, events).replay():
         if index < len(events) and events[index].name == PRINT:
             found = {key_of(disk.after(outcome).walk(), b"") for outcome in disk.outcomes(0)}
-            yield from ((line, found) for line in events[index].args[0].splitlines())
+            for line in events[index].args[0].decode().splitlines():
+                call, _, times = line.partition("\t")
+                has_times = times == str(sorted(entry.attributes.mtime for entry in disk.walk()))
+                yield call, found, has_times or f"the run saw other times under {recorder}"
 
 
 def first_difference(seed, directory):
@@ -77,12 +81,18 @@ def replace(owner, name, value):
     return lambda patch: patch.setattr(owner, name, value)
 
 
+def only_for_files(self, inode, status=None, copy_time=files.Files.copy_time):
+    if not stat.S_ISDIR(self.disk.attributes(inode).mode):
+        copy_time(self, inode, status)
+
+
 # None of these changes the final files, so the tracer's own comparison cannot find them. Each
 # comes with the first seed that is known to catch it.
 PLANTED_BUGS = {
     "fdatasync is missed": (hide("fdatasync"), 0),
     "syncfs is missed": (hide("syncfs"), 1),
     "sync_file_range is missed": (hide("sync_file_range"), 18),
+    "a directory gets our own time": (replace(files.Files, "copy_time", only_for_files), 0),
     "closes are missed": (replace(closes.Closes, "watch", lambda *_: None), 12),
     "RWF_DSYNC is missed": (replace(writes, "_RWF_DSYNC", 0), 0),
     "O_DSYNC syncs the whole file": (replace(writes, "Sync", lambda *args: Sync(*args[:3])), 2),

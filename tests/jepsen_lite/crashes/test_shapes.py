@@ -10,6 +10,7 @@ from jepsen_lite.crashes.recording import StillDisk
 from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.crashes.test_states import Program
+from tests.jepsen_lite.machine.disks.model.folder import files_of
 
 NAMES = {
     "fixed": lambda _: "segment",
@@ -80,6 +81,7 @@ def test_no_shape_is_repeated_before_each_is_finished():
 @pytest.mark.long
 def test_huge_shapes_do_not_starve_the_others():
     program = Program(CrashModel.EXT4)
+    program.start.has_representatives = False
     for number in range(100):
         add(program, b"%d" % number, b"x", is_synced=False)
         if number == 50:
@@ -99,3 +101,43 @@ def test_a_backlog_of_unsynced_calls_is_grouped_in_linear_time(monkeypatch):
         program.pipe.append(b"ok\n")
     assert len(program.explore().groups) == 2
     assert len(lookups) <= 2 * 200
+
+
+def unsynced_files(count, name_of, *, model=CrashModel.EXT4, prints=False):
+    program = Program(model)
+    for number in range(count):
+        add(program, name_of(number).encode(), b"x", is_synced=False)
+        program.pipe += [b"ok\n"] * prints
+    return program
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model", CrashModel)
+@pytest.mark.parametrize("prints", [False, True])
+def test_more_similar_files_do_not_need_more_states(model, prints):
+    few, many = (
+        len(list(program.explore().states(set())))
+        for count in (20, 80)
+        for program in [unsynced_files(count, NAMES["numbered"], model=model, prints=prints)]
+    )
+    assert many <= few
+
+
+def test_each_of_many_files_is_damaged_beside_a_whole_index_which_is_also_damaged_alone():
+    program = unsynced_files(20, lambda number: "index" if number == 5 else f"part-{number}")
+    states = [files_of(state.after) for state in program.explore().states(set())]
+    for damage in b"", b"\0":
+        damaged = [{name for name in files if files[name] == damage} for files in states]
+        assert {"index"} in damaged
+        assert len(set().union(*(names for names in damaged if "index" not in names))) == 19
+
+
+@pytest.mark.long
+def test_one_unsafe_step_among_many_similar_files_is_found():
+    program = Program(CrashModel.EXT4)
+    for number in range(30):
+        add(program, b"%d" % number, b"x", is_synced=False)
+        if number == 7:
+            program.disk.rename(ROOT, b"f", ROOT, b"backup")
+            program.disk.rename(ROOT, b"7", ROOT, b"f")
+    assert any("f" not in files_of(state.after) for state in program.explore().states(set()))

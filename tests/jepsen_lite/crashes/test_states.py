@@ -102,7 +102,7 @@ def test_a_file_can_be_written_after_it_was_deleted():
     assert {len(list(one.after.walk())) for one in program.explore().states(set())} == {1, 2}
 
 
-@pytest.mark.parametrize("budget", [1, 10, 60])
+@pytest.mark.parametrize("budget", [1, 10, 80])
 def test_a_small_budget_is_spread_over_the_whole_recording(budget):
     program = Program()
     for number in range(20):
@@ -139,7 +139,8 @@ def test_every_call_of_the_kernel_that_changes_a_disk_is_recorded():
     called = re.findall(r"disk\.(\w+)\(", inspect.getsource(drive) + inspect.getsource(operations))
     reads = {"attributes", "counts", "listing", "lookup", "read", "readlink", "usage", "walk"}
     upkeep = {"advance", "forget", "forget_all", "hold", "note", "note_unmodelled"}
-    assert set(called) - reads - upkeep - {"crash", "release", "snapshot"} == METHODS - {BEGIN_SYNC}
+    recorded = METHODS - {BEGIN_SYNC, "set_attributes"}
+    assert set(called) - reads - upkeep - {"crash", "release", "snapshot"} == recorded
 
 
 def test_a_recording_of_version_2_is_read_with_its_gaps():
@@ -173,13 +174,13 @@ def test_a_recording_of_version_1_gets_no_new_states_even_after_a_replay(tmp_pat
 
 def test_a_recording_of_version_1_is_read():
     recording = SavedRecording.read(VERSION_1).under(CrashModel.EXT4)
-    assert {event.name for event in recording.events} >= METHODS - {BEGIN_SYNC}
+    assert {event.name for event in recording.events} >= METHODS - {BEGIN_SYNC, "change_attributes"}
     assert (b"saved\n", b"old\n") in contents(Exploration(recording, 100))
 
 
 @pytest.mark.parametrize(
     "change",
-    [{"version": 3}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
+    [{"version": 4}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
 )
 def test_a_damaged_recording_is_refused(tmp_path, change):
     saved = msgspec.msgpack.decode((VERSION_1 / "recording").read_bytes())

@@ -422,6 +422,7 @@ def test_a_store_during_the_sync_of_its_log_precedes_the_end_of_that_sync(trace)
         ("ftruncate", lambda file: (os.ftruncate(file, 0), os.unlink("f"))),
         ("ftruncate", lambda file: (os.ftruncate(file, 0), os.pwrite(file, b"y", 0))),
         ("fchmod", lambda file: os.fchmod(file, 0o400)),
+        ("utimensat", lambda file: os.utime(file, (1, 1))),
         ("unlinkat", lambda _: call_libc("unlinkat", -100, b"f", 0)),
         ("mkdirat", lambda _: call_libc("mkdirat", -100, b"d", 0o700)),
     ],

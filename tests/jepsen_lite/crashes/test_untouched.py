@@ -51,6 +51,7 @@ def recording_of(calls, model=CrashModel.EXT4):
     disk.link(TWIN, A, b"twin")
     disk.symlink(ROOT, b"symlink", b"h")
     disk.write_back()
+    disk.reset_counts()
     return Recording(disk, [Event(name, tuple(args), {}, 2 * 10**9) for name, *args in calls])
 
 

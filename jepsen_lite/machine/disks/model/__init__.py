@@ -3,7 +3,7 @@
 The package does no IO and reads no clock, and all its random choices follow from a given seed.
 
 Every file and directory has a *cached* state, which programs see, and a *stored* state, which is
-durable. Changes to names and sizes wait in the `journal`, and written data waits in dirty pages.
+durable. Changes to names, sizes and attributes wait in the `journal`, and data in dirty pages.
 `volume` moves both to the stored state, and `survival` has the rules for how far they can have got
 at a power loss. Within those rules, `tearing` chooses at random, and `outcomes` systematically.
 """

@@ -27,6 +27,8 @@ class Change(ABC):
         """The inodes whose sync must make the change durable."""
         self.inodes = inodes
         """All inodes that the change keeps in memory."""
+        self.subjects = inodes
+        """The inodes that the change is about, without the directories that hold their names."""
         self.keys = keys
         self.cost = CHANGE_COST + cost
         self.weight = self.cost
@@ -40,6 +42,7 @@ class Change(ABC):
         """Return the same change for a copy of the disk."""
         twin = copy.copy(self)
         twin.owners, twin.inodes = set(map(twins.of, self.owners)), set(map(twins.of, self.inodes))
+        twin.subjects = set(map(twins.of, self.subjects))
         return twin
 
     @abstractmethod
@@ -78,7 +81,6 @@ class NameChange(Change):
             Binding(twins.of(directory), name, inode and twins.of(inode))
             for directory, name, inode in self.bindings
         )
-        twin.subjects = set(map(twins.of, self.subjects))
         twin.removed = set(map(twins.of, self.removed))
         return twin
 
@@ -89,6 +91,21 @@ class NameChange(Change):
                 directory.stored[name] = inode
             else:
                 del directory.stored[name]
+
+
+class AttributeChange(Change):
+    """A call of `chmod`, `chown` or `utime`. It has no owner, because `fdatasync` ignores it."""
+
+    def __init__(self, inode: Inode) -> None:
+        super().__init__(set(), {inode}, [self.key_of(inode)], 0)
+
+    @staticmethod
+    def key_of(inode: Inode) -> Key:
+        """Return the key of all such changes to *inode*. No name contains a slash."""
+        return inode.number, b"/"
+
+    def store(self) -> None:
+        """Do nothing. Attributes have no stored state, and the journal resets those it loses."""
 
 
 class FileChange(Change):

@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from random import Random
 from typing import Final, Self
 
-from jepsen_lite.machine.disks.model.changes import CHANGE_COST, Change, Flush, Punch, Resize
+from jepsen_lite.machine.disks.model.changes import (
+    CHANGE_COST,
+    Change,
+    Flush,
+    NameChange,
+    Punch,
+    Resize,
+)
 from jepsen_lite.machine.disks.model.content import PAGE, PAGE_COST, pages_in
 from jepsen_lite.machine.disks.model.inodes import MAX_SIZE, NOW, Directory, File, Inode, error
 from jepsen_lite.machine.disks.model.losses import Before
@@ -165,15 +173,18 @@ class Disk(Names):
         is_spared = is_retry and isinstance(found, File) and not found.dirty
         if self.trouble is Trouble.FAILING_SYNC and not is_spared:
             self._fail_sync(found)
+        attributes = () if data_only else self._journal.attribute_changes(found)
         if ticket is not None:
-            self._finish_sync(found, *self._begun.pop(ticket))
+            began, awaited = self._begun.pop(ticket)
+            self._finish_sync(found, began, awaited)
+            self._journal.commit(position for position in attributes if position < began)
             return
         if self._ext4 and self._journal.pending:
             self._journal.commit_overwrites(NOW)
             self._journal.commit_before(self._awaited(found, data_only, span))
         if span and isinstance(found, File):
             self._flush_range(found, *span)
-        self._journal.commit(self._journal.owned_by(found))
+        self._journal.commit([*self._journal.owned_by(found), *attributes])
         self._last_sync = self._journal.position
         if isinstance(found, File):
             found.ever_synced = True
@@ -186,13 +197,30 @@ class Disk(Names):
         return self._journal.position
 
     def is_pending(self, position: int) -> bool:
-        """Return whether a change to a name or a size is at *position*, and not durable yet."""
+        """Return whether a change in the journal is at *position*, and not durable yet."""
         return position in self._journal.pending
 
     def unsynced_pages(self, inode: int) -> int:
         """Return how many pages of a file are not durable. Appended zeros count as one."""
         file = self._inodes.get(inode)
         return (len(file.dirty) or min(len(file.growths), 1)) if isinstance(file, File) else 0
+
+    def unsynced_work(self) -> dict[int, Hashable]:
+        """Return a summary of what each inode can lose, in the order of their last changes."""
+        work: defaultdict[Inode, list[Hashable]] = defaultdict(list)
+        for change in self._journal.pending.values():
+            kind = change.loss.change if isinstance(change, NameChange) else type(change)
+            for inode in change.subjects:
+                work[inode].append(kind)
+        for file in self._unsynced_files():
+            parts = file.dirty, file.growths, file.earlier, file.stored.pages
+            work[file] += (min(len(part), 2) for part in parts)
+        inodes = sorted(work, key=lambda inode: (inode.changed_at, inode.number))
+        return {inode.number: tuple(work[inode]) for inode in inodes}
+
+    def represented(self) -> Collection[int]:
+        """Return the inodes that get no `outcomes` of their own, because others stand for them."""
+        return ()
 
     def outcomes(self, seed: int) -> Sequence[Outcome]:
         """List the ways to lose power now that are worth trying, the most revealing first.
@@ -208,6 +236,7 @@ class Disk(Names):
             last_sync=self._last_sync,
             ext4=self._ext4,
             tears_alone=self.tears_alone,
+            represented=self.represented(),
         )
 
     def crash(self, seed: int | Outcome) -> Losses:
@@ -294,8 +323,11 @@ class Disk(Names):
         for inode in self._inodes.values():
             if isinstance(inode, File) and inode not in behind:
                 inode.set_failed_aside()
+        lost = self._journal.lost_metadata(ext4=self._ext4)
         undone = self._journal.abandon()
         self._load()
+        for number in lost.keys() & self._inodes.keys():
+            self._inodes[number].reset(lost[number])
         return undone
 
     def _commit_changes_of(self, files: set[File]) -> None:
@@ -309,7 +341,8 @@ class Disk(Names):
         """Do what `_touch` and `_settle` do for a live file, in one call for the sake of writes."""
         if file.dropped:
             file.dropped.clear()
-        file.mtime = file.ctime = self._now
+        self._stamp(file)
+        file.ctime = self._now
         file.changed_at = self._journal.position
         cost = file.cost()
         self._inode_cost += cost - file.charged

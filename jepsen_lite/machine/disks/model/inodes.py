@@ -55,6 +55,19 @@ class Attributes(NamedTuple):
     atime: int
     mtime: int
     ctime: int
+    revision: int = 0
+    """See `Inode.revision`."""
+
+
+class Metadata(NamedTuple):
+    """The attributes of an inode that a power loss can reset."""
+
+    mode: int
+    uid: int
+    gid: int
+    atime: int
+    mtime: int
+    revision: int
 
 
 class Inode:
@@ -66,6 +79,11 @@ class Inode:
         self.uid = uid
         self.gid = gid
         self.atime = self.mtime = self.ctime = now
+        self.revision = 0
+        """How often the data, the times or the owner were changed since the counts were reset.
+
+        It stands for the times when states are compared, because it is the same in every run.
+        """
         self.target = b""
         self.links = 0
         self.unnamed = False
@@ -91,10 +109,18 @@ class Inode:
 
     def attributes(self) -> Attributes:
         """Return the attributes that programs see."""
-        times = self.atime, self.mtime, self.ctime
+        times = self.atime, self.mtime, self.ctime, self.revision
         return Attributes(
             self.number, self.mode, self.links, self.uid, self.gid, *self._sizes(), *times
         )
+
+    def metadata(self) -> Metadata:
+        """Return the value for a later `reset`."""
+        return Metadata(self.mode, self.uid, self.gid, self.atime, self.mtime, self.revision)
+
+    def reset(self, metadata: Metadata) -> None:
+        """Go back to earlier attributes."""
+        self.mode, self.uid, self.gid, self.atime, self.mtime, self.revision = metadata
 
     def _sizes(self) -> tuple[int, int]:
         return len(self.target), 0

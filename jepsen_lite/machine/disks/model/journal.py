@@ -1,14 +1,21 @@
-"""The changes to names and sizes that are not durable yet, and the order that they must keep."""
+"""The changes to names, sizes and attributes that are not durable yet, and their order."""
 
 from __future__ import annotations
 
 import copy
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from itertools import takewhile
 
-from jepsen_lite.machine.disks.model.changes import Change, FileChange, Flush, Key, NameChange
-from jepsen_lite.machine.disks.model.inodes import Directory, File, Inode
+from jepsen_lite.machine.disks.model.changes import (
+    AttributeChange,
+    Change,
+    FileChange,
+    Flush,
+    Key,
+    NameChange,
+)
+from jepsen_lite.machine.disks.model.inodes import Directory, File, Inode, Metadata
 from jepsen_lite.machine.disks.model.twins import Twins
 
 
@@ -30,6 +37,9 @@ class Journal:
         self._settle = settle
         self._latest: dict[Key, int] = {}
         self._owned: dict[Inode, set[int]] = {}
+        self._newest = 0
+        self._metadata: OrderedDict[tuple[int, int], Metadata] = OrderedDict()
+        """What an inode had when a change was recorded, by that position and the inode's number."""
 
     def copy(self, twins: Twins, settle: Callable[[Inode], None]) -> Journal:
         """Return the same journal for a copy of the disk."""
@@ -38,11 +48,13 @@ class Journal:
         twin.underway = [flush.copy(twins) for flush in self.underway]
         twin._settle, twin._latest = settle, dict(self._latest)
         twin._owned = {twins.of(inode): set(owned) for inode, owned in self._owned.items()}
+        twin._metadata = self._metadata.copy()
         return twin
 
     def record(self, change: Change, now: int) -> None:
         """Add *change*, before the cached names are changed."""
         change.position, change.time = self.position, now
+        self._newest = self.position
         self.position += 1
         if isinstance(change, NameChange):
             self._order_names(change)
@@ -73,6 +85,26 @@ class Journal:
             if moved:
                 keys = [(up.parent.number, up.name) for up in directory.ancestry() if up.parent]
                 change.needs += [self._latest[key] for key in keys if key in self._latest]
+
+    def save_metadata(self, inode: Inode) -> None:
+        """Note that the next change to the attributes of *inode* depends on the newest change."""
+        if self.pending and (key := (self._newest, inode.number)) not in self._metadata:
+            self._metadata[key] = inode.metadata()
+
+    def lost_metadata(self, *, ext4: bool) -> dict[int, Metadata]:
+        """Return what inodes go back to if all pending changes are lost, by their numbers."""
+        return {
+            number: metadata
+            for (position, number), metadata in reversed(self._metadata.items())
+            if ext4 or position in self.pending
+        }
+
+    def attribute_changes(self, inode: Inode) -> Iterator[int]:
+        """Yield the positions of the pending changes to the attributes of *inode*."""
+        position = self._latest.get(AttributeChange.key_of(inode), -1)
+        while position in self.pending:
+            yield position
+            position = max(self.pending[position].needs, default=-1)
 
     def owned_by(self, inode: Inode) -> Iterable[int]:
         """Return the positions of the changes that a sync of *inode* must commit."""
@@ -166,3 +198,6 @@ class Journal:
                 del self._owned[owner]
         for inode in change.inodes:
             inode.pins -= 1
+        oldest = next(iter(self.pending), self.position)
+        while self._metadata and next(iter(self._metadata))[0] < oldest:
+            self._metadata.popitem(last=False)

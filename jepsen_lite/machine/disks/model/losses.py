@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
-from jepsen_lite.machine.disks.model.changes import Change, NameChange
+from jepsen_lite.machine.disks.model.changes import AttributeChange, Change, NameChange
 from jepsen_lite.machine.disks.model.content import PAGE, SECTOR, ZEROS, Content
 from jepsen_lite.machine.disks.model.inodes import Directory, File, Inode, readable
 from jepsen_lite.machine.disks.values import FileLoss, Losses, NameLoss
@@ -25,13 +25,15 @@ class Before:
     def __init__(self, root: Directory) -> None:
         self._files: dict[File, tuple[bytes, Content, Content]] = {}
         self._directories: dict[Directory, dict[bytes, Inode]] = {}
+        self._paths: dict[Inode, bytes] = {}
         for path, inode in root.walk():
+            self._paths.setdefault(inode, path or b".")
             if isinstance(inode, File) and inode not in self._files:
                 self._files[inode] = path, inode.cached.copy(), inode.stored.copy()
             elif isinstance(inode, Directory):
                 self._directories[inode] = dict(inode.cached)
 
-    def losses(self, survivors: set[Inode], undone: Iterable[Change]) -> Losses:
+    def losses(self, survivors: set[Inode], undone: Sequence[Change]) -> Losses:
         """Compare with the stored state of *survivors*. Files keep their earlier paths."""
         files = []
         for file, (path, seen, durable) in self._files.items():
@@ -42,6 +44,9 @@ class Before:
                 files.append(replace(loss, only_name=was_durable and file not in survivors))
         files.sort(key=lambda loss: -loss.lost)
         names = self._name_losses(survivors, undone)
+        reset = {one for each in undone if isinstance(each, AttributeChange) for one in each.inodes}
+        paths = sorted(self._paths[inode] for inode in reset & survivors & self._paths.keys())
+        names += (NameLoss("attributes", readable(path)) for path in paths)
         omitted = len(files[MAX_LISTED:]) + len(names[MAX_LISTED:])
         return Losses(tuple(files[:MAX_LISTED]), tuple(names[:MAX_LISTED]), omitted)
 

@@ -6,7 +6,13 @@ import errno
 import stat
 from typing import Final
 
-from jepsen_lite.machine.disks.model.changes import CHANGE_COST, Binding, NameChange, NameChangeKind
+from jepsen_lite.machine.disks.model.changes import (
+    CHANGE_COST,
+    AttributeChange,
+    Binding,
+    NameChange,
+    NameChangeKind,
+)
 from jepsen_lite.machine.disks.model.inodes import (
     INODE_COST,
     NAME_COST,
@@ -51,7 +57,7 @@ class Names(Volume):
         atime: int | None = None,
         mtime: int | None = None,
     ) -> Attributes:
-        """Change the given attributes. A power loss never undoes this."""
+        """Copy attributes from a real file. Unlike `change_attributes`, this is not a call."""
         found = self._inode(inode)
         if mode is not None:
             found.mode = stat.S_IFMT(found.mode) | stat.S_IMODE(mode)
@@ -61,6 +67,17 @@ class Names(Volume):
         found.mtime = found.mtime if mtime is None else mtime
         self._touch(found)
         return found.attributes()
+
+    def change_attributes(self, inode: int, **values: int) -> None:
+        """Do what `chmod`, `chown` and `utime` do. The keywords are those of `set_attributes`."""
+        found = self._inode(inode)
+        old = {"mode": stat.S_IMODE(found.mode), "uid": found.uid, "gid": found.gid}
+        if changed := {name for name, value in values.items() if value != old.get(name)}:
+            self._record(AttributeChange(found))
+            self._journal.save_metadata(found)
+            found.revision += changed != {"mode"}
+        self.set_attributes(inode, **values)
+        self._trim_journal()
 
     def listing(self, inode: int) -> list[tuple[bytes, int, int]]:
         """Return the name, the inode and the mode of each entry, starting with the two dots."""
@@ -198,7 +215,7 @@ class Names(Volume):
             if old := directory.cached.pop(name, None):
                 count_link(directory, old, -1)
         for directory, name, new in bindings:
-            directory.mtime = self._now
+            self._stamp(directory)
             if new:
                 add_name(directory, name, new)
         for inode in change.inodes:

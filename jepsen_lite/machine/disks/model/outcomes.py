@@ -6,7 +6,7 @@ and their number grows only with the changes, the files, and the logarithm of a 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, combinations, count, islice, zip_longest
 from math import comb
 from random import Random
@@ -26,7 +26,14 @@ _WHOLE: Final = (Span(0, MAX_SIZE),)
 
 
 def list_outcomes(
-    journal: Journal, files: list[File], seed: int, *, last_sync: int, ext4: bool, tears_alone: bool
+    journal: Journal,
+    files: list[File],
+    seed: int,
+    *,
+    last_sync: int,
+    ext4: bool,
+    tears_alone: bool,
+    represented: Collection[int],
 ) -> list[Outcome]:
     """List the outcomes for *journal* and the *files* with unsynced data, the plainest first.
 
@@ -38,15 +45,22 @@ def list_outcomes(
 
     A file is torn while all else survives. With *tears_alone*, it is also torn while all else is
     lost, such as the log that would have repaired it.
+
+    The *represented* inodes are lost and torn only together.
     """
     if not journal.pending and not files:
         return [Outcome()]
     views = list(_views(journal, files, ext4=ext4))
-    new, old, alone = [], [], []
+    positions = _positions(journal, represented)
+    new, old, alone, crowd = [], [], [], []
     for reached, view in views:
         file, tears = view.file, _damaged(view, reached, ext4=ext4)
         is_first = min(file.moments(), default=NOW) >= last_sync
-        if file.changed_at > last_sync and (is_first or file.stored.pages):
+        if file.number in represented:
+            if reached == NOW:
+                lost = Outcome(files=(FileOutcome(file.number, 0),))
+                crowd.append(chain([lost], tears))
+        elif file.changed_at > last_sync and (is_first or file.stored.pages):
             new.append(list(tears))
             if tears_alone and len(files) > 1:
                 alone.append([Outcome(reached, files=tear.files) for tear in new[-1]])
@@ -54,15 +68,17 @@ def list_outcomes(
                 alone.append([Outcome(files=tear.files) for tear in new[-1]])
         elif reached == NOW:
             old.append(islice(tears, 2))
+    singles = [view for at, view in views if at == NOW and view.file.number not in represented]
+    chosen = [file for file in files if file.number not in represented]
     kinds = [
-        _prefixes(journal, files),
-        _in_turns([*new, _together(old)]),
-        _single_files([view for reached, view in views if reached == NOW]),
-        _interruptions(files, last_sync, Random(seed)),
+        _prefixes(positions, files),
+        _in_turns([*new, _together(old), _together(crowd)]),
+        _single_files(singles),
+        _interruptions(chosen, last_sync, Random(seed)),
         _in_turns(alone),
     ]
     if not ext4:
-        kinds.append(_single_changes(journal))
+        kinds.append(_single_changes(positions))
     return list(dict.fromkeys([Outcome(), Outcome(NOW, NOW, NOW), *_in_turns(kinds)]))
 
 
@@ -76,21 +92,32 @@ def _together(tears: Iterable[Iterator[Outcome]]) -> Iterator[Outcome]:
         yield Outcome(NOW, NOW, NOW, tuple(each.files[0] for each in outcomes if each))
 
 
-def _prefixes(journal: Journal, files: list[File]) -> Iterator[Outcome]:
+def _positions(journal: Journal, represented: Collection[int]) -> list[int]:
+    """Return the positions of the changes, except within a run of changes to *represented*."""
+    positions, was_skipped = [], False
+    for position, change in journal.pending.items():
+        is_skipped = all(inode.number in represented for inode in change.subjects)
+        if not (is_skipped and was_skipped):
+            positions.append(position)
+        was_skipped = is_skipped
+    return positions
+
+
+def _prefixes(positions: list[int], files: list[File]) -> Iterator[Outcome]:
     """Yield each prefix of the journal with no data, with the data of its time, and with all."""
-    if files and journal.pending:
+    if files and positions:
         yield Outcome(NOW)
-    for position in reversed(journal.pending):
-        if position != journal.oldest().position:
+    for position in reversed(positions):
+        if position != positions[0]:
             yield Outcome(position)
         if files:
             yield Outcome(position, position, position)
             yield Outcome(position, NOW, NOW)
 
 
-def _single_changes(journal: Journal) -> Iterator[Outcome]:
+def _single_changes(positions: list[int]) -> Iterator[Outcome]:
     """Lose only one change and those that need it, or keep only one and those that it needs."""
-    for position in reversed(journal.pending):
+    for position in reversed(positions):
         yield Outcome(NOW, NOW, NOW, exception=position)
         yield Outcome(NEVER, NOW, NOW, exception=position)
 

@@ -129,6 +129,17 @@ class TracedDisk(Disk):
         with self._traced("fallocate", self.path_of(inode), detail, inode, erased):
             super().fallocate(inode, mode, offset, length)
 
+    def change_attributes(self, inode: int, **values: int) -> None:
+        """Change a mode, an owner or times, and remember the call."""
+        name, detail = "utime", ""
+        if "uid" in values or "gid" in values:
+            old = self.attributes(inode)
+            name, detail = "chown", f"to {values.get('uid', old.uid)}:{values.get('gid', old.gid)}"
+        elif "mode" in values:
+            name, detail = "chmod", f"to {values['mode']:03o}"
+        with self._traced(name, self.path_of(inode), detail):
+            super().change_attributes(inode, **values)
+
     def begin_sync(self, *args: Any, ticket: int, **options: Any) -> None:
         """Begin a slow sync. It is listed where it finishes, with a note on where it began."""
         super().begin_sync(*args, ticket=ticket, **options)

@@ -41,6 +41,9 @@ class Usage(NamedTuple):
 class Volume:
     """The base of `Disk`. *mode*, *uid* and *gid* are those of the root directory."""
 
+    tracks_times = True
+    """Whether the time of a write belongs to the state, and is ordered with the journal."""
+
     def __init__(
         self,
         model: CrashModel,
@@ -190,6 +193,7 @@ class Volume:
         """Start counting calls from zero. What could not be modelled stays on record."""
         self._writes = self._syncs = self._failed_syncs = self._refused_writes = 0
         for inode in self._inodes.values():
+            inode.revision = 0
             if isinstance(inode, File):
                 inode.written = False
 
@@ -207,6 +211,14 @@ class Volume:
     def _touch(self, inode: Inode) -> None:
         inode.ctime = self._now
         inode.changed_at = self._journal.position
+
+    def _stamp(self, inode: Inode) -> None:
+        """Set the time of modification. On ext4, it cannot outlive an earlier change."""
+        if self.tracks_times:
+            if self._ext4:
+                self._journal.save_metadata(inode)
+            inode.revision += isinstance(inode, File)
+        inode.mtime = self._now
 
     def _settle(self, inode: Inode) -> None:
         """Count the memory of *inode* again, and free what nothing refers to any more."""
