@@ -58,7 +58,10 @@ def crash_test(  # one argument for each option
     ] = False,
     errors: Annotated[
         list[str] | None,
-        typer.Option(metavar="ENOSPC,EIO", help="Also fail each write or sync in turn."),
+        typer.Option(
+            metavar="ENOSPC,EIO",
+            help="Also fail each write or sync in turn. ENOSPC also fills the disk there.",
+        ),
     ] = None,
     states: Annotated[int, typer.Option(help="The most distinct states to check.")] = 2000,
     jobs: Annotated[

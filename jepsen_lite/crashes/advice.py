@@ -12,7 +12,7 @@ from jepsen_lite.crashes.causes import Cause, Failed, Symptoms, words_of
 from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Options
-from jepsen_lite.crashes.recording import CHANGES, Recording
+from jepsen_lite.crashes.recording import CHANGES, FULL, SHORT, Recording
 from jepsen_lite.crashes.repairs import Place, Repair, candidates, describe, places_in, syncs_of
 from jepsen_lite.crashes.states import Point, State, visit
 
@@ -31,6 +31,14 @@ _NOTHING_LOST: Final = (
 _AFTER_AN_ERROR: Final = (
     "After a write or a sync has failed, do not acknowledge that data or rely on it. "
     "A second sync succeeds without writing it."
+)
+_SHORT_WRITE: Final = (
+    "The program ignored a short write: the disk accepted only a part of the data, without an "
+    "error. Check the count that each write returns, and write the rest in a loop."
+)
+_FULL_DISK: Final = (
+    "A full disk can cause a short write, and then refuses all that needs more space. Check the "
+    "result and the count of each write, and keep the old data until the new data is complete."
 )
 _NO_SYNC: Final = (
     "None of the syncs that were tried removes this failure. If a write was torn or left zeros, "
@@ -78,7 +86,7 @@ def advise(
         recording = cause.example.recording
         repair: Repair = ()
         if any(event.error for event in recording.events):
-            cause.advice = _AFTER_AN_ERROR
+            cause.advice = _after_errors(recording)
         elif not cause.symptoms.losses:
             cause.advice = _NOTHING_LOST
         else:
@@ -102,6 +110,20 @@ def advise(
     for home, members in merged.items():  # Only now, because an interruption reports all causes.
         home.members += members
     return list(merged)
+
+
+def _after_errors(recording: Recording) -> str:
+    """Return the advice for a run in which calls have failed."""
+    unfinished: set[Hashable] = set()
+    for name, args, *_, error in recording.events:
+        if error == SHORT:
+            unfinished.add(args[:2])
+        elif name == "write":
+            unfinished.discard(args[:2])
+    if unfinished:
+        return _SHORT_WRITE
+    is_full = any(event.error in {FULL, SHORT} for event in recording.events)
+    return _FULL_DISK if is_full else _AFTER_AN_ERROR
 
 
 class _Trial(NamedTuple):

@@ -10,17 +10,28 @@ from contextlib import closing
 from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, NoReturn, cast
 
 from jepsen_lite.crashes.causes import pattern_of
 from jepsen_lite.crashes.holds import Holds
 from jepsen_lite.crashes.interceptor import Interceptor
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.crashes.recording import BEGIN_SYNC, CHANGES, METHODS, PRINT, Event, StillDisk
+from jepsen_lite.crashes.recording import (
+    BEGIN_SYNC,
+    CHANGES,
+    FULL,
+    METHODS,
+    PRINT,
+    SHORT,
+    Event,
+    StillDisk,
+)
 from jepsen_lite.crashes.sandbox import Exit, Program, Sandbox, read_available
+from jepsen_lite.crashes.space import Space, pages_for
 from jepsen_lite.crashes.sync_starts import SyncStarts
 from jepsen_lite.machine.disks.drive import Drive
-from jepsen_lite.machine.disks.model import Disk
+from jepsen_lite.machine.disks.model import PAGE, Attributes, Disk, Usage
+from jepsen_lite.machine.disks.model.disk import ZERO_RANGE
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan
@@ -43,6 +54,13 @@ class Injection(NamedTuple):
     error: str
 
 
+class Filling(NamedTuple):
+    """A disk that fills up. These are the arguments of its `Space`."""
+
+    pages: int
+    seconds: float
+
+
 class Take(NamedTuple):
     """What was observed of one program."""
 
@@ -61,16 +79,24 @@ class Recorder:
 
     Output is read before each call is made. It therefore follows every call that had returned when
     it was printed. With several threads it may follow some more, which promises less, not more.
+
+    A call that may need space must first be admitted, as `Gate` describes.
     """
 
     def __init__(
-        self, disk: StillDisk, injection: Injection | None = None, holds: Holds | None = None
+        self,
+        disk: StillDisk,
+        injection: Injection | Filling | None = None,
+        holds: Holds | None = None,
     ) -> None:
         self.events: list[Event] = []
         self.read_output: Callable[[], bytes] = bytes
         self.collect_stores: Callable[[], object] = lambda: None
         self._disk = disk
-        self._injection = injection
+        self.space = Space(disk, *injection) if isinstance(injection, Filling) else None
+        self._injection = injection if isinstance(injection, Injection) else None
+        self._cuts: dict[int, int] = {}
+        """The offsets at which the latest admitted calls run out of space, by their inodes."""
         self._holds = holds
         if holds:
             holds.read_output = self.buffer_output
@@ -92,9 +118,44 @@ class Recorder:
         """Set the time of the next calls."""
         self._now = now
 
-    def will_fail(self) -> bool:
-        """Return whether the next `FALLIBLE` call gets the injected error."""
-        return self._injection is not None and self._injection.number == self._fallible
+    def admit_write(self, inode: int, offset: int, size: int) -> int:
+        """Return how many of *size* bytes fit, or raise OSError."""
+        if self._next_error():
+            self._call("write", inode, offset, b"")
+        return self._fitting(inode, offset, size) or self._refuse("write", inode, offset, b"")
+
+    def admit_fallocate(self, inode: int, mode: int, offset: int, length: int) -> int:
+        """Return how many of *length* bytes fit, or raise OSError."""
+        call = "fallocate", inode, mode, offset, length
+        if self._next_error():
+            self._call(*call)
+        fitting = self._fitting(inode, offset, length) if pages_for(self._disk, *call) else length
+        if fitting < (length if mode & ZERO_RANGE else 1):
+            self._refuse(*call)
+        return fitting
+
+    def admit_name(self, kind: str, parent: int, name: bytes, target: bytes = b"") -> None:
+        """Raise OSError if there is no space for a new directory or symlink."""
+        pages = pages_for(self._disk, kind, parent, name, target)
+        if self.space and self.space.grant(pages) < pages:
+            self._refuse(kind, parent, name)
+
+    def free_pages(self) -> int | None:
+        """Return the free space of a disk that has filled up."""
+        return self.space.free() if self.space else None
+
+    def write(self, inode: int, offset: int, data: bytes | memoryview) -> int:
+        """Record a write, and whether it was cut short."""
+        self._call("write", inode, offset, data)
+        if self._cuts.pop(inode, None) == (end := offset + len(data)):
+            self.events.append(Event("write", (inode, end, b""), {}, self._now, SHORT))
+        return len(data)
+
+    def fallocate(self, inode: int, mode: int, offset: int, length: int) -> None:
+        """Record an allocation. As on ext4, one that was cut short fails, but keeps its part."""
+        self._call("fallocate", inode, mode, offset, length)
+        if self._cuts.pop(inode, None) == offset + length:
+            self._refuse("fallocate", inode, mode, offset, length)
 
     def buffer_output(self) -> None:
         """Take what the program has printed, so that it does not block."""
@@ -111,10 +172,6 @@ class Recorder:
             self.events.append(Event(PRINT, (bytes(self._output[:end]),), {}, self._now))
             del self._output[:end]
             self._has_printed = True
-
-    def note_write(self, writer: int | None) -> None:
-        """Note who makes the next write. See `SyncStarts`."""
-        self._starts.note_write(writer, len(self.events))
 
     def request_sync(
         self,
@@ -169,15 +226,37 @@ class Recorder:
         self._charge(len(args[2]) if name == "write" else 0)
         error = ""
         if name in FALLIBLE:
-            if self._injection and self.will_fail():
-                error = self._injection.error
+            error = self._next_error()
             self._fallible += 1
+        if self.space:
+            self.space.count(name, *args)
         event = Event(name, args, options, self._now, error)
         result = self._disk.apply(event)
         self.events.append(event)
         if error:
             raise OSError(getattr(errno, error), error)
         return result
+
+    def _next_error(self) -> str:
+        """Return the error to inject into the next `FALLIBLE` call, if any."""
+        injection = self._injection
+        return injection.error if injection and injection.number == self._fallible else ""
+
+    def _fitting(self, inode: int, offset: int, size: int) -> int:
+        self._cuts.pop(inode, None)
+        fitting = self.space.fitting(inode, offset, size) if self.space else size
+        if fitting < size:
+            self._cuts[inode] = offset + fitting
+        return fitting
+
+    def _refuse(self, name: str, inode: int, *args: Any) -> NoReturn:
+        """Fail for lack of space. A loop of retries is recorded once."""
+        self._cuts.pop(inode, None)
+        self.record_output()
+        event = Event(name, (inode, *args), {}, 0, FULL)
+        if self.events[-1:] != [event]:
+            self.events.append(event)
+        raise OSError(errno.ENOSPC, FULL)
 
     def _charge(self, size: int) -> None:
         self._bytes += size
@@ -186,6 +265,42 @@ class Recorder:
                 f"a recording holds at most {BYTES_MAX >> 20:,} MiB and {CALLS_MAX:,} calls; "
                 "test a smaller piece of work"
             )
+
+
+class ServingRecorder(Recorder):
+    """A recorder that is the program's only disk, as with FUSE, and so admits each call itself."""
+
+    _is_store = False
+
+    def note_write(self, writer: int | None) -> None:
+        """Note who makes the next write. See `SyncStarts`."""
+        self._is_store = writer is None
+        if self._holds and self._holds.enabled:
+            self._starts.note_write(writer, len(self.events))
+
+    def write(self, inode: int, offset: int, data: bytes | memoryview) -> int:
+        """Write as much as fits. A store through a mapping has happened already, so it must fit."""
+        size = len(data) if self._is_store else self.admit_write(inode, offset, len(data))
+        return super().write(inode, offset, data[:size])
+
+    def fallocate(self, inode: int, mode: int, offset: int, length: int) -> None:
+        """Allocate as much as fits."""
+        super().fallocate(inode, mode, offset, self.admit_fallocate(inode, mode, offset, length))
+
+    def mkdir(self, parent: int, name: bytes, *rest: int) -> Attributes:
+        """Create a directory, if it fits."""
+        self.admit_name("mkdir", parent, name)
+        return cast("Attributes", self._call("mkdir", parent, name, *rest))
+
+    def symlink(self, parent: int, name: bytes, target: bytes, *owner: int) -> Attributes:
+        """Create a symlink, if it fits."""
+        self.admit_name("symlink", parent, name, target)
+        return cast("Attributes", self._call("symlink", parent, name, target, *owner))
+
+    def usage(self) -> Usage:
+        """Return the size and the free space."""
+        usage, pages = self._disk.usage(), self.free_pages()
+        return usage if pages is None else usage._replace(free=pages * PAGE)
 
 
 def wait_for(program: Program, holds: Holds, seconds: float) -> tuple[Exit, bool]:
@@ -211,7 +326,7 @@ def record(
     *,
     stdin: bytes = b"",
     acknowledges: bool = True,
-    injection: Injection | None = None,
+    injection: Injection | Filling | None = None,
     slow_syncs: bool = False,
     watches_edge: bool = True,
 ) -> Take:
@@ -220,10 +335,12 @@ def record(
     def serve(mounts: Mounts | None, _: None) -> Take:
         assert mounts is not None
         holds = Holds(slow_syncs)
-        recorder = Recorder(disk, injection, holds)
+        recorder = ServingRecorder(disk, injection, holds)
         drive = Drive(recorder.as_disk(), directory, mounts, select.epoll())
         drive.request_sync = recorder.request_sync
-        drive.before_write = recorder.note_write if slow_syncs else None
+        drive.before_write = recorder.note_write
+        if recorder.space:
+            recorder.space.open_inodes = drive.open_inodes
         drive.mount()
         device = drive.device
         assert device is not None

@@ -30,6 +30,10 @@ METHODS: Final = (
 )
 """The methods of `Disk` that are recorded."""
 
+FULL: Final = "ENOSPC, the disk is full"
+SHORT: Final = "cut short, the disk is full"
+"""The errors of a call that a full disk has refused, and of the rest of a short write."""
+
 
 class Event(NamedTuple):
     """A call of a method of `Disk`, or `PRINT` with the bytes that were printed."""
@@ -39,7 +43,7 @@ class Event(NamedTuple):
     options: dict[str, Any]
     time: int
     error: str = ""
-    """The name of the error that was injected into this call."""
+    """The name of the error that was injected into this call, or `FULL` or `SHORT`."""
 
 
 class StillDisk(TracedDisk):
@@ -65,6 +69,8 @@ class StillDisk(TracedDisk):
             )
         if not event.error:
             return getattr(self, event.name)(*event.args, **event.options)
+        if event.name in CREATIONS:
+            return self._add(event.name, self._child_path(*event.args[:2]), event.error, "failed")
         if event.name != "sync":
             return self.note(event.name, event.error, inode=event.args[0], fate="failed")
         self.trouble = Trouble.FAILING_SYNC
@@ -105,7 +111,7 @@ class Recording:
                 disk.forget(released[index - 1], 1)
             made = disk.apply(event)
             is_new = event.name in CREATIONS or event.name == "create_unnamed"
-            if is_new and made.inode in last_uses:
+            if is_new and made and made.inode in last_uses:
                 disk.hold(made.inode)
         yield len(self.events), disk
 

@@ -11,10 +11,11 @@ from jepsen_lite.crashes.causes import Failed, Symptoms
 from jepsen_lite.crashes.checker import Checked, Checker
 from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Action, Options
-from jepsen_lite.crashes.recorder import FALLIBLE, Injection, Take
+from jepsen_lite.crashes.recorder import FALLIBLE, Filling, Injection, Take
 from jepsen_lite.crashes.recorders import record_with
-from jepsen_lite.crashes.recording import CHANGES, PRINT, SYNCS, Recording
+from jepsen_lite.crashes.recording import CHANGES, PRINT, SHORT, SYNCS, Recording
 from jepsen_lite.crashes.result import PointTally
+from jepsen_lite.crashes.space import fill_points
 from jepsen_lite.crashes.states import Point, rebuild
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import count
@@ -30,6 +31,12 @@ _REPRESENTED: Final = Gap(
     "each of many similar files",
     "a few of them were lost and torn one by one, and the others only together",
     "test an unusual file in a smaller run",
+)
+_NO_SHORT_WRITE: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    "short writes",
+    "a full disk cuts a write only at the end of a page, and none was large enough",
+    "save more than 8 KiB at once",
 )
 
 _T = TypeVar("_T")
@@ -97,34 +104,24 @@ class Search:
         return passed
 
     def fail_calls(self, main: Recording, run: Action, seconds: float) -> None:
-        """Run the program again for each write or sync and each error, and crash those runs."""
+        """Run the program again for each call that can fail or fill the disk, and crash it."""
         calls = sum(event.name in FALLIBLE for event in main.events)
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
-        tried = injected = hung = 0
-        record = record_with(self._recorder)
-        for injection, share in self._share(injections, "error"):
-            take = record(run, main.start, self._checker.directory, seconds, injection=injection)
-            self._note_unseen(take)
-            if failed := next((event for event in take.events if event.error), None):
-                injected += 1
-                context = f"A {failed.name} fails with {failed.error}."
-                if not take.unmodelled:
-                    self.crash(Recording(main.start, take.events, context), *share)
-            tried += 1
-            hung += take.exit.status is None
-            self._timeouts += take.exit.status is None
-        possible = count(len(injections), "possible error")
-        self.statistics.append(f"Injected {injected:,} of {possible}.")
-        if hung:
-            reason = f"after {count(hung, 'error')}, the run did not exit in time"
-            remedy = "make it exit after an error, or raise --timeout"
-            self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
-        elif not injected:
+        injected = len(self._run_with(injections, "error", main, run, seconds))
+        self.statistics.append(
+            f"Injected {injected:,} of {count(len(injections), 'possible error')}."
+        )
+        if "ENOSPC" in self._errors:
+            fillings = [Filling(pages, seconds / 2) for pages in fill_points(main)]
+            errors = self._run_with(fillings, "full disk", main, run, seconds)
+            self.statistics.append(
+                f"Filled the disk at {len(errors):,} of {count(len(fillings), 'possible place')}."
+            )
+            self.gaps += [_NO_SHORT_WRITE] * (SHORT not in errors)
+            injected += len(errors)
+        if not injected:
             reason, remedy = "no error could be injected", "leave out --errors"
             self.gaps.append(Gap(GapCode.NO_EFFECT, "--errors", reason, remedy))
-        elif tried < len(injections):
-            reason = f"only {tried:,} of {possible} had a turn"
-            self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
 
     def crash_recoveries(self, main: Recording, states: Sequence[Checked]) -> None:
         """Record the check on each of *states*, and crash it in the same way."""
@@ -174,6 +171,39 @@ class Search:
         elif states := sum(point.left_out for point in self.points):
             reason = f"each shape was finished once, and at least {states:,} states were left out"
             yield Gap(GapCode.SAMPLED, "some repeated crash points", reason)
+
+    def _run_with(
+        self,
+        injections: Sequence[Injection | Filling],
+        noun: str,
+        main: Recording,
+        run: Action,
+        seconds: float,
+    ) -> list[str]:
+        """Crash a run with each of *injections*. Return the first error of each that had one."""
+        tried, hung, errors = 0, 0, []
+        record = record_with(self._recorder)
+        for injection, share in self._share(injections, noun):
+            take = record(run, main.start, self._checker.directory, seconds, injection=injection)
+            self._note_unseen(take)
+            if failed := next((event for event in take.events if event.error), None):
+                errors.append(failed.error)
+                context = f"A {failed.name} fails with {failed.error}."
+                if isinstance(injection, Filling):
+                    context = f"The disk fills up during a {failed.name}."
+                if not take.unmodelled:
+                    self.crash(Recording(main.start, take.events, context), *share)
+            tried += 1
+            hung += take.exit.status is None
+            self._timeouts += take.exit.status is None
+        if hung:
+            reason = f"after {count(hung, noun)}, the run did not exit in time"
+            remedy = "make it exit after an error, or raise --timeout"
+            self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
+        elif tried < len(injections) and self._timeouts < TIMEOUTS_MAX:
+            reason = f"only {tried:,} of {count(len(injections), f'possible {noun}')} had a turn"
+            self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
+        return errors
 
     def _note_unseen(self, take: Take) -> None:
         self.gaps += take.gaps

@@ -57,8 +57,8 @@ class Shape(NamedTuple):
     """The order of the unsynced changes to names."""
     work: frozenset[Kind]
     """The calls that have just been acknowledged, or else the one that is interrupted."""
-    error: Kind | None
-    """The call that was made to fail."""
+    error: tuple[Kind, str] | None
+    """The last call that was made to fail, and its error."""
 
 
 class _Made(NamedTuple):
@@ -97,7 +97,7 @@ class _Tracker:
         self._calls: defaultdict[Kind, list[_Made]] = defaultdict(list)
         self._work: set[Kind] = set()
         self._acknowledged: frozenset[Kind] = frozenset()
-        self._error: Kind | None = None
+        self._error: tuple[Kind, str] | None = None
         self._last_print = self._last_sync = -1
 
     def add(self, index: int, event: Event, kind: Kind | None, disk: StillDisk) -> None:
@@ -108,7 +108,7 @@ class _Tracker:
             return
         self._work.add(kind)
         if event.error:
-            self._error = kind
+            self._error = kind, event.error
         elif event.name in SYNCS:
             self._last_sync = index
         else:

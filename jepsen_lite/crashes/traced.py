@@ -11,7 +11,7 @@ from pathlib import Path
 from jepsen_lite.crashes import places
 from jepsen_lite.crashes.holds import Holds
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.crashes.recorder import Injection, Recorder, Take, wait_for
+from jepsen_lite.crashes.recorder import Filling, Injection, Recorder, Take, wait_for
 from jepsen_lite.crashes.recording import StillDisk
 from jepsen_lite.crashes.sandbox import Program, Sandbox, read_available
 from jepsen_lite.machine.disks.mounts import Mounts
@@ -59,7 +59,7 @@ def record(
     boot_id: str,
     stdin: bytes = b"",
     acknowledges: bool = True,
-    injection: Injection | None = None,
+    injection: Injection | Filling | None = None,
     slow_syncs: bool = False,
     watches_edge: bool = True,  # noqa: ARG001  # unlike with FUSE, that disturbs no program
 ) -> Take:
@@ -79,9 +79,11 @@ def record(
             directory,
             boot_id=boot_id,
             on_sync=on_sync,
-            will_fail=recorder.will_fail,
+            gate=recorder if injection else None,
             on_crossing=outside.append,
         )
+        if recorder.space:
+            recorder.space.open_inodes = tracer.open_inodes
         output, stdout = os.pipe()
         os.set_blocking(output, False)
         recorder.read_output = partial(read_available, output)

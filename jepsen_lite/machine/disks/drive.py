@@ -152,6 +152,8 @@ class Drive:
                 self._note_unbuffered(flags, offset, offset + size)
             os.write(device, fuse.WRITE_OUT.pack(_WRITE_RESPONSE, unique, size))
         except OSError as error:
+            if opcode == fuse.Opcode.FALLOCATE:  # The file may have grown before the disk was full.
+                self._respond(0, -fuse.INVALIDATE_INODE, fuse.INVALIDATION.pack(inode, -1))
             self._respond(unique, error.errno or errno.EIO)
         return False
 
@@ -202,6 +204,10 @@ class Drive:
     def counts(self) -> DiskCounts:
         """Return what the node has asked of the disk."""
         return replace(self.disk.counts(), held_syncs=self._held_syncs, slow_syncs=self._slow_syncs)
+
+    def open_inodes(self) -> set[int]:
+        """Return the files that are open or mapped."""
+        return set(self._operations.open_files.values())
 
     def symlinks(self) -> list[tuple[bytes, bytes]]:
         """Return the path and the target of each symlink."""

@@ -38,6 +38,8 @@ class Operations:
         """The user and group that sent the current request."""
         self._disk = disk
         self._listings: dict[int, list[tuple[bytes, int, int]]] = {}
+        self.open_files: dict[int, int] = {}
+        """The inode of each open file, by its handle."""
         self.last_handle = 0
         """The number of the file or directory that was opened last."""
         self.handlers: dict[int, Handler] = {
@@ -59,7 +61,7 @@ class Operations:
             Opcode.RMDIR: self._rmdir,
             Opcode.RENAME: self._rename,
             Opcode.RENAME2: self._rename2,
-            Opcode.OPEN: lambda _inode, _body: self._open(_FILE_FLAGS),
+            Opcode.OPEN: lambda inode, _: self._open_file(inode),
             Opcode.READ: self._read,
             Opcode.FALLOCATE: self._fallocate,
             Opcode.SETXATTR: self._setxattr,
@@ -126,12 +128,12 @@ class Operations:
         (mode,) = fuse.CREATE_IN.unpack_from(body)
         name = _name(body[fuse.CREATE_IN.size :])
         created = self._disk.create(parent, name, mode, *self._owner(parent))
-        return self._entry(created) + self._open(_FILE_FLAGS)
+        return self._entry(created) + self._open_file(created.inode)
 
     def _tmpfile(self, parent: int, body: memoryview) -> bytes:
         (mode,) = fuse.CREATE_IN.unpack_from(body)
         created = self._disk.create_unnamed(mode, *self._owner(parent))
-        return self._entry(created) + self._open(_FILE_FLAGS)
+        return self._entry(created) + self._open_file(created.inode)
 
     def _mknod(self, parent: int, body: memoryview) -> bytes:
         (mode,) = fuse.MKNOD_IN.unpack_from(body)
@@ -188,10 +190,16 @@ class Operations:
         raise OSError(errno.EOPNOTSUPP, "no extended attributes")
 
     def _release(self, inode: int, body: memoryview) -> bytes:
+        self.open_files.pop(fuse.NUMBER.unpack_from(body)[0], None)
         (flags,) = fuse.RELEASE_IN.unpack_from(body)
         if flags & (os.O_ACCMODE | os.O_APPEND) != fuse.OWN_OPEN:
             self._disk.close(inode)
         return b""
+
+    def _open_file(self, inode: int) -> bytes:
+        response = self._open(_FILE_FLAGS)
+        self.open_files[self.last_handle] = inode
+        return response
 
     def _open(self, flags: int) -> bytes:
         self.last_handle += 1

@@ -94,6 +94,8 @@ WRITER: Final = Struct("=32xI24xI")  # of a whole write request: thread, write f
 WRITE_CACHE: Final = 1
 WRITE_OUT: Final = Struct("=I4xQI4x")  # length, unique, size
 
+INVALIDATE_INODE: Final = 2  # a notification, whose code takes the place of the negative errno
+INVALIDATION: Final = Struct("=Qq8x")  # inode, and an offset of -1 for only its attributes
 NUMBER: Final = Struct("=Q")  # the whole body of FORGET, and the start of RENAME, LINK and RELEASE
 INIT_IN: Final = Struct("=IIII")  # major, minor, read-ahead, flags
 INIT_OUT: Final = Struct("=IIIIHHIIH34x")  # the same, two queue limits, write size, tick, pages

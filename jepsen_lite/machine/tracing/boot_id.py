@@ -37,13 +37,11 @@ class BootId:
             # We borrow the memory below the stack pointer, and put its content back afterwards.
             path = os.fsencode(file.name) + b"\0"
             index, address = 0 if call.name == "open" else 1, call.stack - len(path)
-            borrowed = call.read(address, len(path))
-            call.write(address, path)
+            call.borrow(address, path)
             call.set_argument(index, address)
             result = yield Run.ALONE
         if result is not None:
-            call.set_argument(index, name)
-            call.write(address, borrowed)
+            call.restore()
             if has_failed(result):
                 raise OSError(-result, "it could not be given a new boot ID")
 

@@ -9,8 +9,9 @@ import ctypes
 import errno
 import os
 import stat
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Final, NamedTuple
 
 from jepsen_lite.machine.tracing import ptrace
@@ -42,18 +43,33 @@ class Call:
         self.name = _NAMES.get(entry.number) or f"system call {entry.number}"
         if entry.audit_code != NATIVE.audit_code:
             self.name = "a 32-bit system call"
-        self.has_run = False
+        self.has_run = self.is_skipped = False
         self.has_path = False
+        self._undo: list[Callable[[], object]] = []
 
     def set_result(self, result: int) -> None:
         """Make the call return *result*. If it has not run yet, it never will."""
         if not self.has_run:
             ptrace.skip_call(self.thread)
+            self.is_skipped = True
         ptrace.set_register(self.thread, NATIVE.result_register, result)
 
     def set_argument(self, index: int, value: int) -> None:
-        """Change an argument. Programs expect its register to be the same after the call."""
-        ptrace.set_register(self.thread, NATIVE.argument_registers[index], value)
+        """Change an argument until `restore`. Programs expect its register to stay the same."""
+        put = partial(ptrace.set_register, self.thread, NATIVE.argument_registers[index])
+        self._undo.append(partial(put, self.arguments[index]))
+        put(value)
+
+    def borrow(self, address: int, data: bytes) -> None:
+        """Change the thread's memory until `restore`."""
+        self._undo.append(partial(self.write, address, self.read(address, len(data))))
+        self.write(address, data)
+
+    def restore(self) -> None:
+        """Put back the arguments and the borrowed memory, once the call has run."""
+        with suppress(ProcessLookupError, FileNotFoundError):  # It has been killed meanwhile.
+            while self._undo:
+                self._undo.pop()()
 
     def read(self, address: int, size: int) -> bytes:
         """Return *size* bytes of the thread's memory, or fewer if its mapping ends earlier."""

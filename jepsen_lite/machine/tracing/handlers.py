@@ -14,6 +14,7 @@ from jepsen_lite.machine.tracing.call import Call
 from jepsen_lite.machine.tracing.closes import Closes
 from jepsen_lite.machine.tracing.comparison import first_difference
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.gate import Gate
 from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.names import AT_SYMLINK_NOFOLLOW, Names
@@ -31,18 +32,19 @@ class Handlers:
         disk: Disk,
         directory: Path,
         boot_id: str | None,
-        will_fail: Callable[[], bool],
+        gate: Gate | None,
         on_crossing: Callable[[bytes], object] | None,
     ) -> None:
         self._disk = disk
+        self._gate = gate
         self._files = files = Files(disk, directory)
         self._closes = Closes(files)
         self.mappings = Mappings(files)
         self._boot_id = BootId(boot_id)
         self._syncs = Syncs(files, self.mappings)
         self._limits = limits = Limits(files, on_crossing)
-        self._writes = Writes(files, self.mappings, self._closes, self._syncs, limits, will_fail)
-        self._names = Names(files, self.mappings, self._writes, self._boot_id, self._limits)
+        self._writes = Writes(files, self.mappings, self._closes, self._syncs, limits, gate)
+        self._names = Names(files, self.mappings, self._writes, self._boot_id, limits, gate)
         self.refused = self._limits.refused
         self.gaps = self._syncs.gaps
 
@@ -66,6 +68,10 @@ class Handlers:
                 yield from self._limits.expect_failure(call, why)
             else:
                 yield from self._limits.doubt(call, why)
+
+    def open_inodes(self, threads: Collection[int]) -> set[int]:
+        """Return the files that *threads* are using."""
+        return self._files.opened_by(threads) | self.mappings.mapped_by(threads)
 
     def release_unused(self, threads: Collection[int]) -> None:
         """Now and then, let go of the files that none of *threads* uses any more."""
@@ -96,12 +102,12 @@ class Handlers:
                 return writes.write(call, file, size)
             case "pwrite64", [file, _, size, offset, *_]:
                 return writes.write(call, file, size, offset)
-            case "writev", [file, buffers, count, *_]:
-                return writes.write_buffers(call, file, buffers, count)
-            case "pwritev", [file, buffers, count, offset, *_]:
-                return writes.write_buffers(call, file, buffers, count, offset)
-            case "pwritev2", [file, buffers, count, offset, _, options]:
-                return writes.write_buffers(call, file, buffers, count, offset, options)
+            case "writev", [file, *_]:
+                return writes.write_buffers(call, file)
+            case "pwritev", [file, _, _, offset, *_]:
+                return writes.write_buffers(call, file, offset)
+            case "pwritev2", [file, _, _, offset, _, options]:
+                return writes.write_buffers(call, file, offset, options)
             case "sendfile", [target, source, source_pointer, size, *_]:
                 return writes.copy(call, size, source, source_pointer, target)
             case "copy_file_range" | "splice", [source, source_pointer, target, pointer, size, _]:
@@ -132,10 +138,14 @@ class Handlers:
                 return names.open(call, name, os.O_CREAT | os.O_TRUNC)
             case "openat2", [base, name, options, *_]:
                 return names.open_with_options(call, base, name, options)
-            case ("mkdir" | "mknod", [name, *_]) | ("symlink", [_, name, *_]):
+            case "mkdir" | "mknod", [name, *_]:
                 return names.make(call, name)
-            case ("mkdirat" | "mknodat", [base, name, *_]) | ("symlinkat", [_, base, name, *_]):
+            case "mkdirat" | "mknodat", [base, name, *_]:
                 return names.make(call, name, base)
+            case "symlink", [target, name, *_]:
+                return names.make(call, name, target=target)
+            case "symlinkat", [target, base, name, *_]:
+                return names.make(call, name, base, target)
             case "bind", [_, address, length, *_]:
                 return names.bind(call, address, length)
             case "link", [name, new_name, *_]:
@@ -187,9 +197,9 @@ class Handlers:
             case "fstatfs", [file, buffer, *_] if self._boot_id.is_behind(call, file):
                 return self._boot_id.describe_file_system(call, buffer)
             case "fstatfs", [file, buffer, *_]:
-                return file_system.describe(self._files, call, call.file(file), buffer)
+                return file_system.describe(self._files, self._gate, call, call.file(file), buffer)
             case "statfs", [name, buffer, *_]:
-                return file_system.describe_by_name(self._files, call, name, buffer)
+                return file_system.describe_by_name(self._files, self._gate, call, name, buffer)
 
             case "ioctl", [file, request, *_]:
                 limits.control(call, file, request)

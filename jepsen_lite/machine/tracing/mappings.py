@@ -105,12 +105,17 @@ class Mappings:
                     disk.write(inode, offset, data)
             self._files.copy_time(inode)
 
-    def keep_those_of(self, threads: Iterable[int]) -> set[int]:
-        """Return the inodes that *threads* have mapped, and stop comparing the others."""
+    def mapped_by(self, threads: Iterable[int]) -> set[int]:
+        """Return the inodes that *threads* have mapped."""
         mapped: set[int] = set()
         for thread in threads:
             with suppress(OSError):
                 mapped.update(part.inode for part in self.ranges(thread, 0, 1 << 64))
+        return mapped
+
+    def keep_those_of(self, threads: Iterable[int]) -> set[int]:
+        """Do the same, and stop comparing the other inodes."""
+        mapped = self.mapped_by(threads)
         for inode in sorted(self.writable - mapped):
             self.collect(inode)
         self.writable &= mapped

@@ -17,6 +17,7 @@ from jepsen_lite.machine.disks.model import ROOT
 from jepsen_lite.machine.tracing.boot_id import BootId
 from jepsen_lite.machine.tracing.call import AT_FDCWD, Call, opened, own_path, status_of
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.gate import Gate, passing_errors_to
 from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.steps import Run, Steps, has_failed
@@ -45,7 +46,13 @@ class Names:
     """Repeats changes of names on the model. A *name* is an address, and a *base* a descriptor."""
 
     def __init__(
-        self, files: Files, mappings: Mappings, writes: Writes, boot_id: BootId, limits: Limits
+        self,
+        files: Files,
+        mappings: Mappings,
+        writes: Writes,
+        boot_id: BootId,
+        limits: Limits,
+        gate: Gate | None,
     ) -> None:
         self._files = files
         self._disk = files.disk
@@ -53,6 +60,7 @@ class Names:
         self._writes = writes
         self._boot_id = boot_id
         self._limits = limits
+        self._gate = gate
 
     def open(self, call: Call, name: int, flags: int, base: int = AT_FDCWD) -> Steps:
         """Handle `open`, `creat` and `openat`."""
@@ -79,9 +87,16 @@ class Names:
             raise OSError(errno.EOPNOTSUPP, "RESOLVE_IN_ROOT")
         return self.open(call, name, flags, base)
 
-    def make(self, call: Call, name: int, base: int = AT_FDCWD) -> Steps:
+    def make(self, call: Call, name: int, base: int = AT_FDCWD, target: int = 0) -> Steps:
         """Handle `mkdir`, `mknod` and `symlink`."""
-        return self._create(call.resolve(base, call.text_at(name), follow=False))
+        path = call.resolve(base, call.text_at(name), follow=False)
+        if self._gate:
+            kind, text = call.name.removesuffix("at"), call.text_at(target)
+            with self._place(path) as place, passing_errors_to(call):
+                if place.parent and not place.status():
+                    self._gate.admit_name(kind, place.parent, place.name, text)
+        if not call.is_skipped:
+            yield from self._create(path)
 
     def bind(self, call: Call, address: int, length: int) -> Steps:
         """Handle `bind`, which creates a file for a Unix socket."""

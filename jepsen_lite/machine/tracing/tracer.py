@@ -17,6 +17,7 @@ from jepsen_lite.machine.disks.model import Disk
 from jepsen_lite.machine.tracing import ptrace
 from jepsen_lite.machine.tracing.call import Call
 from jepsen_lite.machine.tracing.filter import enter
+from jepsen_lite.machine.tracing.gate import Gate
 from jepsen_lite.machine.tracing.handlers import Handlers
 from jepsen_lite.machine.tracing.steps import Run, Steps, Sync
 
@@ -39,10 +40,9 @@ class Tracer:
     """Repeats on *disk* what processes do in *directory*, which must start with the same files.
 
     The processes see *boot_id* as the machine's boot ID. If there is an *on_sync*, it gets each
-    sync, and must apply it and call `finish_sync`, at once or later. *will_fail* returns whether
-    *disk* is going to refuse the next write, which must then not reach the real file either. A
-    rename or a link across the edge of *directory* fails, and counts as unmodelled, unless there is
-    an *on_crossing* to get the path outside.
+    sync, and must apply it and call `finish_sync`, at once or later. A *gate* can refuse or shorten
+    calls. A rename or a link across the edge of *directory* fails, and counts as unmodelled, unless
+    there is an *on_crossing* to get the path outside.
 
     Use a tracer from one thread only. It reaps all children of this process.
     """
@@ -54,12 +54,10 @@ class Tracer:
         *,
         boot_id: str | None = None,
         on_sync: Callable[[Sync], object] | None = None,
-        will_fail: Callable[[], bool] | None = None,
+        gate: Gate | None = None,
         on_crossing: Callable[[bytes], object] | None = None,
     ) -> None:
-        self._handlers = Handlers(
-            disk, directory, boot_id, will_fail or (lambda: False), on_crossing
-        )
+        self._handlers = Handlers(disk, directory, boot_id, gate, on_crossing)
         self.threads: set[int] = set()
         self.refused = self._handlers.refused
         """The features that a process asked for and did not get, such as "io_uring"."""
@@ -159,6 +157,10 @@ class Tracer:
         if self._running_alone is None:  # The data of a write in flight would look like a store.
             with suppress(OSError):  # A full disk reports itself.
                 self._handlers.mappings.collect()
+
+    def open_inodes(self) -> set[int]:
+        """Return the files that are open, or mapped for writing."""
+        return self._handlers.open_inodes(self.threads)
 
     def finish(self, *, compare: bool = True) -> bool:
         """Kill the remaining processes, and return whether the disk matches the directory.

@@ -7,6 +7,7 @@ import os
 import stat
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.disks.model import PAGE
@@ -15,6 +16,7 @@ from jepsen_lite.machine.tracing.call import AT_FDCWD, Call
 from jepsen_lite.machine.tracing.closes import Closes
 from jepsen_lite.machine.tracing.comparison import changed_pages
 from jepsen_lite.machine.tracing.files import Files
+from jepsen_lite.machine.tracing.gate import Gate, passing_errors_to
 from jepsen_lite.machine.tracing.limits import Limits
 from jepsen_lite.machine.tracing.mappings import Mappings
 from jepsen_lite.machine.tracing.steps import Run, Steps, Sync, has_failed
@@ -24,10 +26,20 @@ _AT_POSITION: Final = -1
 _RWF_DSYNC, _RWF_SYNC, _RWF_APPEND, _RWF_NOAPPEND, _RWF_ATOMIC = 0x2, 0x4, 0x10, 0x20, 0x40
 _SECTOR: Final = 512
 _BUFFERS_MAX: Final = 1024
+_BYTES_MAX: Final = 0x7FFF_F000
+"""The most that Linux writes in one call."""
+_SIZE_ARGUMENT: Final = {
+    "write": 2,
+    "pwrite64": 2,
+    "sendfile": 3,
+    "fallocate": 3,
+    "copy_file_range": 4,
+    "splice": 4,
+}
 
 
 class Writes:
-    """Repeats writes on the model. See `Tracer` for *will_fail*."""
+    """Repeats writes on the model."""
 
     def __init__(
         self,
@@ -36,7 +48,7 @@ class Writes:
         closes: Closes,
         syncs: Syncs,
         limits: Limits,
-        will_fail: Callable[[], bool],
+        gate: Gate | None,
     ) -> None:
         self._files = files
         self._disk = files.disk
@@ -44,28 +56,17 @@ class Writes:
         self._closes = closes
         self._syncs = syncs
         self._limits = limits
-        self._will_fail = will_fail
+        self._gate = gate
 
     def write(self, call: Call, descriptor: int, size: int, offset: int = _AT_POSITION) -> Steps:
         """Handle `write` and `pwrite`."""
-        return self._write(call, descriptor, offset, lambda: size != 0)
+        return self._write(call, descriptor, offset, lambda: size)
 
     def write_buffers(
-        self,
-        call: Call,
-        descriptor: int,
-        buffers: int,
-        count: int,
-        offset: int = _AT_POSITION,
-        options: int = 0,
+        self, call: Call, descriptor: int, offset: int = _AT_POSITION, options: int = 0
     ) -> Steps:
         """Handle `writev` and its variants."""
-
-        def has_data() -> bool:
-            indexes = range(min(count, _BUFFERS_MAX))
-            return any(call.number_at(buffers + 16 * index + 8) for index in indexes)
-
-        return self._write(call, descriptor, offset, has_data, options)
+        return self._write(call, descriptor, offset, lambda: sum(_lengths(call).values()), options)
 
     def copy(
         self, call: Call, size: int, source: int, source_pointer: int, target: int, pointer: int = 0
@@ -74,14 +75,14 @@ class Writes:
         status = os.stat(call.file(source))
         is_file = stat.S_ISREG(status.st_mode)
 
-        def has_data() -> bool:
+        def wanted() -> int:
             position = call.open_file(source).position
             start = call.number_at(source_pointer) if source_pointer else position
-            return size != 0 and (not is_file or start < status.st_size)
+            return min(size % (1 << 64), status.st_size - start if is_file else _BYTES_MAX)
 
         offset = call.number_at(pointer) if pointer else _AT_POSITION
         run = Run.ALONE if is_file else Run.BESIDE_OTHERS
-        yield from self._write(call, target, offset, has_data, run=run)
+        yield from self._write(call, target, offset, wanted, run=run)
 
     def truncate_name(self, call: Call, name: int, size: int) -> Steps:
         """Handle `truncate`."""
@@ -111,12 +112,15 @@ class Writes:
         self._mappings.collect(inode)
         if mode & ~(KEEP_SIZE | PUNCH_HOLE | ZERO_RANGE):
             self._limits.refuse(call, "a mode of fallocate", errno.EOPNOTSUPP)
-        elif self._will_fail():
-            _fail(call, lambda: self._disk.fallocate(inode, mode, offset, length))
-        elif (result := (yield Run.ALONE)) == 0 or (
-            result is None and self._has_changed(inode, offset, length)
-        ):
-            self._disk.fallocate(inode, mode, offset, length)
+        elif self._gate and offset >= 0 and length > 0:
+            length = _admit(call, length, partial(self._gate.admit_fallocate, inode, mode, offset))
+        if call.is_skipped:
+            return
+        if (result := (yield Run.ALONE)) is not None:
+            call.restore()
+        if result == 0 or (result is None and self._has_changed(inode, offset, length)):
+            with passing_errors_to(call):
+                self._disk.fallocate(inode, mode, offset, length)
         self._files.copy_time(inode)
 
     def _write(
@@ -124,7 +128,7 @@ class Writes:
         call: Call,
         descriptor: int,
         offset: int,
-        has_data: Callable[[], bool],
+        wanted: Callable[[], int],
         options: int = 0,
         run: Run = Run.ALONE,
     ) -> Steps:
@@ -141,8 +145,10 @@ class Writes:
             offset = self._files.size(inode)
         elif uses_position:
             offset = position
-        if self._will_fail() and flags & os.O_ACCMODE != os.O_RDONLY and has_data():
-            _fail(call, lambda: self._disk.write(inode, offset, b""))
+        is_valid = offset >= 0 and flags & os.O_ACCMODE != os.O_RDONLY
+        if self._gate and is_valid and (most := wanted()) > 0:
+            _admit(call, most, partial(self._gate.admit_write, inode, offset))
+        if call.is_skipped:
             return
         self._files.being_written.append(inode)
         try:
@@ -151,6 +157,8 @@ class Writes:
             self._files.being_written.remove(inode)
         if size is None:
             self._copy_changes(inode, offset, offset)
+        else:
+            call.restore()
         if size is None or size <= 0:
             self._files.copy_time(inode)
             return
@@ -206,9 +214,30 @@ def _position(call: Call, descriptor: int) -> int | None:
     return None
 
 
-def _fail(call: Call, attempt: Callable[[], object]) -> None:
-    """Give *call* the error with which the model refuses *attempt*, and leave the file alone."""
-    try:
-        attempt()
-    except OSError as error:
-        call.set_result(-(error.errno or errno.EIO))
+def _admit(call: Call, size: int, fitting: Callable[[int], int]) -> int:
+    """Shorten *call* to the *fitting* part of its *size* bytes, or give it that error."""
+    admitted = size
+    with passing_errors_to(call):
+        admitted = fitting(size)
+    if admitted < size:
+        _shorten(call, admitted)
+    return admitted
+
+
+def _shorten(call: Call, size: int) -> None:
+    if call.name in _SIZE_ARGUMENT:
+        call.set_argument(_SIZE_ARGUMENT[call.name], size)
+        return
+    for count, (address, length) in enumerate(_lengths(call).items(), 1):
+        if size <= length:
+            call.borrow(address, size.to_bytes(8, "little"))
+            call.set_argument(2, count)
+            return
+        size -= length
+
+
+def _lengths(call: Call) -> dict[int, int]:
+    """Return the length of each buffer of a `writev`, by the address of that number."""
+    _, buffers, count, *_ = call.arguments
+    addresses = (buffers + 16 * index + 8 for index in range(min(count, _BUFFERS_MAX)))
+    return {address: call.number_at(address) for address in addresses}

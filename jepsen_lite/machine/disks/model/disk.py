@@ -16,7 +16,7 @@ from jepsen_lite.machine.disks.model.changes import (
     Punch,
     Resize,
 )
-from jepsen_lite.machine.disks.model.content import PAGE, PAGE_COST, pages_in
+from jepsen_lite.machine.disks.model.content import PAGE, PAGE_COST, SECTOR, pages_in
 from jepsen_lite.machine.disks.model.inodes import MAX_SIZE, NOW, Directory, File, Inode, error
 from jepsen_lite.machine.disks.model.losses import Before
 from jepsen_lite.machine.disks.model.names import Names, add_name
@@ -204,6 +204,18 @@ class Disk(Names):
         """Return how many pages of a file are not durable. Appended zeros count as one."""
         file = self._inodes.get(inode)
         return (len(file.dirty) or min(len(file.growths), 1)) if isinstance(file, File) else 0
+
+    def holes(self, inode: int, offset: int, size: int) -> list[range]:
+        """Return the runs of pages that a write of *size* bytes would have to allocate."""
+        first, stop = offset // PAGE, pages_in(offset + size)
+        runs = self._file(inode).allocated.within(first, stop)
+        edges = [first, *(edge for run in runs for edge in run), stop]
+        return [hole for hole in map(range, edges[::2], edges[1::2]) if hole and size]
+
+    def used_pages(self, open_inodes: Collection[int]) -> int:
+        """Return the pages that are allocated to the inodes with a name, and to *open_inodes*."""
+        alive = (one for one in self._inodes.values() if one.links or one.number in open_inodes)
+        return sum(inode.attributes().blocks for inode in alive) * SECTOR // PAGE
 
     def unsynced_work(self) -> dict[int, Hashable]:
         """Return a summary of what each inode can lose, in the order of their last changes."""

@@ -23,6 +23,8 @@ MAX_SIZE: Final = 1 << 44
 """The largest file, as on ext4."""
 NOW: Final = 1 << 62
 """A position of the journal that is later than every change."""
+INLINE_TARGET_BYTES: Final = 59
+"""ext4 keeps the target of a symlink in its inode, unless it is longer than this."""
 
 INODE_COST: Final = 2048
 NAME_COST: Final = 512
@@ -123,7 +125,7 @@ class Inode:
         self.mode, self.uid, self.gid, self.atime, self.mtime, self.revision = metadata
 
     def _sizes(self) -> tuple[int, int]:
-        return len(self.target), 0
+        return len(self.target), PAGE // SECTOR * (len(self.target) > INLINE_TARGET_BYTES)
 
 
 class Directory(Inode):
