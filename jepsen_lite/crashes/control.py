@@ -14,6 +14,7 @@ from typing import Final, NamedTuple, TypeAlias
 from jepsen_lite.crashes.recording import BEGIN_SYNC, CHANGES, PRINT, SYNCS, Recording, lines_of
 from jepsen_lite.crashes.states import Point, visit
 from jepsen_lite.machine.disks.model import Outcome, SnapshotEntry
+from jepsen_lite.machine.disks.model.inodes import NOW
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.report.wording import clip
 from jepsen_lite.support.values import show
@@ -24,6 +25,9 @@ Accepts: TypeAlias = Callable[[Iterable[SnapshotEntry], bytes], bool]
 _KINDS_MAX: Final = 6
 """If lines start with more words than this, those words are data, such as keys."""
 _TRIES_MAX: Final = 6
+_DURABLE: Final = Outcome()
+_NAMED: Final = Outcome(NOW)
+_WRITTEN: Final = Outcome(NOW, NOW, NOW)
 
 LATE_OUTPUT: Final = Gap(
     GapCode.WEAK_PROMISES,
@@ -64,14 +68,10 @@ def untested_promises(recording: Recording, accepts: Accepts) -> Iterator[Gap]:
     if not kinds:
         yield _unnoticed(GapCode.WEAK_PROMISES, lines_of(output)[-1])
     repeats = set(_repeated_syncs(recording))
-    missed = [
-        kind
-        for kind in kinds
-        if not any(map(control.notices_loss, _sample(_by_work(kind, repeats))))
-    ]
+    missed = [kind for kind in kinds if not control.notices_loss(_by_work(kind, repeats))]
     for kind in missed:
-        # Beside real acknowledgements, a single line such as "closed" need not promise anything.
-        is_remark = len(kind) == len(kind[0].lines) == 1 and len(missed) < len(kinds)
+        # Beside real acknowledgements, a line that follows no change need not promise anything.
+        is_remark = len(missed) < len(kinds) and not any(promise.changes for promise in kind)
         code = GapCode.NOT_APPLICABLE if is_remark else GapCode.WEAK_PROMISES
         yield _unnoticed(code, kind[-1].lines[0])
     if any(control.is_late(kind) for kind in kinds if kind not in missed):
@@ -83,9 +83,20 @@ class _Control(NamedTuple):
     output: bytes
     accepts: Accepts
 
-    def notices_loss(self, promise: _Promise) -> bool:
-        """Return whether the lines of *promise* make the check reject the files from before."""
-        return self._tells_apart(promise.start, promise, 0, len(promise.text))
+    def notices_loss(self, kind: list[_Promise]) -> bool:
+        """Return whether a promise of *kind* makes the check reject the files from before its work.
+
+        Those files keep their unsynced data. Otherwise, a check that is always one line behind
+        could reject them for the lack of the previous line's work.
+        """
+        first, sample = kind[0], _sample(kind)
+        if any(
+            self._needs(one, one.start, _WRITTEN if one.changes else _DURABLE) for one in sample
+        ):
+            return True
+        # The program may write ahead of its lines. The first one shows whether the check is behind.
+        is_prompt = bool(first.syncs) and self._needs(first, first.syncs[-1], _NAMED)
+        return is_prompt and any(self._needs(one, one.start, _DURABLE) for one in sample)
 
     def is_late(self, kind: Sequence[_Promise]) -> bool:
         """Return whether most lines came at once, or one came several syncs after it was true."""
@@ -101,10 +112,16 @@ class _Control(NamedTuple):
         was_true = self._tells_apart(halfway, promise, first, len(promise.text))
         return was_true and self._tells_apart(promise.start, promise, 0, first)
 
-    def _tells_apart(self, event: int, promise: _Promise, fewer: int, more: int) -> bool:
-        """Return whether what is durable at *event* passes with only *fewer* bytes of *promise*."""
+    def _needs(self, promise: _Promise, event: int, kept: Outcome) -> bool:
+        """Return whether *promise* needs more than what is *kept* at *event*."""
+        return self._tells_apart(event, promise, 0, len(promise.text), kept)
+
+    def _tells_apart(
+        self, event: int, promise: _Promise, fewer: int, more: int, kept: Outcome = _DURABLE
+    ) -> bool:
+        """Return whether what is *kept* at *event* passes with only *fewer* bytes of *promise*."""
         _, disk, _ = next(visit(self.recording, {Point(event)}))
-        files = list(disk.after(Outcome()).walk())
+        files = list(disk.after(kept).walk())
         if self.accepts(files, self.output[: promise.offset + more]):
             return False
         return self.accepts(files, self.output[: promise.offset + fewer])
