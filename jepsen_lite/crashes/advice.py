@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 from functools import cache, partial
 from typing import Final, NamedTuple
 
-from jepsen_lite.crashes.causes import Cause, Failed, Symptoms, words_of
+from jepsen_lite.crashes.causes import Cause, Symptoms, words_of
 from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Options
@@ -44,6 +44,7 @@ _NO_SYNC: Final = (
     "None of the syncs that were tried removes this failure. If a write was torn or left zeros, "
     "replace the file by a rename, or make the recovery accept an incomplete write."
 )
+_ALSO_KILLED: Final = "The check also fails after `kill -9`"
 _OUT_OF_BUDGET: Final = "The budget for advice ran out. Fix the other failures, or raise --states."
 
 
@@ -78,8 +79,7 @@ def advise(
 
     *known* has the keys of the states that the search has checked.
     """
-    homes: dict[tuple[Recording, Repair], Cause] = {}
-    merged: dict[Cause, list[Failed]] = {}
+    repairs: dict[Cause, Repair] = {}
     places, budget = cache(places_in), _Budget(max(options.states, BUDGET_MIN), known)
     for number, cause in enumerate(causes, 1):
         options.progress(f"looking for a missing sync: failure {number} of {len(causes)}")
@@ -90,26 +90,37 @@ def advise(
         elif not cause.symptoms.losses:
             cause.advice = _NOTHING_LOST
         else:
-            earlier = [repair for where, repair in homes if where is recording]
+            earlier = [repairs[one] for one in repairs if one.example.recording is recording]
             trial = _Trial(cause, causes, places(recording), checker, budget)
             try:
                 cause.advice, repair = trial.advise(earlier)
             except _OutOfBudgetError:
                 cause.advice = _OUT_OF_BUDGET
-                merged[cause] = []
-                continue
         if repair:
-            home = homes.setdefault((recording, repair), cause)
+            repairs[cause] = repair
+    return _merge(causes, repairs)
+
+
+def _merge(causes: Sequence[Cause], repairs: Mapping[Cause, Repair]) -> list[Cause]:
+    """Join the causes with the same remedy. Put first those that need no power loss."""
+
+    def covers(home: Cause, cause: Cause) -> bool:
+        if cause in repairs:
+            is_same_run = home.example.recording is cause.example.recording
+            return is_same_run and repairs.get(home) == repairs[cause]
+        if cause.advice == _OUT_OF_BUDGET or not home.symptoms.losses <= cause.symptoms.losses:
+            return False
+        if home.advice.startswith(_ALSO_KILLED):  # A change in one step cannot be torn either.
+            return cause.advice.startswith((_ALSO_KILLED, _NO_SYNC))
+        return home.advice == cause.advice
+
+    homes: list[Cause] = []
+    for cause in sorted(causes, key=lambda cause: not cause.advice.startswith(_ALSO_KILLED)):
+        if home := next((one for one in homes if covers(one, cause)), None):
+            home.members += cause.members
         else:
-            alike = (one for one in merged if one.symptoms.losses <= cause.symptoms.losses)
-            home = next((one for one in alike if one.advice == cause.advice), cause)
-        if home is cause:
-            merged[cause] = []
-        else:
-            merged[home] += cause.members
-    for home, members in merged.items():  # Only now, because an interruption reports all causes.
-        home.members += members
-    return list(merged)
+            homes.append(cause)
+    return homes
 
 
 def _after_errors(recording: Recording) -> str:
@@ -203,7 +214,7 @@ def _try_kills(cause: Cause, checker: Checker, budget: _Budget) -> str | None:
         ended = checker.check_alone(disk.walk(), bytes(output))
         if ended.status != 0 and words_of(ended) == cause.symptoms.words:
             return (
-                f"The check also fails after `kill -9` before call {number}, so a sync is not "
+                f"{_ALSO_KILLED} before call {number}, so a sync is not "
                 "enough. Make the change in one step, such as a rename, or let recovery finish it."
             )
     return None

@@ -12,7 +12,7 @@ from pathlib import Path
 from jepsen_lite.crashes.checker import gist_of, message_of
 from jepsen_lite.crashes.holds import EARLY_REPLIES
 from jepsen_lite.crashes.options import Action
-from jepsen_lite.crashes.recorder import DETOURS, LINGER_SECONDS, Recorder, Take
+from jepsen_lite.crashes.recorder import DETOURS, LINGER_SECONDS, Recorder, Take, casts_doubt
 from jepsen_lite.crashes.recorders import choose, record_with
 from jepsen_lite.crashes.recording import CHANGES, Recording, SavedRecording, StillDisk
 from jepsen_lite.crashes.sandbox import Exit
@@ -66,7 +66,7 @@ def record_run(
 def _take_run(attempt: Callable[..., Take]) -> Take:
     """Record the run with slow syncs. If it fails, find out whether those are to blame."""
     slow = attempt(slow_syncs=True)
-    if not slow.exit.status or slow.unmodelled or _detours(slow):
+    if not slow.exit.status or slow.unmodelled or any(map(casts_doubt, slow.gaps)):
         return slow
     if (fast := attempt(watches_edge=False)).exit.status != 0:
         return slow
@@ -92,7 +92,7 @@ def _gaps_of(takes: Mapping[str, Take]) -> Iterator[Gap]:
     run = takes["run"]
     for what in run.unmodelled:
         yield Gap(GapCode.UNMODELLED, "--run", f"the run {what}", "make the program avoid that")
-    if not any(event.name in CHANGES for event in run.events):
+    if not run.unmodelled and not any(event.name in CHANGES for event in run.events):
         yield Gap(
             GapCode.DATA_ELSEWHERE,
             "--run",

@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
-from math import inf
 from struct import pack
 from typing import Final
 
@@ -30,6 +29,7 @@ _OVERTAKES_MAX: Final = 2
 _OVERTAKEN_SECONDS_MAX: Final = 1.5
 _PAUSE_SECONDS: Final = (0.0002, 0.02)
 """The shortest and the longest time between two looks at the program."""
+_PAUSE_AFTER_SYNC: Final = 0.005
 
 
 @dataclass(eq=False)
@@ -189,8 +189,8 @@ class Holds:
         self._held.remove(hold)
         hold.finish()
         if not self._held:
-            self._after_sync = Watch(time.monotonic(), set(self._tickers), Care.THOROUGH)
-        self._set_timer(0 if self._held else inf)
+            self._after_sync = Watch(self._since, set(self._tickers), Care.THOROUGH, continues=True)
+        self._set_timer(0 if self._held else _PAUSE_AFTER_SYNC)
 
     def _look_after_sync(self) -> None:
         if watch := self._after_sync:
@@ -198,7 +198,7 @@ class Holds:
             self.read_output()  # The program may be idle because it has already printed.
             if self._after_sync is watch and watch.is_idle(time.monotonic(), sleepers):
                 self._after_sync, self._is_idle_after_sync = None, True
-        self._set_timer(inf)
+        self._set_timer(max((time.monotonic() - self._since) / 8, _PAUSE_AFTER_SYNC))
 
     def _set_timer(self, seconds: float) -> None:
         """Make the timer unreadable, and start it again if there is something to watch."""

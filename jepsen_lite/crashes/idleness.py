@@ -44,6 +44,8 @@ class Observer:
     def __init__(self) -> None:
         self.ignored: Collection[int] = ()
         """The processes that are not part of the program."""
+        self.paused: Collection[int] = ()
+        """The threads that a signal has stopped under a tracer."""
         self._waits: dict[Thread, Wait] = {}
         self._worker = ThreadPoolExecutor(1)
         self._last_look: Future[Sleepers | None] | None = None
@@ -56,7 +58,7 @@ class Observer:
         """Return the waits of all but the *held* threads, or None if one of them may be running."""
         if self._last_look and not self._last_look.done():
             return None
-        self._last_look = self._worker.submit(self._look, held)
+        self._last_look = self._worker.submit(self._look, held.union(self.paused))
         try:
             return self._last_look.result(_LOOK_SECONDS_MAX)
         except TimeoutError:  # It may be waiting for a call that our caller has yet to serve.
@@ -85,13 +87,17 @@ class Care(Enum):
 class Watch:
     """Judges a series of looks at a program, from the time *now*.
 
-    *tickers* are those that earlier watches found, and this one adds to them.
+    *tickers* are those that earlier watches found, and this one adds to them. If it *continues*
+    such a watch, their ticks are not counted afresh: one more is enough.
     """
 
-    def __init__(self, now: float, tickers: set[Hashable], care: Care) -> None:
+    def __init__(
+        self, now: float, tickers: set[Hashable], care: Care, *, continues: bool = False
+    ) -> None:
         self.has_skipped_tickers = False
         self._tickers = tickers
         self._care = care
+        self._counted = frozenset(tickers if continues else ())
         self._last_look = now
         self._previous: Sleepers | None = None
         self._quiet_seconds = 0.0
@@ -147,6 +153,8 @@ class Watch:
     def _is_ticking(self, thread: Thread, wait: Wait) -> bool:
         """Return whether *thread* has been in short or hidden waits for long enough."""
         times = self._ticks[thread.id].values()
+        if len(times) > 1 and (thread.id, wait.call) in self._counted:
+            return True
         seconds = self._last_look - min(times)
         if len(times) >= _TICKS or wait.reason is Reason.HIDDEN:
             return seconds >= _TICKING_SECONDS

@@ -47,6 +47,14 @@ DETOURS: Final = frozenset({GapCode.EDGE_CROSSED, GapCode.CALL_REFUSED})
 """The gaps for a call that failed only in the test. The program may have done something else."""
 
 
+def casts_doubt(gap: Gap) -> bool:
+    """Return whether *gap* is a detour that the program would not take in ordinary use.
+
+    Containers refuse io_uring by default, so a failure of that fallback is a real one.
+    """
+    return gap.code in DETOURS and gap.subject != "io_uring"
+
+
 class Injection(NamedTuple):
     """An error, such as "EIO", for the `FALLIBLE` call with this number. The first is number 0."""
 

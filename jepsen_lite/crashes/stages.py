@@ -19,7 +19,7 @@ from jepsen_lite.crashes.interruptions import interruptible
 from jepsen_lite.crashes.options import Options
 from jepsen_lite.crashes.page import write_page
 from jepsen_lite.crashes.places import directory_under_test
-from jepsen_lite.crashes.recorder import DETOURS
+from jepsen_lite.crashes.recorder import casts_doubt
 from jepsen_lite.crashes.recording import Recording, SavedRecording
 from jepsen_lite.crashes.result import CrashResult, write_results
 from jepsen_lite.crashes.search import Search
@@ -178,7 +178,7 @@ def _doubts_about_failures(search: Search, options: Options) -> Iterator[Gap]:
     for gap in search.gaps:
         if gap.code is GapCode.SYNCS_UNSEEN and gap.subject == LOSS_UNPROVEN.subject:
             yield LOSS_UNPROVEN
-        elif gap.code in {*DETOURS, GapCode.SYNCS_UNSEEN}:
+        elif casts_doubt(gap) or gap.code is GapCode.SYNCS_UNSEEN:
             yield Gap(GapCode.UNMODELLED, gap.subject, gap.reason, gap.remedy)
     if replay.MOVED in search.gaps:
         yield replay.MOVED_AND_FAILED

@@ -82,6 +82,7 @@ def record(
             gate=recorder if injection else None,
             on_crossing=outside.append,
         )
+        holds.observer.paused = tracer.paused
         if recorder.space:
             recorder.space.open_inodes = tracer.open_inodes
         output, stdout = os.pipe()

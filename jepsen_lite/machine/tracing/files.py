@@ -85,7 +85,9 @@ class Files:
             self.note_difference(os.readlink(own_path(self.descriptors[inode])))
 
     def note_difference(self, path: bytes) -> None:
-        """Report that the real file at *path* is not as the model has it."""
+        """Report that the real file at *path* differs from the model for no known reason."""
+        if self.disk.counts().unmodelled:
+            return
         name = os.path.relpath(path, self.directory).decode(errors="backslashreplace")
         self.disk.note_unmodelled(
             f"changed {name} in a way that the tracer did not see, "

@@ -59,6 +59,8 @@ class Tracer:
     ) -> None:
         self._handlers = Handlers(disk, directory, boot_id, gate, on_crossing)
         self.threads: set[int] = set()
+        self.paused: set[int] = set()
+        """The threads that wait for SIGCONT. In /proc, they seem to wait for us."""
         self.refused = self._handlers.refused
         """The features that a process asked for and did not get, such as "io_uring"."""
         self.gaps = self._handlers.gaps
@@ -125,6 +127,7 @@ class Tracer:
 
     def handle(self, thread: int, status: int) -> None:
         """Serve one result of `waitpid`."""
+        self.paused.discard(thread)
         if os.WIFSTOPPED(status):
             self.threads.add(thread)
             with suppress(ProcessLookupError):  # `waitpid` will report its death
@@ -186,6 +189,7 @@ class Tracer:
                 self._queue.append(thread)
         elif event == ptrace.EVENT_STOP and signal_number != signal.SIGTRAP:
             ptrace.listen(thread)
+            self.paused.add(thread)
         elif event == ptrace.EVENT_EXEC:
             # The caller now has the ID of its process, whose first thread died without a report.
             self._abandon_call(thread)

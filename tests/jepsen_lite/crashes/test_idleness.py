@@ -24,8 +24,8 @@ def shell_loop(now):
     return sleeper(Reason.TIME, 0.1, number=2 + int(now * 10))
 
 
-def idle_after(program, care, tickers):
-    watch, times = Watch(0, tickers, care), (step / 100 for step in range(300))
+def idle_after(program, care, tickers, **options):
+    watch, times = Watch(0, tickers, care, **options), (step / 100 for step in range(300))
     found = next((now for now in times if watch.is_idle(now, program(now))), inf)
     return pytest.approx(found, abs=0.025)
 
@@ -72,6 +72,11 @@ def test_a_program_is_idle_once_nothing_new_can_happen_soon(program, seconds, ca
 def test_a_known_ticker_costs_less(program, care, seconds):
     idle_after(program, care, tickers := set())
     assert idle_after(program, care, tickers) == seconds
+
+
+def test_after_a_sync_a_ticker_has_one_tick_to_reply():
+    idle_after(ticker, Care.THOROUGH, tickers := set())
+    assert idle_after(ticker, Care.THOROUGH, tickers, continues=True) == 0.05
 
 
 def test_a_known_ticker_does_not_excuse_another_thread():

@@ -133,6 +133,11 @@ def test_a_correct_server_with_a_ticker_passes(crash_log):
     assert crash_log(run, fail_on_gaps=True)
 
 
+def test_a_stopped_process_is_idle(crash_log):
+    run = "sleep 99 & kill -STOP $!; printf a 1<> log; sync log; echo a; kill -9 $!"
+    assert crash_log(run, fail_on_gaps=True)
+
+
 def commit_in_groups(*, is_correct):
     """Write a second record during the sync of the first."""
     log, written = os.open("log", os.O_WRONLY), ["a"]

@@ -299,7 +299,8 @@ def test_stores_are_recorded_before_their_file_is_renamed(trace):
     assert calls(trace(run)) == "create truncate write rename"
 
 
-def test_a_process_that_may_not_be_inspected_is_a_blind_spot(trace, monkeypatch):
+@pytest.mark.parametrize("change", [os.fsync, lambda file: os.write(file, b"x")])
+def test_a_process_that_may_not_be_inspected_is_a_blind_spot(crash, monkeypatch, change):
     seize = ptrace.seize
 
     def seize_without_capabilities(pid):
@@ -312,10 +313,11 @@ def test_a_process_that_may_not_be_inspected_is_a_blind_spot(trace, monkeypatch)
     def run():
         file = new()
         call_libc("prctl", 4, 0, 0, 0, 0)  # PR_SET_DUMPABLE
-        os.fsync(file)
+        change(file)
 
     monkeypatch.setattr(ptrace, "seize", seize_without_capabilities)
-    assert "CAP_SYS_PTRACE" in trace(run).unmodelled[0]
+    (gap,) = (one for one in crash(run, is_saved).gaps if one.effect is GapEffect.VOIDS)
+    assert "CAP_SYS_PTRACE" in gap.reason
 
 
 @pytest.mark.parametrize(
@@ -527,6 +529,14 @@ def test_a_blind_spot_gives_neither_a_plain_pass_nor_an_accusation(crash, tmp_pa
     assert result.verdict is Verdict.UNKNOWN or (is_safe and result.passed)
     assert code in {gap.code for gap in result.gaps if gap.effect is not GapEffect.INFORMS}
     assert (outside.read_text(), outside.stat().st_nlink) == ("mine", 1)
+
+
+def test_a_failure_stands_if_the_program_has_only_asked_for_io_uring(crash):
+    def run():
+        error_of(call_libc, "syscall", NATIVE.others["io_uring_setup"], 0, 0)
+        save(steps=("rename",))
+
+    assert crash(run, is_saved, setup=old).verdict is Verdict.FALSE
 
 
 def test_a_blind_spot_after_an_injected_error_is_no_accusation(crash, monkeypatch):

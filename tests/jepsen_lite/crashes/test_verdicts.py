@@ -84,6 +84,13 @@ def test_no_sync_is_advised_for_a_rewrite_in_place(crash):
     assert "`kill -9` before call 2" in damage.advice
 
 
+def test_a_rewrite_in_place_is_one_failure_although_the_messages_differ(crash):
+    check = "test -s f || echo empty; grep -q '[01]' f"
+    (failure,) = crash("printf 111111111 > f", check, setup=old).failures
+    assert "`kill -9`" in failure.advice
+    assert failure.other_messages
+
+
 def test_a_recording_gives_the_same_result_again_with_any_number_of_jobs(crash):
     first = crash(careless, is_saved, setup=old, jobs=1)
     second = crash(None, is_saved, replay=first.folder, jobs=3)
