@@ -10,14 +10,16 @@ from itertools import groupby
 from unittest import mock
 
 from jepsen_lite.machine.disks.model import Disk
-from jepsen_lite.machine.disks.model.inodes import NOW, File
+from jepsen_lite.machine.disks.model.inodes import NOW, File, Inode
 from jepsen_lite.machine.disks.model.survival import Unsynced
+from tests.end_to_end.ext4 import full_disk
 from tests.end_to_end.ext4.image import NotOurImageError, mounted_image, shut_down
 from tests.end_to_end.ext4.model import Model, can_leave
 from tests.end_to_end.ext4.real import left_by_ext4
 from tests.end_to_end.ext4.sequences import BACKGROUND, KNOWN, play, sequence
 
 PLANTED = {
+    "an attribute is never lost": (Inode, "reset", lambda *_: None),
     "every sync commits all names": (Disk, "_awaited", lambda *_: NOW),
     "a page has no earlier versions": (File, "_remember", lambda *_: None),
     "an unsynced size never survives": (Unsynced, "size", lambda self, *_: self.file.stored.size),
@@ -40,12 +42,12 @@ def check_planted_errors(image):
     left = [(calls, left_by_ext4(calls, image)) for calls in KNOWN]
     for name, patch in PLANTED.items():
         with mock.patch.object(*patch):
-            if all(can_leave(play(calls, Model()).disk, files) for calls, files in left):
+            if all(can_leave(play(calls, Model()).disk, *state) for calls, state in left):
                 sys.exit(f"The comparison missed a planted error: {name}.")
         print(f"Caught a planted error: {name}.")
 
 
-def shrink(calls, files, image):
+def shrink(calls, state, image):
     """Leave out the calls that the difference does not need."""
     for index in reversed(range(len(calls))):
         fewer = calls[:index] + calls[index + 1 :]
@@ -53,17 +55,18 @@ def shrink(calls, files, image):
             disk = play(fewer, Model()).disk
         except OSError:
             continue
-        if not can_leave(disk, left := left_by_ext4(fewer, image)):
-            calls, files = fewer, left
-    return calls, files
+        if not can_leave(disk, *(left := left_by_ext4(fewer, image))):
+            calls, state = fewer, left
+    return calls, *state
 
 
-def report(seed, calls, files):
+def report(seed, calls, files, attributes):
     print(f"The model cannot produce this state (make ext4 SEED={seed} SEQUENCES=1):")
     print("  " + "; ".join(" ".join(map(str, call)) for call in calls))
     for name, data in sorted(files.items()):
         runs = [f"{len(list(run))} x {byte}" for byte, run in groupby(data)]
-        print(f"    {name}: {', '.join(runs) or 'empty'}", flush=True)
+        details = "mode {:o}, times {} and {}".format(*attributes[name])
+        print(f"    {name}: {', '.join(runs) or 'empty'}; {details}", flush=True)
 
 
 def compare(seeds, image):
@@ -73,10 +76,10 @@ def compare(seeds, image):
         if sys.stderr.isatty():
             print(f"{done} of {len(seeds)}", end="\r", file=sys.stderr)
         calls = sequence(seed)
-        files, model = left_by_ext4(calls, image), play(calls, Model())
-        if not (is_possible := can_leave(model.disk, files)):
-            report(seed, *shrink(calls, files, image))
-        states = model.states()
+        state, model = left_by_ext4(calls, image), play(calls, Model())
+        if not (is_possible := can_leave(model.disk, *state)):
+            report(seed, *shrink(calls, state, image))
+        files, states = state[0], model.states()
         counts = totals["with" if any(call[0] in BACKGROUND for call in calls) else "without"]
         counts.update(all=1, possible=int(is_possible), listed=int(files in states))
         counts.update(partial=int(files not in states[:2]))
@@ -103,7 +106,9 @@ def main():
         with mounted_image() as image:
             check_guard(image)
             check_planted_errors(image)
-            return 0 if compare(range(options.seed, options.seed + options.sequences), image) else 1
+            seeds = range(options.seed, options.seed + options.sequences)
+            results = compare(seeds, image), full_disk.compare(seeds[::5], image)
+            return 0 if all(results) else 1
     except subprocess.CalledProcessError as error:
         parser.exit(2, f"{error.cmd[0]} failed: {error.stderr}")
     except (OSError, NotOurImageError) as error:

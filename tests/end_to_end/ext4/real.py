@@ -6,13 +6,13 @@ import os
 import shutil
 from contextlib import ExitStack
 
-from tests.end_to_end.ext4.sequences import play
+from tests.end_to_end.ext4.sequences import STAMPED, play
 
 WRITE_AND_WAIT = 7
 
 
 def left_by_ext4(calls, image):
-    """Make *calls*, cut the power, and return the files that are left."""
+    """Make *calls*, cut the power, and return the files that are left, and their attributes."""
     folder = image.root / "files"
     folder.mkdir()
     with ExitStack() as descriptors:
@@ -20,10 +20,18 @@ def left_by_ext4(calls, image):
         image.cut_power()
     image.unmount()
     image.mount()
-    paths = [path for path in folder.rglob("*") if path.is_file()]
-    files = {str(path.relative_to(folder)): path.read_bytes() for path in paths}
+    paths = paths_in(folder)
+    attributes = {
+        name: (status.st_mode, min(status.st_atime_ns, STAMPED), min(status.st_mtime_ns, STAMPED))
+        for name, status in zip(paths, map(os.stat, paths.values()), strict=True)
+    }
+    files = {name: path.read_bytes() for name, path in paths.items()}
     shutil.rmtree(folder)
-    return files
+    return files, attributes
+
+
+def paths_in(folder):
+    return {str(path.relative_to(folder)): path for path in folder.rglob("*") if path.is_file()}
 
 
 class Real:
@@ -33,7 +41,7 @@ class Real:
         self.folder, self.descriptors = folder, descriptors
 
     def open(self, name, flags=os.O_RDWR):
-        descriptor = os.open(self.folder / name, flags)
+        descriptor = os.open(self.folder / name, flags, 0o600)
         self.descriptors.callback(os.close, descriptor)
         return descriptor
 
@@ -44,12 +52,12 @@ class Real:
         self.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL)
 
     def append(self, name, length, byte):
-        os.write(self.open(name, os.O_RDWR | os.O_APPEND), bytes([byte]) * length)
+        return os.write(self.open(name, os.O_RDWR | os.O_APPEND), bytes([byte]) * length)
 
     def write(self, name, offset, length, byte, flags=0):
         with mmap.mmap(-1, length) as aligned:
             aligned[:] = bytes([byte]) * length
-            os.pwrite(self.open(name, os.O_RDWR | flags), aligned, offset)
+            return os.pwrite(self.open(name, os.O_RDWR | flags), aligned, offset)
 
     def write_dsync(self, *arguments):
         self.write(*arguments, os.O_DSYNC)
@@ -74,6 +82,15 @@ class Real:
 
     def unlink(self, name):
         (self.folder / name).unlink()
+
+    def chmod(self, name, mode):
+        (self.folder / name).chmod(mode)
+
+    def utime(self, name, time):
+        os.utime(self.folder / name, ns=(time, time))
+
+    def symlink(self, name, length):
+        (self.folder / name).symlink_to("x" * length)
 
     def fsync(self, name):
         os.fsync(self.open(name, os.O_RDONLY))

@@ -6,6 +6,8 @@ PAGE = 4096
 NAMES = ["a", "b", "z", "t", "d/t"]
 OFFSETS = [0, 0, 50, 100, 700, PAGE, 5000, 2 * PAGE, 3 * PAGE]
 LENGTHS = [1, 100, 700, PAGE, 5000, 2 * PAGE]
+STAMPED = 1000
+"""Stands for any time that does not come from `utime`."""
 
 # The kernel can do these at any time. They are forced on ext4, and hidden from the model.
 BACKGROUND = {"background_write": 5, "background_commit": 3}
@@ -19,6 +21,8 @@ WEIGHTS = BACKGROUND | {
     "rename": 4,
     "link": 1,
     "unlink": 1,
+    "chmod": 2,
+    "utime": 2,
     "fsync": 2,
     "fdatasync": 3,
     "sync_directory": 1,
@@ -33,6 +37,7 @@ SETUP = [
     *(("create", name) for name in "abz"),
     ("append", "a", 100, 255),
     *[("append", "b", PAGE, 254), ("append", "z", PAGE, 0)] * 3,
+    *(("utime", name, 100) for name in "abz"),
     *(("fsync", name) for name in "abz"),
     ("sync_directory", ""),
 ]
@@ -49,6 +54,8 @@ KNOWN = [
     [("append", "a", 1, 1), ("background_commit",), ("create", "t"), ("fsync", "a")],
     [("fallocate", "b", 3, 700, 2 * PAGE), ("sync_directory", "")],
     [("write", "a", PAGE, 100, 1), ("write_dsync", "a", 100, 100, 2)],
+    [("chmod", "a", 0o600), ("fdatasync", "a")],
+    [("rename", "a", "t"), ("utime", "b", 1), ("fsync", "b"), ("utime", "z", 2)],
 ]
 
 
@@ -90,6 +97,8 @@ def sequence(seed):
                     "write_direct": (name, offset // PAGE * PAGE, PAGE, byte),
                     "truncate": (name, random.choice((0, offset))),
                     "fallocate": (name, random.choice((0, 0, 1, 3, 16, 17)), offset, length),
+                    "chmod": (name, 0o600 + step),
+                    "utime": (name, step),
                     "sync_file_range": (name, offset, length),
                     "background_write": (name, offset, length),
                     "background_commit": (),
