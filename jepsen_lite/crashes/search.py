@@ -129,6 +129,7 @@ class Search:
         record = record_with(self._recorder, after_crash=True)
         for state, share in self._share(states, "recovery"):
             disk, output, when = rebuild(main, state.point, state.rank)
+            disk.reset_counts()
             action, place = checker.action(output), checker.directory
             take = record(action, disk, place, checker.seconds, stdin=output, acknowledges=False)
             if take.unmodelled:

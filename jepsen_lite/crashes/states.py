@@ -63,7 +63,6 @@ def rebuild(recording: Recording, point: Point, rank: int) -> tuple[StillDisk, b
     """Return the disk of a state, its acknowledgements, and a phrase on when it crashed."""
     _, disk, output = next(visit(recording, {point}))
     after, events = disk.after(disk.outcomes(point.event)[rank]), recording.events
-    after.reset_counts()
     if point.event == len(events):
         return after, bytes(output), "after the program has exited"
     word = "after"
