@@ -208,11 +208,13 @@ patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit whe
 targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL and our own missing syncs, and no others (SEED=, QUICK=1, ARGS='--only NAME')
 	$(BIN)/python -m tests.end_to_end.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-crash-defects: with-test ## check that crash tests find the defects of seven other stores, and pass five sound ones; not part of CI (ARGS=CASE)
+crash-defects: with-test ## check that crash tests find the defects of eight other stores, and pass five sound ones; not part of CI (ARGS=CASE)
 	$(BIN)/uv venv --quiet --allow-existing --python $(BIN)/python build/crash-defects
 	$(BIN)/uv pip install --quiet --compile-bytecode --python build/crash-defects --constraint constraints.txt \
 		--editable . --requirement examples/crash_defects/requirements.txt
-	build/crash-defects/bin/python -m tests.end_to_end.crash_defects $(ARGS)
+	npm install --silent --ignore-scripts --prefix build/crash-defects write-file-atomic@7.0.1
+	NODE_PATH="$(CURDIR)/build/crash-defects/node_modules" build/crash-defects/bin/python -m tests.end_to_end.crash_defects $(ARGS)
+	$(if $(ARGS),,$(BIN)/python -m pytest -m "" tests/end_to_end/crash_safety/test_full_disk.py)
 
 detection: with-test ## measure how often the chaos suite catches each bug of nine small services; not part of CI (JOBS=)
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)

@@ -6,13 +6,14 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from contextlib import closing
 from dataclasses import replace
 from functools import cache, partial
+from itertools import dropwhile
 from typing import Final, NamedTuple
 
 from jepsen_lite.crashes.causes import Cause, Symptoms, words_of
 from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Options
-from jepsen_lite.crashes.recording import CHANGES, FULL, SHORT, Recording
+from jepsen_lite.crashes.recording import CHANGES, FULL, PRINT, SHORT, Recording
 from jepsen_lite.crashes.repairs import Place, Repair, candidates, describe, places_in, syncs_of
 from jepsen_lite.crashes.states import Point, State, visit
 
@@ -33,8 +34,8 @@ _AFTER_AN_ERROR: Final = (
     "A second sync succeeds without writing it."
 )
 _SHORT_WRITE: Final = (
-    "The program ignored a short write: the disk accepted only a part of the data, without an "
-    "error. Check the count that each write returns, and write the rest in a loop."
+    "The program seems to have ignored a short write: the disk accepted only a part of the data. "
+    "Check the count that each write returns, write the rest in a loop, and stop if that fails."
 )
 _FULL_DISK: Final = (
     "A full disk can cause a short write, and then refuses all that needs more space. Check the "
@@ -125,13 +126,9 @@ def _merge(causes: Sequence[Cause], repairs: Mapping[Cause, Repair]) -> list[Cau
 
 def _after_errors(recording: Recording) -> str:
     """Return the advice for a run in which calls have failed."""
-    unfinished: set[Hashable] = set()
-    for name, args, *_, error in recording.events:
-        if error == SHORT:
-            unfinished.add(args[:2])
-        elif name == "write":
-            unfinished.discard(args[:2])
-    if unfinished:
+    # A refused retry proves nothing: libuv makes one, and then returns the short count.
+    later = list(dropwhile(lambda event: event.error != SHORT, recording.events))
+    if any(event.name in {"sync", "rename", "link", PRINT} for event in later):
         return _SHORT_WRITE
     is_full = any(event.error in {FULL, SHORT} for event in recording.events)
     return _FULL_DISK if is_full else _AFTER_AN_ERROR

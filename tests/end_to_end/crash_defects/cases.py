@@ -82,6 +82,14 @@ DEFECTS = {
             r"^Sync the directory repo/refs/tags ",
         )
     ],
+    "write_file_atomic": [
+        Cause(
+            "a short write is ignored",
+            r"found 4096 bytes",
+            r"^failed write \S+ cut short(?s:.*)^(kept)? rename \S+ to settings$",
+            r"ignored a short write",
+        )
+    ],
 }
 """The causes of the failures of each file in examples/crash_defects."""
 
@@ -95,12 +103,15 @@ EARLY_REPLY = Cause(
 )
 
 CASES = [*DEFECTS, *ETCDS, *(name + suffix for name in SOUND for suffix in ("", "_unsafe"))]
+CASES.append("sqlite3_full_disk")
 
 
 def perform(name, recorder):
-    """Test the case *name* with the default options. Return the result and what is wrong in it."""
+    """Test the case *name*. Return the result and what is wrong in it."""
     if name in DEFECTS:
         program = import_module(f"examples.crash_defects.{name}")
+    elif name == "sqlite3_full_disk":
+        program = SOUND["sqlite3"]("sqlite3", safe=True, errors="ENOSPC")
     elif name in ETCDS:
         program = Etcd(ETCDS[name]())
     else:
@@ -110,6 +121,7 @@ def perform(name, recorder):
         program.run,
         program.check,
         setup=program.setup,
+        errors=getattr(program, "errors", ()),
         runs="runs/crash-defects",
         recorder=recorder,
     )
@@ -117,7 +129,7 @@ def perform(name, recorder):
         return result, problems(result.failures, DEFECTS[name])
     if name == "etcd_early_reply":
         return result, problems(result.failures, [EARLY_REPLY])
-    if name in SOUND or name in ETCDS:
+    if not name.endswith("_unsafe"):
         return result, [] if result.passed else ["did not pass"]
     # Without any sync, the files may also be corrupted in many ways.
     return result, problems(result.failures, [LOST_KEY], allow_others=True)

@@ -12,8 +12,8 @@ def value(key):
 class Store:
     """The crash test. A subclass opens the store, and reads and writes it."""
 
-    def __init__(self, module, *, safe):
-        self.module, self.safe = module, safe
+    def __init__(self, module, *, safe, errors=()):
+        self.module, self.safe, self.errors = module, safe, errors
 
     @property
     def library(self):

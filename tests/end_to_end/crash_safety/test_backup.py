@@ -65,7 +65,7 @@ def test_a_backup_without_a_sync_is_caught(crash_test, path, message):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("ext4", 350),
+        ("ext4", 370),
         pytest.param("ext4", 2000, marks=pytest.mark.release),
         pytest.param("strict", 2000, marks=pytest.mark.release),
     ],

@@ -94,7 +94,7 @@ def _before_the_forks(tmp_path):
 @pytest.mark.parametrize(
     "model, states",
     [
-        ("strict", 620),
+        ("strict", 700),
         pytest.param("strict", 2000, marks=pytest.mark.release),
         pytest.param("ext4", 2000, marks=pytest.mark.release),
     ],
