@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 type Object = map[string]any
@@ -33,13 +34,14 @@ type Event struct {
 	Event, Timer, Command    string
 	Trace                    bool
 	Seed                     int64
-	Peers                    []uint64
+	Peers, Voters            []uint64
 	Snapshot                 Snapshot
 	Message, Saved           struct{ Raw []byte }
 }
 
 // A Host collects the effects of one server, and keeps the sessions of its state machine.
 type Host struct {
+	emitting sync.Mutex // A library may emit from several goroutines.
 	effects  []Object
 	isTraced bool
 	sessions map[string]int
@@ -50,6 +52,8 @@ func (h *Host) emit(effect string, fields Object) {
 	if h.isTraced {
 		fields["stack"] = string(debug.Stack())
 	}
+	h.emitting.Lock()
+	defer h.emitting.Unlock()
 	h.effects = append(h.effects, fields)
 }
 

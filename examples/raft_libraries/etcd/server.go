@@ -16,7 +16,10 @@ import (
 	"go.etcd.io/etcd/raft/raftpb"
 )
 
-var followerReads = flag.Bool("follower-reads", false, "let followers accept reads too")
+var (
+	followerReads = flag.Bool("follower-reads", false, "let every server accept reads")
+	joint         = flag.Bool("joint", false, "change several voters at once, by joint consensus")
+)
 
 // The library draws its timeouts from a private generator, which it seeds from the clock.
 //
@@ -28,7 +31,7 @@ type generator struct {
 	random *rand.Rand
 }
 
-// A Disk is the library's storage in memory, with members that are known from the start.
+// A Disk is the library's storage in memory, with the members as of the last applied entry.
 type Disk struct {
 	*raft.MemoryStorage
 	members raftpb.ConfState
@@ -63,11 +66,16 @@ func (s *Server) handle(event Event) (accepted bool) {
 	case "message":
 		var message raftpb.Message
 		check(message.Unmarshal(event.Message.Raw))
-		check(s.node.Step(message))
+		if err := s.node.Step(message); err != raft.ErrStepPeerNotFound {
+			check(err)
+		}
+	case "change":
+		changes := changesTowards(event.Voters, s.disk.members)
+		accepted = len(changes) > 0 && s.node.ProposeConfChange(raftpb.ConfChangeV2{Changes: changes}) == nil
 	case "command":
 		accepted = s.node.Propose([]byte(event.Command)) == nil
 	case "read":
-		if accepted = *followerReads || s.node.BasicStatus().RaftState == raft.StateLeader; accepted {
+		if accepted = *followerReads || s.isLeader(); accepted {
 			s.node.ReadIndex(strconv.AppendUint(nil, event.Read, 10))
 		}
 	case "snapshot":
@@ -81,8 +89,15 @@ func (s *Server) handle(event Event) (accepted bool) {
 	return accepted
 }
 
+// isLeader excludes a leader that has been removed, which does not step down by itself.
+func (s *Server) isLeader() bool {
+	status, members := s.node.BasicStatus(), s.disk.members
+	isVoter := contains(members.Voters, status.ID) || contains(members.VotersOutgoing, status.ID)
+	return isVoter && status.RaftState == raft.StateLeader
+}
+
 func (s *Server) start(event Event) {
-	s.disk = Disk{raft.NewMemoryStorage(), raftpb.ConfState{Voters: append(event.Peers, event.Server)}}
+	s.disk = Disk{raft.NewMemoryStorage(), raftpb.ConfState{Voters: event.Voters}}
 	var image raftpb.Message
 	check(image.Unmarshal(event.Saved.Raw))
 	s.write(raftpb.HardState{Term: image.Term, Vote: image.To, Commit: image.Commit}, image.Snapshot, image.Entries)
@@ -113,9 +128,14 @@ func (s *Server) carryOut(ready raft.Ready) {
 		}
 	}
 	s.load(ready.Snapshot)
-	for _, entry := range showEntries(ready.CommittedEntries) {
+	for at, entry := range showEntries(ready.CommittedEntries) {
 		s.apply(entry)
 		s.applied = entry.Index
+		if native := ready.CommittedEntries[at]; native.Type == raftpb.EntryConfChangeV2 {
+			var change raftpb.ConfChangeV2
+			check(change.Unmarshal(native.Data))
+			s.useMembers(*s.node.ApplyConfChange(change))
+		}
 	}
 	s.confirmed = append(s.confirmed, ready.ReadStates...)
 	for len(s.confirmed) > 0 && s.confirmed[0].Index <= s.applied {
@@ -142,7 +162,45 @@ func (s *Server) load(snapshot raftpb.Snapshot) {
 	if !raft.IsEmptySnap(snapshot) {
 		s.restore(snapshot.Data)
 		s.applied = snapshot.Metadata.Index
+		s.useMembers(snapshot.Metadata.ConfState)
 	}
+}
+
+func (s *Server) useMembers(members raftpb.ConfState) {
+	s.disk.members = members
+	s.emit("use_voters", Object{"voters": members.Voters, "old_voters": members.VotersOutgoing})
+}
+
+// changesTowards returns the next step towards the wanted voters. To test both ways of joining,
+// a server with an even id becomes a learner first.
+func changesTowards(wanted []uint64, members raftpb.ConfState) (changes []raftpb.ConfChangeSingle) {
+	for _, id := range wanted {
+		if contains(members.Voters, id) {
+			continue
+		}
+		if id%2 == 0 && !contains(members.Learners, id) {
+			return []raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode, NodeID: id}}
+		}
+		changes = append(changes, raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddNode, NodeID: id})
+	}
+	for _, id := range members.Voters {
+		if !contains(wanted, id) {
+			changes = append(changes, raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeID: id})
+		}
+	}
+	if len(changes) > 1 && !*joint {
+		return changes[:1]
+	}
+	return changes
+}
+
+func contains(ids []uint64, id uint64) bool {
+	for _, one := range ids {
+		if one == id {
+			return true
+		}
+	}
+	return false
 }
 
 // save emits the whole disk. A message has a field for each part, so it serves as the encoding.
@@ -163,6 +221,9 @@ func (s *Server) save() {
 
 func showEntries(entries []raftpb.Entry) (shown []Entry) {
 	for _, entry := range entries {
+		if entry.Type != raftpb.EntryNormal {
+			entry.Data = nil
+		}
 		shown = append(shown, Entry{entry.Index, entry.Term, string(entry.Data)})
 	}
 	return shown
