@@ -30,6 +30,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory '*' && mkdir -p build/ci
       - run: ${{ matrix.command }}
         shell: bash # sets pipefail
