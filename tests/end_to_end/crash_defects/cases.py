@@ -91,7 +91,7 @@ DEFECTS = {
         )
     ],
 }
-"""The causes of the failures of each file in examples/crash_defects."""
+"""The causes of the failures of the programs in examples/crash_defects."""
 
 LOST_KEY = Cause("an acknowledged key is lost", r"lost a key", r"^(lost|torn|kept) write db")
 
