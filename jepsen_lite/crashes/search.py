@@ -35,7 +35,7 @@ _REPRESENTED: Final = Gap(
 _NO_SHORT_WRITE: Final = Gap(
     GapCode.NOT_APPLICABLE,
     "short writes",
-    "a full disk cuts a write only at the end of a page, and none was large enough",
+    "none was seen, and a full disk cuts a write only at the end of a page",
     "save more than 8 KiB at once",
 )
 
