@@ -71,8 +71,10 @@ class Calm:
                 term, since, demands = highest, clock.now, None
                 self._command, self._unanswered = None, ""
                 self.terms += 1
+            if clock.now - since < patience.stable * clock.stable_ms:
+                continue
             leader = next((one for one in self._connected if referee.known[one].leads == term), 0)
-            if not (term and leader) or clock.now - since < patience.stable * clock.stable_ms:
+            if not (term and leader):
                 continue
             demands = demands or self._demand(term, leader)
             if not next(demands, False):

@@ -37,6 +37,8 @@ class Clock:
         follow: Callable[[Step], None] = lambda _: None,
     ) -> None:
         self.world, self.now, self.longest_timer = world, 0.0, 0.0
+        self.stable_ms: float = STABLE_MS
+        """A time within which any election timeout expires, even one that is counted in ticks."""
         self.stopped: Collection[int] = ()
         """The nodes that take no more steps."""
         self.dozing: Collection[int] = ()
@@ -54,11 +56,6 @@ class Clock:
         for node, timers in world.timers.items():
             for name, milliseconds in sorted(timers.items()):
                 self._set_timer(node, name, milliseconds)
-
-    @property
-    def stable_ms(self) -> float:
-        """A time within which any election timeout expires, even one that is counted in ticks."""
-        return max(STABLE_MS, 3 * self.longest_timer)
 
     def take(self, kind: ActionKind, node: int, timer: str = "", **details: Any) -> Step:
         """Take a step now, and schedule its timers and packets."""
@@ -117,5 +114,6 @@ class Clock:
 
     def _set_timer(self, node: int, name: str, milliseconds: float) -> None:
         order = self._latest[node, name] = next(self._order)
-        self.longest_timer = max(self.longest_timer, milliseconds)
+        if milliseconds > self.longest_timer:
+            self.longest_timer, self.stable_ms = milliseconds, max(STABLE_MS, 3 * milliseconds)
         heapq.heappush(self._queue, (self.now + milliseconds, order, node, name))

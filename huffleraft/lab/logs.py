@@ -40,6 +40,8 @@ class Logs:
 
     def shared_with_leader(self, log: Log, term: int) -> Log:
         """Return the part of *log* that does not conflict with the log of the leader of *term*."""
+        if not log or log[-1] == term:
+            return log
         return log[: shared_length(log, self.of_leader(term, len(log)))]
 
 

@@ -75,14 +75,18 @@ class Referee:
         """Note that *message* is about to be passed to *node*."""
         known = self.known[node]
         known.request = message
-        if isinstance(message, RequestVoteResponse) and message.vote_granted:
+        if isinstance(message, AppendEntriesResponse):
+            known.heard = max(known.heard, message.term)
+        elif isinstance(message, AppendEntries | InstallSnapshot):
+            known.heard = max(known.heard, message.term)
+            if message.term >= known.term:
+                self._on_offer(known, message)
+        elif isinstance(message, RequestVoteResponse) and message.vote_granted:
             self._elections.on_vote_arrival(sender, node, message.term)
         elif isinstance(message, RequestVote) and message.term >= known.term:
             known.candidates_heard.add((sender, message.term))
-        if isinstance(message, AppendEntries | AppendEntriesResponse | InstallSnapshot):
-            known.heard = max(known.heard, message.term)
-        if not isinstance(message, AppendEntries | InstallSnapshot) or message.term < known.term:
-            return
+
+    def _on_offer(self, known: Known, message: AppendEntries | InstallSnapshot) -> None:
         if isinstance(message, AppendEntries):
             known.offered.update((entry.index, entry.term) for entry in message.entries)
         else:
@@ -107,12 +111,6 @@ class Referee:
         else:
             known.term = message.term
         match message:
-            case RequestVote():
-                self._elections.on_candidacy(node, message)
-            case RequestVoteResponse() if message.vote_granted:
-                self._elections.on_vote(node, to, message.term)
-            case RequestVoteResponse():
-                self._elections.on_refusal(node)
             case AppendEntries() | InstallSnapshot():
                 try:
                     self._on_leading(node, message)
@@ -127,6 +125,12 @@ class Referee:
                 self._on_acknowledgement(node, to, message)
             case AppendEntriesResponse():
                 self._on_rejection(node)
+            case RequestVote():
+                self._elections.on_candidacy(node, message)
+            case RequestVoteResponse() if message.vote_granted:
+                self._elections.on_vote(node, to, message.term)
+            case RequestVoteResponse():
+                self._elections.on_refusal(node)
 
     # Replication.
 
@@ -134,7 +138,10 @@ class Referee:
         known = self.known[node]
         if self.leaders.get(term) != node:
             self._elections.elect(node, term)
-        known.leads, known.settled_term = max(known.leads, term), max(known.settled_term, term)
+        if term > known.leads:
+            known.leads, known.settled_term = term, max(known.settled_term, term)
+            if known.may_crash:
+                self._count_saved_copy(node)
 
     def _on_leading(self, node: int, message: AppendEntries | InstallSnapshot) -> None:
         known, term = self.known[node], message.term
@@ -160,9 +167,7 @@ class Referee:
             if len(log) > len(known.holds):
                 known.holds = max(known.holds, known.surviving(log, self._logs, term + 1), key=len)
                 known.shown = log if term == known.term else known.shown
-            if known.may_crash:
-                self._count_saved_copy(node)
-            else:
+            if not known.may_crash:
                 self.commits.add_copy(term, node, len(log))
             if self._stage >= Stage.COMMITMENT and message.leader_commit > 0:
                 act = f"sent leader_commit {message.leader_commit}"

@@ -284,7 +284,8 @@ def _packets(step: Step, *, is_ordered: bool) -> list[Packet]:
     """Return what *step* has sent, in an order that no loop over a hash map can change."""
     sends = [effect.arguments for effect in step.effects if effect.method == "send"]
     if len(sends) > 1:
-        sends.sort(key=lambda send: (send[0], b"" if is_ordered else own_text(send[1])))
+        has_ties = not is_ordered and len({to for to, _ in sends}) < len(sends)
+        sends.sort(key=lambda send: (send[0], own_text(send[1]) if has_ties else b""))
     packets: list[Packet] = []
     for to, message in sends:
         position = packets[-1].origin[1] + 1 if packets and packets[-1].to == to else 0

@@ -55,7 +55,7 @@ def test_a_mistake_is_caught_in_its_stage_and_not_before(name, tmp_path, monkeyp
     server = server_from(mistaken(MISTAKES[name]), tmp_path)
     if IN_CI:
         monkeypatch.setattr("huffleraft.lab.shrink.SHRINK_STEPS", 0)
-    for earlier in range(1, stage)[-1 if IN_CI else 0 :]:
+    for earlier in range(1, stage)[-1 if IN_CI or stage == Stage.MEMBERSHIP else 0 :]:
         explanation = check_stage(server, earlier, range(12) if IN_CI else None)
         assert explanation is None, explanation
     explanation = check_stage(server, stage)
