@@ -151,6 +151,7 @@ class SavedRecording(msgspec.Struct, frozen=True):
         start = Recording(StillDisk(model, now=0), self.setup).final_disk()
         start.tears_alone = self.tears_alone
         start.tracks_times = start.has_representatives = self.version > 2
+        start.punches_past_the_end = self.version <= 2
         return Recording(start, self.run)
 
     def write(self, folder: Path) -> None:

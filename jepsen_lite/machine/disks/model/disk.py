@@ -41,6 +41,8 @@ class Disk(Names):
 
     tears_alone = True
     """Whether `outcomes` also tears each file while all other unsynced changes are lost."""
+    punches_past_the_end = False
+    """Whether a hole past the end of a file is journaled. Older recordings assume that it is."""
 
     def read(self, inode: int, offset: int, size: int) -> bytes:
         """Return up to *size* bytes from *offset*."""
@@ -94,6 +96,8 @@ class Disk(Names):
         _check_range(offset, end)
         if mode not in _FALLOCATE_MODES:
             raise error(errno.EOPNOTSUPP)
+        if mode & PUNCH_HOLE and offset >= file.cached.size and not self.punches_past_the_end:
+            return
         if not mode & PUNCH_HOLE and not file.allocated.covers(offset // PAGE, pages_in(end)):
             self._refuse_if_full()
         self._reserve(CHANGE_COST)
