@@ -97,6 +97,7 @@ class Disk(Names):
         if mode not in _FALLOCATE_MODES:
             raise error(errno.EOPNOTSUPP)
         if mode & PUNCH_HOLE and offset >= file.cached.size and not self.punches_past_the_end:
+            self._modified(file)  # ext4 changes only the time.
             return
         if not mode & PUNCH_HOLE and not file.allocated.covers(offset // PAGE, pages_in(end)):
             self._refuse_if_full()

@@ -5,6 +5,7 @@ import stat
 import pytest
 
 from jepsen_lite.machine.disks.model import ROOT
+from jepsen_lite.machine.disks.model.disk import KEEP_SIZE, PUNCH_HOLE
 from tests.jepsen_lite.machine.disks.model.folder import SECOND, Folder
 
 FILE, DIRECTORY = 2, 3
@@ -67,3 +68,12 @@ def test_changes_set_the_times_and_the_blocks():
 
     assert (file.mtime, file.ctime, file.size, file.blocks) == (SECOND, 2 * SECOND, 8193, 8)
     assert folder.disk.attributes(ROOT).mtime == 2 * SECOND
+
+
+def test_a_hole_past_the_end_changes_only_the_time():
+    folder = Folder(a=b"x").at(1)
+
+    folder.disk.fallocate(FILE, PUNCH_HOLE | KEEP_SIZE, 1, 100)
+
+    assert folder.disk.attributes(FILE).mtime == SECOND
+    assert not folder.disk.unsynced_work()
