@@ -108,7 +108,7 @@ class EtcdRoutes:
             raise BodyAwaited
         method = "GET" if request.method == "HEAD" else request.method
         if (route := _BY_REQUEST.get((method, request.path))) is None:
-            supported = ", ".join(f"{verb} {path}" for verb, path in _BY_REQUEST)
+            supported = ", ".join(f"{verb} {path.decode()}" for verb, path in _BY_REQUEST)
             why = f"this etcd route is not supported; the supported routes are {supported}"
             return Refusal(Code.NOT_FOUND, why).response()
         try:

@@ -212,6 +212,7 @@ async def test_what_cannot_be_done_is_said_in_etcds_form() -> None:
             refused = await ask(path, **asked)
             assert (ask.told[-1][1], refused["code"]) == (status, code), path
             assert refused["error"] == refused["message"]
+        assert "POST /v3/kv/put, " in (await ask("kv/compaction"))["message"]
         for body in (b"{", b"[]", b"\xff", b"[" * 100_000):
             answer = await ask.http.post("/v3/kv/put", content=body)
             assert (answer.status_code, answer.json()["code"]) == (400, 3)
