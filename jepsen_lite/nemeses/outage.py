@@ -137,16 +137,22 @@ def _of_roles(
     """Yield the nodes of each outage, and the callers that restart during it.
 
     Each calling role must both keep a connection and restart, so a single node needs two outages.
+    A restart also erases damage, such as a stale cache. So the outages that restart a single node
+    come first, and a larger role always restarts the same node.
     """
-    for nodes in calls.by_role(calls.cluster.targets()):
+    targets = calls.cluster.targets()
+    order = rng.sample(targets, len(targets))
+    later: list[tuple[tuple[str, ...], list[str]]] = []
+    for nodes in calls.by_role(targets):
         if not (roles := calls.by_role(calls.callers(nodes))):
             continue
         if spares_replicas and calls.cluster.essential().isdisjoint(nodes):
-            yield (calls.most_called(nodes),), []
+            later.append(((calls.most_called(nodes),), []))
             continue
-        yield nodes, [rng.choice(role) for role in roles if len(role) > 1]
+        later.append((nodes, [min(role, key=order.index) for role in roles if len(role) > 1]))
         if singles := [role[0] for role in roles if len(role) == 1]:
             yield nodes, singles
+    yield from later
 
 
 async def _take_away(

@@ -78,11 +78,12 @@ def steps(system):
     "calls, traits, expected",
     [
         ("a1>d a2>d", {}, "d+a"),
-        ("a>d", {}, "d d+a"),
-        ("a1>d a2>d w>d", {}, "d+a d+w"),
+        ("a>d", {}, "d+a d"),
+        ("a1>d a2>d w>d", {}, "d+w d+a"),
+        ("a>d a>r", {}, "d+a r+a d r"),
         ("a1>d a2>d a1>r1 a2>r1 r2>r1", {}, "d+a rr+a"),
         ("a1>a2 a2>a1", {}, "a"),
-        ("a>d w>d", {"has_roles": False}, "d d+a+w"),
+        ("a>d w>d", {"has_roles": False}, "d+a+w d"),
         ("a>d d>a w>d d>w", {"has_roles": False}, "d"),
         ("a>d w>d d>w", {"has_roles": False, "names_leader": True}, "w"),
     ],
@@ -90,6 +91,12 @@ def steps(system):
 def test_each_calling_role_both_keeps_a_connection_and_restarts(run, calls, traits, expected):
     system = run(calls, **traits)
     assert (steps(system), system.gaps) == (expected, [])
+
+
+def test_no_restart_erases_the_damage_of_a_caller_that_kept_its_connection(run):
+    calls = " ".join(f"a{number}>{role}" for number in range(6) for role in "drw")
+    restarted = [one.nodes for one in run(calls).faults if one.kind == "restart"]
+    assert (len(restarted), len(set(restarted))) == (3, 1)
 
 
 def test_a_caller_restarts_early_in_an_outage_of_about_the_recovery_time(run):
