@@ -101,7 +101,7 @@ class Commits:
             leader,
             *(one for one, length in self._copies[term].items() if length >= len(log)),
         }
-        names, own = names_of(holders), self._voters.recent[leader][0]
+        names, own = names_of(holders), self._voters.of(leader)
         if not self._voters.is_quorum(leader, holders):
             is_fixed = self._stage < Stage.MEMBERSHIP
             among = f" of {len(own.voters)} servers" if is_fixed else ""
