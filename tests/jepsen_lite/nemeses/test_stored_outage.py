@@ -1,0 +1,18 @@
+"""A run of 0.7.0, in which an outage left the cache of a lone caller stale, still opens."""
+
+import shutil
+from pathlib import Path
+
+from jepsen_lite import Verdict
+from jepsen_lite.nemeses import read_faults
+from jepsen_lite.run_checks import check_run
+
+
+def test_a_stored_outage_keeps_its_effect_and_its_verdict(tmp_path):
+    shutil.unpack_archive(Path(__file__).with_name("outage-0.7.0.zip"), tmp_path)
+
+    failed = [one.name for one in check_run(tmp_path).checks if one.valid is Verdict.FALSE]
+    outages = [one for one in read_faults(tmp_path / "faults.jsonl") if one.kind == "outage"]
+
+    assert failed == ["eventual-register"]
+    assert [one.bit.half_open for one in outages] == [1, 1]
