@@ -14,7 +14,7 @@ def test_real_nodes_pass_all_checks_under_a_failing_disk_and_clock_jumps(
 ):
     require_disks()
     # A run must keep up with the rate that it chose at its start, but other tests start later.
-    for module in ("plan", "host_speed"):
+    for module in ("mixed", "host_speed"):
         monkeypatch.setattr(f"jepsen_lite.targets.huffleraft.{module}.RATE_MAX", 75.0)
 
     result = run_target(
