@@ -14,7 +14,6 @@ from typing import Final, TypeAlias
 
 from docs.site.paths import ROOT, SiteError
 from huffleraft.errors.exits import Exit
-from huffleraft.shipped import DOCS
 from jepsen_lite.checkers.registry import resolve_model
 from jepsen_lite.model_table import CHECKERS, Checker
 from jepsen_lite.nemeses.built_in import BUILT_IN
@@ -95,8 +94,7 @@ def _exits() -> Cells:
     yield "Code", "Cause", "Restarted", "Mark", "What to do"
     for row in Exit:
         mark = f"`{row.mark.value}`" if row.mark else ""
-        advice = row.advice.format(node_id="ID").replace(str(DOCS), "docs")
-        advice = advice.replace("in docs/operate/recovery.md", "below")
+        advice = row.advice.format(node_id="ID").replace("in docs/operate/recovery.md", "below")
         link = "data-directory.md#move-a-directory"
         advice = _as_sentence(advice.replace(f"docs/operate/{link}", "LINK"))
         yield (

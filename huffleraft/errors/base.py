@@ -6,6 +6,7 @@ from dataclasses import dataclass, fields
 from typing import ClassVar
 
 from huffleraft.errors.exits import Exit
+from huffleraft.shipped import DOCS
 
 
 class HuffleraftError(Exception):
@@ -35,7 +36,9 @@ class StructuredError(HuffleraftError):
         self.args = tuple(getattr(self, one.name) for one in fields(self))  # type: ignore[arg-type]  # every subclass is a dataclass
 
     def __str__(self) -> str:
-        return self.template.format_map(vars(self))
+        # A template names a page as a checkout does, but the reader may have only the package.
+        template = self.template.replace(" docs/", " {_manual}/")
+        return template.format_map(vars(self) | {"_manual": DOCS})
 
 
 @dataclass(eq=False)

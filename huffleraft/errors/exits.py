@@ -10,10 +10,7 @@ No advice may destroy data, because any directory can hold the only copy of a wr
 from __future__ import annotations
 
 from enum import Enum, unique
-from pathlib import Path
 from typing import Final
-
-from huffleraft.shipped import page_path
 
 
 class Restart(Enum):
@@ -35,11 +32,6 @@ _REPLACE: Final = (
     "remove it from the cluster (`huffleraft cluster remove {node_id}`) and add a node with a new "
     "id"
 )
-
-
-def _escaped(path: Path) -> str:
-    """Return *path* as a part of a format string."""
-    return str(path).replace("{", "{{").replace("}", "}}")
 
 
 @unique
@@ -94,7 +86,7 @@ class Exit(Enum):
         "the database and its write-ahead log were copied at different times",
         (
             "copy the stopped original again, into an empty directory. If it is gone, keep these "
-            f"files, and follow {_escaped(page_path('operate/data-directory.md'))}#move-a-directory"
+            "files, and follow docs/operate/data-directory.md#move-a-directory"
         ),
     )
     SCHEMA_NEWER = (
@@ -206,7 +198,7 @@ class Exit(Enum):
         (
             "keep the directory, which may hold the only copy of acknowledged writes. Stop the "
             'clients, and follow "When the cluster has lost writes" in '
-            + _escaped(page_path("operate/recovery.md"))
+            "docs/operate/recovery.md"
         ),
         MarkFile.ENTRIES,
     )

@@ -55,7 +55,9 @@ def test_messages_give_the_full_path_of_a_page_that_exists():
     for file in (*ROOT.glob("huffleraft/**/*.py"), *ROOT.glob("jepsen_lite/**/*.py")):
         source = file.read_text("utf-8")
         named.update(re.findall(r"""page_path\(['"](.*?)['"]""", source))
-        if RELATIVE_PAGE.search(source):
+        if file.match("errors/exits.py"):  # Errors complete these paths; see test_exits.py.
+            named.update(page.removeprefix("docs/") for page in RELATIVE_PAGE.findall(source))
+        elif RELATIVE_PAGE.search(source):
             nodes = set(ast.walk(ast.parse(source)))
             docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
             texts = [str(one.value) for one in nodes - docstrings if isinstance(one, ast.Constant)]

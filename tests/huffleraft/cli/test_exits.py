@@ -10,6 +10,7 @@ from huffleraft.cli.common import exits
 from huffleraft.core import HaltCause
 from huffleraft.errors.exits import Exit, Restart
 from huffleraft.runtime.halts import halt_error
+from huffleraft.shipped import DOCS
 from huffleraft.system.standard_streams import exit_codes_text
 
 FACTS = [
@@ -38,7 +39,8 @@ def test_a_halt_has_the_advice_of_its_row_and_a_mark_if_it_must_last(cause: Halt
     codes = {HaltCause.WRONG_CLUSTER: 13, HaltCause.ENTRIES_LOST: 24, HaltCause.CONTRADICTION: 26}
 
     assert error.exit_code == codes.get(cause, 20)
-    assert str(error).lower().endswith(row.advice.format(node_id="n1").lower())
+    advice = row.advice.format(node_id="n1").replace("docs/", f"{DOCS}/")
+    assert str(error).lower().endswith(advice.lower())
     assert (row.restart is Restart.NEVER and row.mark is not None) == (cause in codes)
 
 
