@@ -113,7 +113,8 @@ def test_a_failure_reads_the_same_with_any_number_of_jobs_and_when_repeated(lab)
 
 
 @pytest.mark.parametrize(
-    "number, peers", [(signal.SIGINT, 4), (signal.SIGTERM, 2), (signal.SIGKILL, 4)]
+    "number, peers",
+    [(signal.SIGINT, 4), (signal.SIGTERM, 2), (signal.SIGKILL, 4), (signal.SIGKILL, 2)],
 )
 def test_a_spinning_program_does_not_outlive_the_command(number, peers, lab):
     # Only the workers get runs with four peers. The pipe ends once all its writers have exited.

@@ -1,7 +1,4 @@
-"""A running copy of the learner's program, which responds to each line with one line.
-
-If the labs get SIGKILL, nothing stops a program that is in an endless loop.
-"""
+"""A running copy of the learner's program, which responds to each line with one line."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 from contextlib import suppress
-from typing import Final
+from typing import IO, Final
 
 from huffleraft.lab.programs.folder import Folder, cannot_run
 
@@ -39,6 +36,7 @@ class Process:
         self._is_attached = is_attached
         # A file cannot fill up and block the program, as a pipe can.
         self._stderr = None if is_attached else tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
+        self._lifeline = _open_lifeline() if sys.platform == "linux" and not is_attached else ()
         try:
             self._child = subprocess.Popen(  # the learner's own command
                 command,
@@ -47,11 +45,13 @@ class Process:
                 stdout=subprocess.PIPE,
                 stderr=self._stderr,
                 process_group=None if is_attached else 0,
+                pass_fds=[end.fileno() for end in self._lifeline if end.readable()],
             )
         except OSError as error:
-            if self._stderr:
-                self._stderr.close()
+            _close_all(self._stderr, *self._lifeline)
             raise cannot_run(command[0], error) from None
+        if self._lifeline:
+            _kill_at_end_of(self._lifeline[0], self._child.pid)
         assert self._child.stdin is not None
         assert self._child.stdout is not None
         self._stdin, self._stdout = self._child.stdin, self._child.stdout
@@ -105,6 +105,26 @@ class Process:
         """Kill the program, and release its files."""
         self.kill()
         self._child.wait()
-        for file in filter(None, (self._stdin, self._stdout, self._stderr)):
-            with suppress(OSError):
-                file.close()
+        _close_all(self._stdin, self._stdout, self._stderr, *self._lifeline)
+
+
+def _open_lifeline() -> tuple[IO[bytes], ...]:
+    """Return both ends of a pipe that is never written, so that it only shows when we exit."""
+    reader, writer = os.pipe()
+    return os.fdopen(reader, "rb", 0), os.fdopen(writer, "wb", 0)
+
+
+def _kill_at_end_of(reader: IO[bytes], group: int) -> None:
+    """Have Linux kill the process *group* when the pipe's writer exits, even through SIGKILL."""
+    import fcntl  # noqa: PLC0415  # Windows has no such module.
+
+    with suppress(OSError):  # A sandbox may not allow this.
+        fcntl.fcntl(reader, fcntl.F_SETSIG, signal.SIGKILL)
+        fcntl.fcntl(reader, fcntl.F_SETOWN, -group)
+        fcntl.fcntl(reader, fcntl.F_SETFL, os.O_ASYNC)
+
+
+def _close_all(*files: IO[bytes] | None) -> None:
+    for file in filter(None, files):
+        with suppress(OSError):
+            file.close()
