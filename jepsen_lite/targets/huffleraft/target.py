@@ -187,14 +187,25 @@ def _check_class(name: str) -> None:
     """
     if find_spec("hypothesis") is None:
         raise InvalidPlan("--machine needs Hypothesis: pip install 'huffleraft[testing]'")
+    from unittest.mock import patch  # noqa: PLC0415
+
     from hypothesis.errors import HypothesisException  # noqa: PLC0415
 
     from huffleraft.classes.loading import class_named  # noqa: PLC0415
     from huffleraft.errors import ConfigurationInvalid  # noqa: PLC0415
+    from huffleraft.raftstore.context_manager import Opening  # noqa: PLC0415
     from jepsen_lite.targets.huffleraft.workload.class_callers import drawn_calls  # noqa: PLC0415
 
+    def refuse(_: object) -> None:
+        raise ConfigurationInvalid(
+            f"the module of {name} starts a node when it is imported, and every process of the "
+            'run imports it; move that code under `if __name__ == "__main__":`'
+        )
+
     try:
-        drawn_calls(class_named(name), 0)
+        with patch.multiple(Opening, __enter__=refuse, __aenter__=refuse):
+            kind = class_named(name)
+        drawn_calls(kind, 0)
     except ConfigurationInvalid as error:
         raise InvalidPlan(str(error)) from None
     except HypothesisException as error:

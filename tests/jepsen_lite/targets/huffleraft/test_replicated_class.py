@@ -72,3 +72,20 @@ def test_what_is_no_class_to_replicate_is_refused(tmp_path: Path) -> None:
         told = run("--machine", name, runs=tmp_path)
         assert told.returncode == 254
         assert words in told.stderr
+
+
+@pytest.mark.deep
+def test_a_module_that_starts_a_node_is_refused_before_the_node_opens(tmp_path, monkeypatch):
+    data = tmp_path / "data"
+    (tmp_path / "eager.py").write_text(
+        "from huffleraft import RaftMachine\n"
+        "from tests.huffleraft.machine.classes import Forgetful\n"
+        f"with RaftMachine.open(Forgetful, {str(data)!r}): pass\n"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+
+    result = run("--machine", "eager:Forgetful", runs=tmp_path)
+
+    assert result.returncode == 254
+    assert "starts a node when it is imported" in result.stderr
+    assert not data.exists()
