@@ -63,6 +63,11 @@ for rule in Rule:
     book(rule.link)
 """
 
+UPWARDS = re.compile(rb"(?<=\]\()(\.\./)+")
+"""The start of a relative link, which the build may lengthen."""
+
+ONLY_IN_CHECKOUT = re.compile(r"(\.\./)*(tests|benchmarks|\.ci|CONTRIBUTING\.md)(/|$)")
+
 LEFTOVERS = (
     "examples/guest_list/runs/1/report.html",
     "examples/guest_list/.hypothesis/a.json",
@@ -199,12 +204,17 @@ def read_address(dev: Process) -> str:
 
 
 def find_the_examples_and_pages(there: Installation) -> None:
-    """Check that all of them are installed, and that both commands point to them."""
+    """Check that all of them are installed with working links, and that the commands name them."""
     share = Path(there.run("huffleraft", "examples").partition("Manual: ")[2]).parents[1]
     expect(str(there.bin.parent), str(share))
     for file in (*source_files(ROOT / "examples"), *ROOT.glob("docs/**/*.md")):
-        if (share / file.relative_to(ROOT)).read_bytes() != file.read_bytes():
+        installed = share / file.relative_to(ROOT)
+        if UPWARDS.sub(b"", installed.read_bytes()) != UPWARDS.sub(b"", file.read_bytes()):
             raise CheckError(f"{file} differs from the one in the wheel")
+    for page in share.rglob("*.md"):
+        for link in re.findall(r"\]\((?!http)([^)# ]+)", page.read_text("utf-8")):
+            if not ((page.parent / link).exists() or ONLY_IN_CHECKOUT.match(link)):
+                raise CheckError(f"{page} links to {link}, which is not installed")
     expect(f"{share}/docs/jepsen-lite/", there.run("jepsen-lite", "check", "--help"))
     with there.start("jepsen-lite", "run", "--bin", "examples/maelstrom/echo.py") as failure:
         failure.read_until("`huffleraft examples maelstrom`")
@@ -279,6 +289,8 @@ def read_the_book(there: Installation) -> None:
         url = server.read_until(r"http://127\.0\.0\.1:\S+")[0]
         for file in ROOT.glob("docs/book/*.md"):
             page = fetch(urljoin(url, file.stem)).decode()
+            if file.stem == "one-file":
+                expect('href="/huffleraft/lab/solution.py"', page)
             for link in set(re.findall(r'(?:href|src)="([./][^"#]*)', page)):
                 fetch(urljoin(url, link))
 

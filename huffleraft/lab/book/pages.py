@@ -136,4 +136,5 @@ def _link(token: Token, page: str) -> Link:
     file, mark, anchor = str(token.attrs["href"]).partition("#")
     directive, *options = str(token.attrs.get("title", "")).split(" ")
     path = posixpath.normpath(f"docs/book/{file or page + '.md'}")
+    path = path.removeprefix("../../")  # The wheel adds this to the links to source code.
     return Link(path, mark + anchor, directive, options)
