@@ -66,7 +66,9 @@ for rule in Rule:
 UPWARDS = re.compile(rb"(?<=\]\()(\.\./)+")
 """The start of a relative link, which the build may lengthen."""
 
-ONLY_IN_CHECKOUT = re.compile(r"(\.\./)*(tests|benchmarks|\.ci|CONTRIBUTING\.md)(/|$)")
+ONLY_IN_CHECKOUT = re.compile(
+    r"(\.\./)*(tests(?!/huffleraft/core/scripts)|benchmarks|\.ci|CONTRIBUTING\.md)(/|$)"
+)
 
 LEFTOVERS = (
     "examples/guest_list/runs/1/report.html",

@@ -64,7 +64,7 @@ def _remark(link: Link) -> str:
         return f"{COMMAND} {link.page}{link.fragment}".replace(" ", _GLUE)
     if link.directive == "play":
         return "with --browser"
-    if link.file and not link.is_name:
+    if link.file and (link.directive in {"code", "figure"} or not link.is_name):
         return str(link.file).replace(" ", _GLUE)
     return link.remark
 
