@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from huffleraft.core import HaltCause
+from huffleraft.core import HaltCause, InstallSnapshotResponse
 from huffleraft.driver import RestoreState, journal_from_state, replay_journal
 from tests.huffleraft.driver.scenes import addresses, working
 
@@ -65,6 +65,7 @@ class Crossing:
         # Members that are missing from each other's configurations may never exchange a packet.
         self.met = set() if past else set(permutations("abc", 2))
         self.applied, self.refused, self.marked = defaultdict(set), defaultdict(set), {}
+        self.installed_from = {}
         self.cluster.passes = self.check_packet
         for name, state in self.states.items():
             self.cluster.journals[name] = journals[state][name]
@@ -89,7 +90,9 @@ class Crossing:
         for name in [*cluster.up, *cluster.halts]:
             self.check_member(name)
 
-    def check_packet(self, source, target, _body):
+    def check_packet(self, source, target, body):
+        if isinstance(body, InstallSnapshotResponse):
+            self.installed_from[source] = target
         if target in self.cluster.up:
             self.met |= {(source, target), (target, source)}
         assert source not in self.marked, f"a restart of {source} undid its halt"
@@ -107,12 +110,18 @@ class Crossing:
         elif name in cluster.up:
             self.refused[name].update(cluster.up[name].refused_peers)
 
+    def check_split(self, first, second):
+        if first not in self.refused[second] and second not in self.refused[first]:
+            # A snapshot hides the terms of the disputed entries, so only its sender has evidence.
+            first, second = (self.installed_from.get(name, name) for name in (first, second))
+        assert first in self.refused[second], f"{second} does not report the split"
+        assert second in self.refused[first], f"{first} does not report the split"
+
     def check_end(self):
         cluster, states = self.cluster, list(self.states.values())
         for first, second in combinations(cluster.up, 2):
             if cluster.states[first] != cluster.states[second] and (first, second) in self.met:
-                assert first in self.refused[second], f"{second} does not report the split"
-                assert second in self.refused[first], f"{first} does not report the split"
+                self.check_split(first, second)
         for name, cause in cluster.causes.items():
             if self.states[name] == "current":
                 assert (cause, states.count("older")) == (HaltCause.CONTRADICTION, 2)
@@ -146,6 +155,19 @@ def test_a_witness_that_starts_last_keeps_the_last_copy(compacts):
     cluster = cross(("older", "older", "current"), "abc", compacts)
     assert cluster.causes == {"c": HaltCause.CONTRADICTION}
     assert commands_in(cluster.journals["c"]) == [b"first", b"paid"]
+
+
+@pytest.mark.long
+def test_a_learner_without_evidence_cannot_overwrite_the_witness_once_it_leads():
+    cluster = cross(
+        ("older", "current", "older"), "abc", compacts=True, past="one voter and learners"
+    )
+    assert not cluster.up["c"].refused_peers
+
+    cluster.change("c", "b", seconds=3)
+
+    assert cluster.leaders() == ["c"]
+    assert commands_in(cluster.journals["b"]) == [b"first", b"paid"]
 
 
 @pytest.mark.long
