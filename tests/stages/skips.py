@@ -13,7 +13,6 @@ ALLOWED = {
     "locks have a queue from level 5 on": "The same test runs at the later cluster versions.",
     "annotations are evaluated at once": "It needs Python 3.14, and runs in `make newest`.",
     "no public histories here": "Other tools' histories are not part of the repository.",
-    "the mutation page lists no modules": "Only a new measurement adds that table.",
     "needs x86-64": "CI cannot install another processor.",
     "this kernel runs no 32-bit programs": "CI cannot install another kernel.",
 }

@@ -26,11 +26,11 @@ def test_each_explanation_of_a_surviving_core_mutant_quotes_an_existing_line() -
 
 def test_the_mutation_report_names_only_core_modules_that_exist() -> None:
     text = section_in(PAGE.read_text("utf-8"), PARTS["core"])
-    modules = set(re.findall(r"^\| (\w+) \| \d", text, re.MULTILINE))
+    modules = set(re.findall(r"^\| ([\w.]+) \| \d", text, re.MULTILINE))
 
-    if not modules:
-        pytest.skip("the mutation page lists no modules")
-    assert modules <= {file.stem for file in CORE.glob("*.py")}, ADVICE.format("core")
+    assert modules
+    for module in modules:
+        assert (CORE / f"{module.replace('.', '/')}.py").is_file(), ADVICE.format("core")
 
 
 @pytest.mark.parametrize("name", PARTS)
