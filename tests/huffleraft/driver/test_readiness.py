@@ -29,6 +29,7 @@ def transfer(cluster, to):
     ref = cluster.leader.replica.transfer_leadership(to, cluster.now)
     cluster.leader.pump()
     cluster.run(0.1)
+    assert ref in cluster.leader.answers, "the transfer is still pending"
     return cluster.leader.answers[ref].outcome
 
 

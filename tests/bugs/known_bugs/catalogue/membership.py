@@ -71,7 +71,7 @@ BUGS = (
         RuleTest("§4.2.2", "membership", "4_2_2_a_peer_that_has_not_had"),
         core("membership", "if progress.is_heard}", "if progress.recently_active}")),
     bug("M18", "membership changes during a leadership transfer",
-        control("the target still has to win an election (etcd PR #11417)", rules_notice=True),
+        answers("etcd PR #11417"),
         RuleTest("§3.10", "transfer", "3_10_membership_changes_are_rejected"),
         core("membership", "    if role.transfer is not None:", "    if False:")),
     bug("M20", "a refused membership change gets no reply", answers("etcd"),
