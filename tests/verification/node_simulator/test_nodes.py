@@ -38,6 +38,7 @@ def test_a_failure_is_printed_with_the_command_that_reproduces_it() -> None:
 @pytest.mark.deep
 @pytest.mark.parametrize("kind", [(), ("--alone",)], ids=["cluster", "alone"])
 @pytest.mark.release
+@pytest.mark.timeout(600)  # It needs a CPU minute, and its stage shares the cores.
 def test_the_simulations_reach_every_configured_limit(kind: tuple[str, ...]) -> None:
     told = run("--limits", "--count=40", *kind)
 
