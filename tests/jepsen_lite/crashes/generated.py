@@ -9,6 +9,13 @@ from pathlib import Path
 from random import Random
 
 from jepsen_lite.machine.namespaces.privileges import call_libc
+from tests.jepsen_lite.crashes.system_calls import (
+    RWF_APPEND,
+    RWF_DSYNC,
+    RWF_SYNC,
+    copy_file_range,
+    pwritev2,
+)
 
 NAMES = ("a", "a", "b", "b", "c", "d/a", "d/../b", "./d//b", "e", "e/a")
 SIZES = (0, 1, 100, 512, 4096, 5000)
@@ -47,7 +54,7 @@ def _calls(random, files, folder):
     name, other = random.sample(NAMES, 2)
     offset, size, mode = random.choice(SIZES), random.choice(SIZES), random.choice(MODES)
     data, span = random.randbytes(size), (ctypes.c_int64(offset), ctypes.c_int64(size))
-    option = random.choice((0, os.RWF_DSYNC, os.RWF_SYNC, os.RWF_APPEND))
+    option = random.choice((0, RWF_DSYNC, RWF_SYNC, RWF_APPEND))
     paths = AT_FDCWD, name.encode(), AT_FDCWD, other.encode()
 
     def reopen(path, flags, base=None):
@@ -67,9 +74,9 @@ def _calls(random, files, folder):
         "dup2": lambda: os.dup2(source, file),
         "lseek": lambda: os.lseek(file, offset, os.SEEK_SET),
         "writev": lambda: os.writev(file, [data[:7], data[7:]]),
-        "pwritev2": lambda: os.pwritev(file, [data], random.choice((offset, -1)), option),
+        "pwritev2": lambda: pwritev2(file, [data], random.choice((offset, -1)), option),
         "sendfile": lambda: os.path.sameopenfile(file, source) or os.sendfile(file, source, 0, 99),
-        "copy_file_range": lambda: os.copy_file_range(source, file, 99, 0, offset or None),
+        "copy_file_range": lambda: copy_file_range(source, file, 99, 0, offset or None),
         "truncate": lambda: os.truncate(name, size),
         "ftruncate": lambda: os.ftruncate(file, size),
         "fallocate": lambda: call_libc("fallocate", file, random.choice((0, 1, 3)), *span),

@@ -16,6 +16,11 @@ from jepsen_lite.machine.disks.model import PAGE, ROOT
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.crashes.programs import old
+from tests.jepsen_lite.crashes.system_calls import (
+    RWF_DSYNC,
+    copy_file_range,
+    pwritev2,
+)
 from tests.jepsen_lite.machine.disks.machine import require_disks
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
 
@@ -59,9 +64,9 @@ WRITES = {
     "write": lambda file: os.write(file, DATA),
     "pwrite": lambda file: os.pwrite(file, DATA, os.fstat(file).st_size),
     "writev": lambda file: os.writev(file, [DATA[:7], b"", DATA[7:5000], DATA[5000:]]),
-    "pwritev2": lambda file: os.pwritev(file, [DATA[:PAGE], DATA], -1, os.RWF_DSYNC),
+    "pwritev2": lambda file: pwritev2(file, [DATA[:PAGE], DATA], -1, RWF_DSYNC),
     "sendfile": lambda file: os.sendfile(file, opened("source"), 0, 1 << 30),
-    "copy_file_range": lambda file: os.copy_file_range(opened("source"), file, 1 << 30),
+    "copy_file_range": lambda file: copy_file_range(opened("source"), file, 1 << 30),
     "splice": splice,
 }
 

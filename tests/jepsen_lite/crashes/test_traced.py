@@ -33,6 +33,10 @@ from jepsen_lite.machine.tracing.numbers import NATIVE, X86_64
 from jepsen_lite.outcome.gaps import GapCode, GapEffect
 from jepsen_lite.plan import CrashModel
 from tests.jepsen_lite.crashes.programs import is_saved, old, save
+from tests.jepsen_lite.crashes.system_calls import (
+    RWF_ATOMIC,
+    pwritev2,
+)
 from tests.jepsen_lite.machine.tracing.requirement import require_tracing
 
 pytestmark = pytest.mark.long
@@ -240,7 +244,8 @@ def test_unusual_ways_to_create_a_file_are_followed(trace):
 
 def test_many_files_need_few_descriptors_and_an_open_one_is_not_forgotten(trace, monkeypatch):
     def run():
-        resource.prlimit(os.getppid(), resource.RLIMIT_NOFILE, (100, hard))
+        inherited = len(list(Path(f"/proc/{os.getppid()}/fd").iterdir()))  # from earlier tests
+        resource.prlimit(os.getppid(), resource.RLIMIT_NOFILE, (inherited + 60, hard))
         os.ftruncate(kept := new(), 1)
         memory = mmap.mmap(kept, 1)
         os.unlink("f")
@@ -487,7 +492,7 @@ UNTRACED = 0x80_0000
     [
         ("CLONE_UNTRACED", lambda: clone("clone", UNTRACED | signal.SIGCHLD, 0, 0, 0, 0)),
         ("file leases", lambda: fcntl.fcntl(new(), fcntl.F_SETLEASE, fcntl.F_WRLCK)),
-        ("RWF_ATOMIC", lambda: os.pwritev(new(), [b"x"], 0, 0x40)),
+        ("RWF_ATOMIC", lambda: pwritev2(new(), [b"x"], 0, RWF_ATOMIC)),
         ("a mode of fallocate", lambda: call_libc("fallocate", new(), 0x8, 0, 4096)),
     ],
 )
