@@ -22,7 +22,7 @@ BUGS = (
         patch("client.long_polls", "        must_pause = response.attempt.code in",
               "        raise operation._failed()\n        must_pause = response.attempt.code in")),
     bug("cancelled-waits-stay-at-a-frozen-node",
-        Clients("watch-prompt", "watches", "one_node", seed=5),
+        Clients("watch-prompt", "watches", "one_node", seed=48),
         patch("client.retries", "if self._patience.retries and not is_long_poll:", "if False:")),
     bug("watches-starve-requests", Clients("requests-prompt", "watches", "none", seed=4),
         patch("client.async_transport", "if send.is_long_poll:", "if False:")),
