@@ -83,6 +83,7 @@ def appended(*new: Entry, prev: str = "1:1", term: int = 2) -> AppendEntriesRequ
         appended(Entry(0, 2, b"a term before all")),
         appended(Entry(3, 2, b"a term to come")),
         PreVoteRequest("n2", 9, EntryId(1, 0)),
+        PreVoteRequest("n2", 9, EntryId(0, 1)),
         RequestVoteRequest("n2", 9, EntryId(10, 1)),
         RequestVoteRequest("n2", 9, EntryId(9, HUGE)),
         InstallSnapshotRequest("n2", 9, Snapshot(0, 0, THREE)),

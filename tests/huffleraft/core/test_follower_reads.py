@@ -184,6 +184,17 @@ def test_w15_a_follower_eventually_rejects_reads_if_its_leader_never_responds() 
         assert len(replies) > 8 * REPEATS
 
 
+def test_w15_each_read_index_request_gets_the_same_number_of_retries() -> None:
+    server = following()
+    for number in (1, 2):
+        server, _ = take(server, ReadRequested((number,)))
+        for _ in range(REPEATS):
+            server, effects = receive(server, append("2:2", term=2, commit=2))
+            assert request(number) in sent(effects, "n2")
+        server, effects = receive(server, response(number, 2))
+        assert effects == (ReadReady(number),)
+
+
 def test_w15_a_read_index_response_that_does_not_match_the_request_is_ignored() -> None:
     server, _ = take(following(), ReadRequested((1,)))
 
@@ -288,6 +299,17 @@ def test_w15_a_read_index_request_waits_for_the_first_commit_of_the_current_term
     assert not [one for one in sent(effects) if isinstance(one, ReadIndexResponse)]
     _, effects = receive(server, appended("1:1", 3, term=2, round_=1))
     assert response(7, 3, source="n1") in sent(effects, "n3")
+
+
+def test_w15_a_new_read_index_request_replaces_one_that_waits_for_a_commit() -> None:
+    server = leader("1:1", "2:1", term=1)
+    for number in (1, 2):
+        server, _ = receive(server, request(number, source="n3"))
+        server, _ = receive(server, refused("2:1", "1:1", term=2, round_=number))
+
+    _, effects = receive(server, appended("1:1", 3, term=2, round_=2))
+
+    assert [one.number for one in sent(effects) if isinstance(one, ReadIndexResponse)] == [2]
 
 
 def test_w15_a_follower_ignores_read_index_requests() -> None:

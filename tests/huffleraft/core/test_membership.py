@@ -617,6 +617,12 @@ def test_4_2_2_a_removed_server_is_notified_that_its_removal_is_committed() -> N
     assert "n3" in dict(server.role.progress)
 
 
+def test_4_2_2_a_snapshot_does_not_stop_replication_to_a_removed_server() -> None:
+    server, _ = take(leaving()[0], SnapshotTaken(5))
+
+    assert server.peers == ("n2", "n3", "n4")
+
+
 def test_4_2_2_replication_to_a_removed_server_stops_once_it_has_the_final_entry() -> None:
     server, _ = leaving()
     server, _ = acked(server, 4, "n3")

@@ -7,7 +7,7 @@ import pytest
 from huffleraft.core import ClientRequested, Entry, Probe, Progress, Replicate, Timer, TimerExpired
 from huffleraft.core.batches import next_batch
 from huffleraft.core.identities import REMOVED_MAX, ClusterIdentity, Identities
-from huffleraft.core.policies.batching import budget
+from huffleraft.core.policies.batching import REPEATED_BYTES, budget
 from huffleraft.core.policies.pace import Pace
 from huffleraft.core.state import Membership
 from huffleraft.driver import DATAGRAM_LIMITS
@@ -46,6 +46,21 @@ class Link:
 def test_10_2_2_appends_start_small_and_the_remainder_does_not_wait():
     assert Link(9).sizes() == [4, 4, 1]
     assert Link(70, size=0).sizes() == [32, 32, 6]
+
+
+def test_10_2_2_a_partly_filled_append_waits_behind_any_number_of_appends():
+    for full in range(4):
+        link = Link(32 * full + 1, size=0)
+        link.propose(1, size=0)
+
+        assert link.sizes() == [32] * full + [1]
+
+
+@pytest.mark.parametrize("size, count", [(REPEATED_BYTES, 1), (REPEATED_BYTES + 1, 0)])
+def test_10_2_2_a_repeated_probe_carries_entries_only_up_to_its_limit(size, count):
+    server, progress = Link(1, size).server, Progress(3, 2, Probe(repeats=True))
+
+    assert len(next_batch(server, progress, budget(server, "n2", progress))) == count
 
 
 def test_10_2_2_appends_grow_to_what_arrived_between_two_heartbeats():

@@ -157,12 +157,13 @@ def test_3_10_timeout_now_is_sent_only_once() -> None:
 
 
 def test_3_10_by_default_leadership_is_transferred_to_the_voter_with_the_longest_log() -> None:
-    behind, _ = acked(with_proposal(), 3, "n3")
+    for ahead in ("n2", "n3"):
+        server, _ = acked(with_proposal(), 3, ahead)
 
-    server, effects = take(behind, transfer_to())
+        server, effects = take(server, transfer_to())
 
-    assert transfer(server) == Transfer(9, "n3", told=True)
-    assert timeout_nows(effects, "n3") == 1
+        assert transfer(server) == Transfer(9, ahead, told=True)
+        assert timeout_nows(effects, ahead) == 1
 
 
 def test_3_10_leadership_is_never_transferred_to_an_unresponsive_peer() -> None:

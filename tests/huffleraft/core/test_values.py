@@ -72,6 +72,15 @@ def test_appending_twice_to_the_same_log_copies_its_entries_only_the_second_time
     assert branch._entries is not log._entries
 
 
+def test_two_logs_agree_up_to_their_first_difference_that_is_not_compacted() -> None:
+    one = Log(entries=entries("1:1", "2:1", "3:1", "4:1"))
+    ids = ("1:1", "2:1", "3:2", "4:2")
+    for base, expected in ((1, 2), (2, 2), (3, 3), (4, 4)):
+        other = Log(at(ids[base - 1]), entries(*ids[base:]))
+
+        assert one.common_last_index(other) == other.common_last_index(one) == expected
+
+
 def test_a_log_rejects_an_entry_of_term_0() -> None:
     with pytest.raises(ValueError, match="entry 1:0 does not follow 0:0"):
         Log(entries=[Entry(0, 1, None)])
@@ -110,6 +119,7 @@ def test_a_queue_behaves_like_a_tuple() -> None:
     assert hash(queue) == hash((1, 2, 3, 4))
     assert repr(queue) == "(1, 2, 3, 4)"
     assert queue != [1, 2, 3, 4]
+    assert queue != Queue((1, 2, 3, 5))
     assert (queue[0], queue[-1], queue[1:3], [*queue[2:]]) == (1, 4, (2, 3), [3, 4])
     assert (len(queue), bool(queue[4:]), queue[9:]) == (4, False, ())
     assert pickle.loads(pickle.dumps(queue[1:])) == (2, 3, 4)
