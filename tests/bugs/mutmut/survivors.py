@@ -17,25 +17,9 @@ _CORE: Reasons = {
         "if has_no_configuration and server.log.bytes_between(first, last) < byte_limit:",
     ): "this check is a shortcut, and the loop after it returns the same entries",
     (
-        "return replace(reads, number=None, open=(), repeats=0, appends=0)",
-        "return replace(reads, number=None, open=(), appends=0)",
-    ): "a gap: no test counts the retries of a follower's read after an earlier one was retried",
-    (
-        "replace(round_, asks=_from_other_nodes(round_.asks, ask)) for round_ in reads.confirmed",
-        "replace(round_, ) for round_ in reads.confirmed",
-    ): "a gap: no test checks that a follower's new read replaces its old one in a confirmed round",
-    (
-        "after = replace(after, leaving=before.leaving)",
-        "after = replace(after, )",
-    ): "a gap: no test rewrites an unchanged configuration after a removed peer was dropped",
-    (
         "return replace(server, membership=replace(membership, leaving=leaving), role=role), role",
         "return replace(server, membership=replace(membership, leaving=leaving), ), role",
     ): "the only caller replaces the role again before it is used",
-    (
-        "while index > lowest and self.term_at(index) != other.term_at(index):",
-        "while index >= lowest and self.term_at(index) != other.term_at(index):",
-    ): "a gap: no test checks the result for two logs that differ at the later of their bases",
     (
         "first = self.first_index if snapshot is None else snapshot.last_included_index + 1",
         (
@@ -44,25 +28,9 @@ _CORE: Reasons = {
         ),
     ): "the last configuration among the entries before the snapshot's end is the snapshot's own",
     (
-        "return few if sum(map(size_in_request, entries)) <= REPEATED_BYTES else _NOTHING",
-        "return few if sum(map(size_in_request, entries)) < REPEATED_BYTES else _NOTHING",
-    ): "a gap: no test repeats a probe whose entries exactly fill the limit on bytes",
-    (
-        "before_latest = in_flight[-2][0] if len(in_flight) > 1 else progress.match_index",
-        "before_latest = in_flight[-2][1] if len(in_flight) > 1 else progress.match_index",
-    ): "a gap: it changes only when a batch is sent while several requests are in flight",
-    (
-        "return (0 < id_.term <= term and 0 < id_.index <= MAX_TERM_OR_INDEX) or id_ == ORIGIN",
-        "return (0 <= id_.term <= term and 0 < id_.index <= MAX_TERM_OR_INDEX) or id_ == ORIGIN",
-    ): "a gap: none of these tests sends an entry id with term 0 and a positive index",
-    (
         "case _:",
         "",
     ): "no mode reaches this line",
-    (
-        "return len(self) == len(other) and self._as_tuple() == tuple(other)",
-        "return len(self) == len(other) or self._as_tuple() == tuple(other)",
-    ): "a gap: no test expects two queues of the same length to differ",
     (
         "return server.configuration.reached_by_quorum(lambda voter: answered.get(voter, 0))",
         "return server.configuration.reached_by_quorum(lambda voter: answered.get(voter, 1))",
@@ -71,10 +39,6 @@ _CORE: Reasons = {
         "begun_before = old.role.reads.begun if isinstance(old.role, Leader) else 0",
         "begun_before = old.role.reads.begun if isinstance(old.role, Leader) else 1",
     ): "a new leader has no reads waiting, so its first step never starts a round",
-    (
-        "return max(eligible, key=lambda voter: table[voter].match_index, default=None)",
-        "return max(eligible, default=None)",
-    ): "a gap: in no test does the voter with the last id have a shorter log than another",
 }
 
 _CHECKERS: Reasons = {
