@@ -60,6 +60,11 @@ def _in_processes(bug, check):
             )
             if re.search(f"^E +(AssertionError: )?{check.name}: ", ran.stdout, re.MULTILINE):
                 return seed
+            if ran.returncode:
+                sys.stderr.write(
+                    f"{bug.name}: with seed {seed}, pytest failed without reporting {check.name}:\n"
+                    f"{ran.stdout}{ran.stderr}"
+                )
     return None
 
 
