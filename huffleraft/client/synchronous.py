@@ -495,8 +495,8 @@ class SyncClient(SyncClusterOperations):
 
         Without *after*, the watch does not report writes that were made before it started. With
         `SyncClient`, the watch starts before this call returns. With `Client`, it starts on entry
-        to an `async with` block. If you do not use `async with`, it starts when you first a
-        change.
+        to an `async with` block. If you do not use `async with`, it starts when you first wait for
+        a change.
 
         Raises HistoryGone if the cluster no longer has some of the changes, and OperationFailed if
         no node responds.

@@ -203,7 +203,7 @@ class StoreOperations(NodeOperations):
         The watch reports the changes after the log index *after*. If *after* is None, it reports
         the changes made after the watch starts. With `SyncRaftStore`, the watch starts before this
         call returns. With `RaftStore`, it starts when you enter it with `async with`. If you do not
-        use `async with`, it starts when you first await a change.
+        use `async with`, it starts when you first wait for a change.
 
         Raises HistoryGone if the node has already discarded a requested change, and Stopping if the
         node closes.

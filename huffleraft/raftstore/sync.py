@@ -378,7 +378,7 @@ class SyncRaftStore(SyncNode):
         The watch reports the changes after the log index *after*. If *after* is None, it reports
         the changes made after the watch starts. With `SyncRaftStore`, the watch starts before this
         call returns. With `RaftStore`, it starts when you enter it with `async with`. If you do not
-        use `async with`, it starts when you first a change.
+        use `async with`, it starts when you first wait for a change.
 
         Raises HistoryGone if the node has already discarded a requested change, and Stopping if the
         node closes.
