@@ -101,6 +101,8 @@ class RunPlan:
     """Each group of faults that has some of these kinds is reduced to them."""
     is_optional: bool = False
     """Whether the user did not ask for these faults, so that they may be left out."""
+    usual_kinds: frozenset[str] = frozenset()
+    """In a part of a thorough test, the kinds of fault that the user or the target has selected."""
     faults_seconds_max: float = math.inf
     """The faults are cut off after this time, which voids the run."""
     sweep_share: SweepShare | None = None
@@ -123,6 +125,7 @@ class RunPlan:
             keep_going=False,
             only_kinds=frozenset(),
             is_optional=False,
+            usual_kinds=frozenset(),
             faults_seconds_max=math.inf,
             sweep_share=None,
         )

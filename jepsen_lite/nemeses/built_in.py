@@ -10,6 +10,9 @@ from typing import Final
 
 from jepsen_lite.nemeses.table import FaultTable, Need, Nodes, Row, Spread
 
+PAUSES: Final = ("pause", "freeze")
+"""The names that select the kinds whose purpose is a pause."""
+
 BUILT_IN: Final = FaultTable(
     Row("kill-one", "catalogue:KILL_ONE",
         "A node gets SIGKILL, and is restarted when the fault ends.",

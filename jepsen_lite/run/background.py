@@ -71,6 +71,8 @@ class Background:
     cluster: BaseCluster
     has_ready: bool
     needs_workers: bool
+    may_pause: bool
+    """Whether the faults include pauses. Otherwise, no node is paused to find the relays."""
     gaps: dict[str, Gap] = field(default_factory=dict)
     stuck: tuple[str, ...] = ()
     """The workers that stopped although jobs were waiting, if the latest wait failed for that."""
@@ -105,7 +107,7 @@ class Background:
                 await asyncio.sleep(min(seconds(self.cluster.now() - begin_ns), STANDBY_SECONDS))
             problem = await self._look(read, within)
         standbys.finish_count(set(self.cluster.nodes).difference(*self._at_work), self._work)
-        return problem or await self._find_relays(read, within)
+        return problem if problem or not self.may_pause else await self._find_relays(read, within)
 
     async def _find_relays(self, read: Read, within: float) -> str:
         """Remove the gap of each node that all jobs need. Its role must have no other node."""

@@ -27,14 +27,23 @@ class TargetHealth:
     """The `Health` of *target*: its nodes must be ready, serve clients and do their other work."""
 
     def __init__(
-        self, target: Target, cluster: BaseCluster, load: TargetWorkload, readiness: Readiness
+        self,
+        target: Target,
+        cluster: BaseCluster,
+        load: TargetWorkload,
+        readiness: Readiness,
+        *,
+        may_pause: bool = False,
     ) -> None:
         self._target = target
         self._cluster = cluster
         self._readiness = readiness
         self._reader = BacklogReader(load, tuple(cluster.with_clients()))
         self._background = Background(
-            cluster, defines(target, "ready"), needs_workers=isinstance(load.workload, Set)
+            cluster,
+            defines(target, "ready"),
+            needs_workers=isinstance(load.workload, Set),
+            may_pause=may_pause,
         )
         self._job_seconds = max(target.recovery_seconds, target.settle_seconds)
         self._started: dict[str, ProxyReport | None] = {}

@@ -6,10 +6,11 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, kinds_named
-from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.nemeses.built_in import BUILT_IN, PAUSES
 from jepsen_lite.nemeses.catalogue import unselected
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP, changes_clocks, with_unread_jumps
 from jepsen_lite.nemeses.every_message import SWEEP
+from jepsen_lite.nemeses.faults import Pause
 from jepsen_lite.nemeses.graceful import forced_exits
 from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.nemeses.kinds import Kind
@@ -93,6 +94,14 @@ class TargetFaults(Chaos):
     def jumps_clocks(self) -> bool:
         """Whether the nodes need clocks of their own."""
         return CLOCK_JUMP.name in self.replay.verbs if self.replay else changes_clocks(self.kinds)
+
+    @property
+    def includes_pauses(self) -> bool:
+        """Whether this run pauses nodes, or another part of the same thorough test does."""
+        if self.replay:
+            return not self.replay.verbs.isdisjoint(Pause.verbs)
+        selected = (self.kind_names() | self.plan.usual_kinds) - set(self._target.extra_faults())
+        return any(kind.name in selected for kind in BUILT_IN.kinds(PAUSES))
 
     @property
     def sweeps(self) -> bool:

@@ -50,6 +50,8 @@ class TargetLoad(Load):
         self.model_options = model_options_of(self.kind, plan, target)
         self.writers = 0
         """How many nodes accepted writes before the faults."""
+        self.may_pause = False
+        """Whether the system has been promised to survive a pause of a node."""
         self._placed: list[PlacedProcess] = []
         self._gaps: list[Gap] = []
 
@@ -78,7 +80,9 @@ class TargetLoad(Load):
         self.model_options |= await adopt_opening_balances(
             self.bound, cluster.with_clients(), target.start_seconds
         )
-        self.health = TargetHealth(target, cluster, self.bound, self.readiness)
+        self.health = TargetHealth(
+            target, cluster, self.bound, self.readiness, may_pause=self.may_pause
+        )
         self._placed = self.bound.place_processes(self._system.plan.seed)
         return self.bound.warnings
 

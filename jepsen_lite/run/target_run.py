@@ -49,6 +49,7 @@ def with_features(
     """Return a run with the features that *faults* need. *again* plans one on a new cluster."""
     plan, target = system.plan, system.target
     system.crash_model = crash_model_of(plan, target, faults.kinds)
+    load.may_pause = faults.includes_pauses
     sweep = Sweeping(system, load, faults, again) if faults.sweeps else None
     is_checked = sweep.is_active if sweep else lambda: False
     recovery = Recovery(system, load)

@@ -143,6 +143,7 @@ class Agenda:
         return self._new_run(
             is_optional=bool(part.added_fault),
             only_kinds=part.kinds,
+            usual_kinds=self._kinds,
             faults_seconds_max=faults_seconds_max,
             **changes,
         )

@@ -172,7 +172,7 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
         await system.restart(system.nodes)
         serving = asyncio.create_task(system.serve())
         await asyncio.sleep(1)
-        health = TargetHealth(target, system, system, system)
+        health = TargetHealth(target, system, system, system, may_pause=True)
         (folder / "faults.jsonl").unlink(missing_ok=True)
         with Journal(folder / "faults.jsonl") as journal:
             nemesis = Nemesis(
