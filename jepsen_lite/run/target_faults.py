@@ -26,9 +26,9 @@ from jepsen_lite.nemeses.schedules.reading import read_schedule
 from jepsen_lite.nemeses.table import ALL, EVERYTHING, NONE
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
-from jepsen_lite.run.background import LIMITS_FOR_JOBS
 from jepsen_lite.run.chaos import Chaos
 from jepsen_lite.run.components import Live
+from jepsen_lite.run.health.background import LIMITS_FOR_JOBS
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.target_load import TargetLoad
 from jepsen_lite.run.target_system import TargetSystem

@@ -15,8 +15,9 @@ from jepsen_lite.nemeses import Journal
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.chaos import WARM_UP_SECONDS
 from jepsen_lite.run.components import Live, Load
-from jepsen_lite.run.health import TargetHealth
-from jepsen_lite.run.readiness import Readiness, unmodelled
+from jepsen_lite.run.health.readiness import Readiness, unmodelled
+from jepsen_lite.run.health.target import TargetHealth
+from jepsen_lite.run.health.writes import await_first_write, count_writers
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks.record import RunEnd, StopCode
@@ -30,7 +31,6 @@ from jepsen_lite.workload.choice import checked, model_options_of, workload_name
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
 from jepsen_lite.workload.opening_balances import adopt_opening_balances
 from jepsen_lite.workload.processes import PlacedProcess
-from jepsen_lite.workload.recovery import await_first_write, count_writers
 from jepsen_lite.workload.stepping import Stepper
 
 

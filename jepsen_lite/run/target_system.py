@@ -15,8 +15,8 @@ from jepsen_lite.machine.networks import NetworkUnavailable
 from jepsen_lite.nemeses.names import Names
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.components import System
+from jepsen_lite.run.health.readiness import first_crash, refusals
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.readiness import first_crash, refusals
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added

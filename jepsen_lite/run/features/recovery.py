@@ -13,11 +13,11 @@ from jepsen_lite.nemeses.gate import Gate, WritesStopped
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.components import Component, Live
+from jepsen_lite.run.health.writes import ATTEMPTS, REQUESTS, await_writes
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.target_load import TargetLoad
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks.record import STOPPED, NoRecovery, RunEnd, StopCode
-from jepsen_lite.workload.recovery import ATTEMPTS, REQUESTS, await_writes
 
 UNRECOVERED_SECONDS: Final = 2.0
 """How long a stage is retried if the cluster has already failed to recover."""

@@ -15,12 +15,12 @@ from jepsen_lite.machine.cluster.commands import CommandCluster
 from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
+from jepsen_lite.run.health.writes import REQUESTS
 from jepsen_lite.support.folders import DISCARDED, remove_certificates, remove_data
 from jepsen_lite.user_code.hooks import describe
 from jepsen_lite.workload import Recorder
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
-from jepsen_lite.workload.recovery import REQUESTS
 
 ROUNDS: Final = 2
 """How often load and another checkpoint follow the first one. Only a repetition may do harm."""

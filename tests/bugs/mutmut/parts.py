@@ -77,7 +77,7 @@ PARTS = {
     ),
     "evidence": Part(
         "The evidence rules",
-        sources=("jepsen_lite/run_checks/*evidence*", "jepsen_lite/workload/recovery*"),
+        sources=("jepsen_lite/run_checks/*evidence*", "jepsen_lite/run/health/writes*"),
         tests=("tests/jepsen_lite/run_checks/test_evidence*.py",),
     ),
 }

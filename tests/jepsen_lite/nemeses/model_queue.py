@@ -16,7 +16,7 @@ from jepsen_lite.nemeses.names import Names
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.schedules.playing import Replay, ReplayPolicy
 from jepsen_lite.nemeses.schedules.reading import read_schedule
-from jepsen_lite.run.health import TargetHealth
+from jepsen_lite.run.health.target import TargetHealth
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import ok

@@ -8,7 +8,7 @@ import pytest
 
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import History
-from jepsen_lite.run.health import TargetHealth
+from jepsen_lite.run.health.target import TargetHealth
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload.catalogue.jobs import Jobs
 from jepsen_lite.workload.clients import Request

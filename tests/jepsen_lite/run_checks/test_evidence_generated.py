@@ -12,11 +12,11 @@ from jepsen_lite import Verdict
 from jepsen_lite.history import Event, EventType, Operation
 from jepsen_lite.nemeses import ActiveFault, FaultEffect, FaultRecord
 from jepsen_lite.nemeses.observer import Observer
+from jepsen_lite.run.health.writes import await_writes, count_writers
 from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.clients import Outcome, Request
-from jepsen_lite.workload.recovery import await_writes, count_writers
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop
 

@@ -13,7 +13,7 @@ from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, o
 from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.power_losses import PORT_IN_USE
-from jepsen_lite.run.ready_wait import ReadyWait
+from jepsen_lite.run.health.ready_wait import ReadyWait
 from jepsen_lite.run.stop import unless_stopped
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.user_code.hooks import raise_if_loop_is_blocked

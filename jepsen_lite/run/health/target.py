@@ -10,10 +10,10 @@ from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.nemeses.gate import WorkUnfinished
 from jepsen_lite.outcome.gaps import Gap
-from jepsen_lite.run.background import Background, Read
-from jepsen_lite.run.job_watch import JobWatch, SecondWait
-from jepsen_lite.run.readiness import Readiness
-from jepsen_lite.run.traffic import Traffic
+from jepsen_lite.run.health.background import Background, Read
+from jepsen_lite.run.health.job_watch import JobWatch, SecondWait
+from jepsen_lite.run.health.readiness import Readiness
+from jepsen_lite.run.health.traffic import Traffic
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added

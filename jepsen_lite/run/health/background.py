@@ -21,10 +21,10 @@ from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS
 from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run.job_watch import JobWatch
-from jepsen_lite.run.relays import stalls_jobs
-from jepsen_lite.run.standbys import Group, Standbys, Working, lacks_nodes
-from jepsen_lite.run.traffic import Traffic
+from jepsen_lite.run.health.job_watch import JobWatch
+from jepsen_lite.run.health.relays import stalls_jobs
+from jepsen_lite.run.health.standbys import Group, Standbys, Working, lacks_nodes
+from jepsen_lite.run.health.traffic import Traffic
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import join_names
 from jepsen_lite.workload.backlog import Backlog
