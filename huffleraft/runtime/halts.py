@@ -8,6 +8,7 @@ from huffleraft.core import HaltCause, NodeId
 from huffleraft.errors import (
     Contradicted,
     EntriesLost,
+    Halted,
     HuffleraftError,
     OtherCluster,
     StorageFailed,
@@ -30,3 +31,8 @@ def halt_error(cause: HaltCause, node_id: NodeId, reason: str) -> HuffleraftErro
             return InternalError(reason)
         case _:
             assert_never(cause)
+
+
+def refusal_after(cause: HuffleraftError) -> Halted:
+    """Return the error for the requests to a node that *cause* has halted."""
+    return Halted(cause.reason if isinstance(cause, Halted) else str(cause))

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import pickle
 import sys
 import threading
 from contextlib import AsyncExitStack, nullcontext, suppress
@@ -12,7 +13,14 @@ import pytest
 from anyio.lowlevel import checkpoint
 
 from huffleraft import MemoryCluster, MemoryDisk, RaftStore
-from huffleraft.errors import DataDirLocked, Halted, MemberRemoved, OutcomeUnknown, StorageFailed
+from huffleraft.errors import (
+    Contradicted,
+    DataDirLocked,
+    Halted,
+    MemberRemoved,
+    OutcomeUnknown,
+    StorageFailed,
+)
 from tests.huffleraft.raftstore.stores import PATIENCE
 
 # ruff: noqa: PT012  # the block raises as it exits
@@ -114,14 +122,37 @@ async def test_a_halt_cancels_the_body_after_an_outer_node_has_closed():
 def test_a_blocking_node_that_halts_logs_why_and_gives_up_its_role(cause, caplog):
     with pytest.raises(type(cause)), RaftStore.open(disk := MemoryDisk(), node_id="n1") as store:
         store.set("k", b"v")
-        store._portal.call(store._node._node.end_because, cause)
-        store._portal.call(until_closed, disk)
+        halt_and_wait(store, disk, cause)
         status = store.status()
         assert (status["role"], status["leader"], status["ready"]) == ("follower", None, False)
         assert store.members().leader is store.server.leader is None
         with pytest.raises(Halted):
             store.get("k")
     assert caplog.messages.count(f"n1 has halted: {cause}") == 1
+
+
+def halt_and_wait(store, disk, cause):
+    store._portal.call(store._node._node.end_because, cause)
+    store._portal.call(until_closed, disk)
+
+
+@pytest.mark.parametrize("cause", [StorageFailed("gone"), MemberRemoved("n1"), Contradicted("x")])
+def test_a_request_after_a_halt_leaves_the_block_as_both_halted_and_the_cause(cause):
+    with pytest.raises(type(cause)) as raised, RaftStore.open(disk := MemoryDisk()) as store:
+        halt_and_wait(store, disk, cause)
+        store.get("k")
+    for error in (raised.value, pickle.loads(pickle.dumps(raised.value))):
+        assert isinstance(error, Halted)
+        assert (str(error), error.exit_code) == (str(cause), cause.exit_code)
+        assert vars(error).items() >= vars(cause).items()
+
+
+@pytest.mark.parametrize("error", [KeyError(), SystemExit(0), Halted("another node has halted")])
+def test_another_exception_of_the_body_wins_over_a_halt(error):
+    with pytest.raises(type(error)) as raised, RaftStore.open(disk := MemoryDisk()) as store:
+        halt_and_wait(store, disk, MemberRemoved("n1"))
+        raise error
+    assert raised.value is error
 
 
 @pytest.mark.anyio
