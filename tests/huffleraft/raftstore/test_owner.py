@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import pickle
+import subprocess
 import sys
 import threading
 from contextlib import AsyncExitStack, nullcontext, suppress
@@ -211,3 +212,17 @@ def test_the_body_may_cancel_and_await_all_other_asyncio_tasks():
         return disk
 
     assert not asyncio.run(main()).locked
+
+
+EXIT_HANDLERS = """
+import atexit
+atexit.register(lambda: print(disk.locked))
+import huffleraft
+atexit.register(lambda: print(store.add("exits", timeout=30)))
+store = huffleraft.RaftStore.open(disk := huffleraft.MemoryDisk()).__enter__()
+"""
+
+
+def test_a_node_closes_after_the_exit_handlers_that_follow_the_import_of_the_package():
+    printed = subprocess.check_output([sys.executable, "-c", EXIT_HANDLERS], text=True)
+    assert printed.split() == ["1", "False"]
