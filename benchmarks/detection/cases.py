@@ -85,6 +85,7 @@ _ORDINARY: dict[str, dict[host.Bug, str]] = {
         "async-fallback": "An isolated primary continues without its backup.",
         "lagging-backup-promoted": "The monitor promotes a backup that is out of sync.",
         "rejoin-by-offset": "A former primary keeps entries that were never replicated.",
+        "fails-over-once": "The record of one failover blocks all later ones.",
     },
     "ids": {
         "clock-goes-back": "The timestamp in an ID follows the clock backwards.",
@@ -105,6 +106,14 @@ _ORDINARY: dict[str, dict[host.Bug, str]] = {
         "retries-exhausted": "A worker stops reconnecting after 20 s, but does not exit.",
         "start-not-retried": "A worker whose first request fails never tries again.",
         "reclaim-needs-traffic": "An overdue job is queued again only when another is taken.",
+        "eof-stops-worker": "An idle worker takes a closed connection for a shutdown.",
+        "prefetched-jobs-dropped": "Only the first job of a dead worker is delivered again.",
+    },
+    "profiles": {
+        "pool-partly-reconnects": "Two of a pool's eight connections never reconnect.",
+        "expired-waiter-served": "A pool hands a connection to a waiter that has timed out.",
+        "timeout-leaks-slot": "A query that times out never returns its slot to the pool.",
+        "lock-never-expires": "A row stays locked if its commit never arrives.",
     },
 }
 

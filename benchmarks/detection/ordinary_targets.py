@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.detection.cases import CASES
-from benchmarks.detection.target import Connection
+from benchmarks.detection.target import Client, Connection
 from jepsen_lite import Node, Role, Target, TargetError
 
 
@@ -187,3 +187,11 @@ class Workers(_Ordinary):
     _service, _client = "workers", _WorkersClient
     workload = "jobs"
     roles = (Role("worker", nodes=2, clients=False, after="broker"), Role("broker", failover=False))
+
+
+class Profiles(_Ordinary):
+    """Two application servers with bounded pools, and a database."""
+
+    _service, _client = "profiles", Client
+    workload = "register"
+    roles = (Role("app", nodes=2), Role("database", clients=False, failover=False))

@@ -1,4 +1,4 @@
-"""Eight small services without consensus, with switchable bugs.
+"""Nine small services without consensus, with switchable bugs.
 
 Each module other than `host`, `rpc` and `storage` is one service. The services use only the
 standard library, and do all their I/O through a `Host`, so tests can run them in virtual time. Each

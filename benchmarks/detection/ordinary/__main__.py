@@ -8,7 +8,17 @@ from functools import partial
 from pathlib import Path
 from typing import get_args
 
-from benchmarks.detection.ordinary import cache, feed, ids, jobs, ledger, pair, shop, workers
+from benchmarks.detection.ordinary import (
+    cache,
+    feed,
+    ids,
+    jobs,
+    ledger,
+    pair,
+    profiles,
+    shop,
+    workers,
+)
 from benchmarks.detection.ordinary.host import Bug, Host
 from benchmarks.detection.ordinary.rpc import Server
 from benchmarks.detection.service.journal import Journal
@@ -22,6 +32,7 @@ SERVERS: dict[str, dict[str, type[Server]]] = {
     "shop": {"app": shop.App, "store": shop.Store},
     "feed": {"app": feed.App, "database": feed.Database},
     "workers": {"worker": workers.Worker, "broker": workers.Broker},
+    "profiles": {"app": profiles.App, "database": profiles.Database},
 }
 """The class of each role of each service."""
 

@@ -45,14 +45,18 @@ class Monitor(Server):
             # False always starts an epoch, to cancel a True that is still in flight.
             if epoch == view.epoch and (in_sync is False or (in_sync and not view.in_sync)):
                 view = View(epoch + 1, name, in_sync)
-        elif now > self._heard + _FAILOVER_SECONDS and (
-            view.in_sync or self.host.bug == "lagging-backup-promoted"
-        ):
+        elif now > self._heard + _FAILOVER_SECONDS and self._may_promote(view):
             view, self._heard = View(view.epoch + 1, name, False), now
         if view != old:
-            self._table.update({"view": view})
+            record = {"last failover": view.epoch} if view.primary != old.primary else {}
+            self._table.update({"view": view, **record})
             self.host.log(str(view))
         return view
+
+    def _may_promote(self, view: View) -> bool:
+        if self.host.bug == "fails-over-once" and "last failover" in self._table.rows:
+            return False
+        return view.in_sync or self.host.bug == "lagging-backup-promoted"
 
 
 class Replica(Server):

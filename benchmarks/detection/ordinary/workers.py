@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import suppress
+from typing import NamedTuple
 
 from benchmarks.detection.ordinary.host import Host
 from benchmarks.detection.ordinary.rpc import POLL_SECONDS, RETRY_SECONDS, RefusedError, Server
@@ -9,6 +10,16 @@ from benchmarks.detection.ordinary.storage import Table
 
 _REDELIVERY_SECONDS = 1
 _GIVE_UP_SECONDS = 20
+_PREFETCH_JOBS = 4
+_WORK_SECONDS = 0.02
+
+
+class _Batch(NamedTuple):
+    """The jobs that one *incarnation* of a worker took together."""
+
+    jobs: list[int]
+    incarnation: str
+    due: float
 
 
 class Broker(Server):
@@ -17,7 +28,7 @@ class Broker(Server):
     def __init__(self, host: Host) -> None:
         super().__init__(host)
         self._table = Table(host)
-        self._taken: dict[int, float] = {}
+        self._taken: dict[str, list[_Batch]] = {worker: [] for worker in host.peers}
         self._queues = {worker: asyncio.Queue[int]() for worker in sorted(host.peers)}
         for job in self._finished_by(""):
             self._queue(job)
@@ -27,26 +38,27 @@ class Broker(Server):
         self._table.update({str(job): ""})
         self._queue(job)
 
-    async def on_take(self, worker: str) -> int | None:
-        """Wait a while for a job, and return it or None. Queue the overdue jobs again."""
-        job = None
+    async def on_take(self, worker: str, incarnation: str) -> list[int]:
+        """Wait a while for a job, and return up to four. Queue the worker's overdue jobs again."""
+        jobs, queue, taken = [], self._queues[worker], self._taken[worker]
         with suppress(TimeoutError):
             async with asyncio.timeout(POLL_SECONDS):
-                job = await self._queues[worker].get()
+                jobs.append(await queue.get())
+        while len(jobs) < _PREFETCH_JOBS and not queue.empty():
+            jobs.append(queue.get_nowait())
         now = asyncio.get_running_loop().time()
-        if job is not None:
-            self._taken[job] = now + _REDELIVERY_SECONDS
+        if jobs:
+            taken.append(_Batch(jobs, incarnation, now + _REDELIVERY_SECONDS))
         elif self.host.bug == "reclaim-needs-traffic":
-            return None
-        for overdue in [one for one, due in self._taken.items() if due <= now]:
-            del self._taken[overdue]
-            self._queue(overdue)
-        return job
+            return []
+        while taken and taken[0].due <= now:
+            batch = taken.pop(0)
+            self._reclaim(batch.jobs, has_died=batch.incarnation != incarnation)
+        return jobs
 
     async def on_finish(self, job: int, worker: str) -> None:
         """Record that *worker* has finished *job*."""
         self._table.update({str(job): worker})
-        self._taken.pop(job, None)
 
     async def on_finished(self) -> dict[str, list[int]]:
         """Return the finished jobs by worker."""
@@ -55,6 +67,13 @@ class Broker(Server):
     async def on_pending(self) -> list[int]:
         """Return the other jobs."""
         return self._finished_by("")
+
+    def _reclaim(self, jobs: list[int], *, has_died: bool) -> None:
+        for job in jobs:
+            if not self._table.rows[str(job)]:
+                self._queue(job)
+                if has_died and self.host.bug == "prefetched-jobs-dropped":
+                    return
 
     def _queue(self, job: int) -> None:
         queues = list(self._queues.values())
@@ -72,15 +91,20 @@ class Worker(Server):
         [broker], bug, now = self.pools("broker"), self.host.bug, asyncio.get_running_loop().time
         timeout = None if bug == "poll-without-timeout" else 2 * POLL_SECONDS
         has_connected, last_contact = False, now()
+        name, incarnation = self.host.name, self.host.incarnation
         while True:
+            jobs = []
             try:
                 with broker.connection() as connection:
-                    job = await connection.call("take", self.host.name, timeout=timeout)
+                    jobs = await connection.call("take", name, incarnation, timeout=timeout)
                     has_connected, last_contact = True, now()
-                    if job is not None:
-                        await connection.call("finish", job, self.host.name, timeout=timeout)
+                    for job in jobs:
+                        await asyncio.sleep(_WORK_SECONDS)
+                        await connection.call("finish", job, name, timeout=timeout)
             except (OSError, RefusedError) as error:
                 self.host.log(str(error))
+                if bug == "eof-stops-worker" and not jobs and isinstance(error.__cause__, EOFError):
+                    return
                 if bug == "start-not-retried" and not has_connected:
                     return
                 if bug == "retries-exhausted" and now() > last_contact + _GIVE_UP_SECONDS:

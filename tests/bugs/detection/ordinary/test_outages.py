@@ -4,6 +4,7 @@ from asyncio import sleep
 
 import pytest
 
+from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from tests.bugs.detection.ordinary.world import play
 
 pytestmark = pytest.mark.deep
@@ -27,6 +28,11 @@ async def finishes_a_job(world, node, number):
     return max((await world.call("n3", "finished"))[node], default=-1) >= 4 * number
 
 
+async def uses_its_whole_pool(world, node, number):
+    responses = [await world.call(node, "write", "x", number) for _ in range(2 * POOL_SIZE)]
+    return set(responses[POOL_SIZE:]) == {None}
+
+
 WORKS = {
     "ledger": lambda world, node, number: accepts(world, node, "increment", number),
     "cache": sees_a_write,
@@ -35,6 +41,7 @@ WORKS = {
     "shop": lambda world, node, number: accepts(world, node, "add", number),
     "feed": sees_a_write,
     "workers": finishes_a_job,
+    "profiles": uses_its_whole_pool,
 }
 
 

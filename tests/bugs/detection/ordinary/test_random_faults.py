@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from tests.bugs.detection.ordinary.world import LATENCY, drain, play
 from tests.support.planted import first_in_ci
 
@@ -188,13 +189,29 @@ async def workers(rolls, world):
     check_set(set().union(*(await world.call("n3", "finished")).values()), outcomes)
 
 
+async def profiles(rolls, world):
+    """No compare-and-set is lost, and in the end every connection of each pool works."""
+    outcomes = {}
+
+    async def step(node, n):
+        if (old := await world.call(node, "read", "x")) not in FAILED:
+            outcomes[n] = await world.call(node, "cas", "x", old, [*old, n]) or "refused"
+
+    await world.call("n1", "write", "x", [])
+    await storm(world, rolls, step)
+    for node in "n1", "n2":
+        reads = [await world.call(node, "read", "x") for _ in range(2 * POOL_SIZE)]
+        promise(all(read not in FAILED for read in reads[POOL_SIZE:]))
+        check_set(reads[-1], outcomes)
+
+
 def search(check, bug, seeds):
     for seed in seeds:
         play(check.__name__, bug, partial(check, Random(seed)))
 
 
 @pytest.mark.deep
-@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop, feed, workers])
+@pytest.mark.parametrize("check", [ledger, cache, jobs, pair, ids, shop, feed, workers, profiles])
 @pytest.mark.parametrize("seed", first_in_ci(range(10)))
 def test_the_correct_service_keeps_its_promise(check, seed):
     search(check, None, [seed])
@@ -213,6 +230,8 @@ def test_the_correct_service_keeps_its_promise(check, seed):
             (shop, "write-after-lease"),
             (feed, "reconnect-keeps-cache"),
             (workers, "poll-without-timeout"),
+            (profiles, "lock-never-expires"),
+            (profiles, "pool-partly-reconnects"),
             (ids, "clock-goes-back"),
         ],
         per=lambda check, _: check,

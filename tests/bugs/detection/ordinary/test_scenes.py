@@ -6,6 +6,7 @@ from typing import get_args
 import pytest
 
 from benchmarks.detection.ordinary.host import Bug
+from benchmarks.detection.ordinary.profiles import POOL_SIZE
 from benchmarks.detection.ordinary.storage import SNAPSHOT_UPDATES
 from tests.bugs.detection.ordinary.world import drain, play
 
@@ -183,6 +184,19 @@ async def rejoin_by_offset(world):
     return await world.call("n1", "elements")
 
 
+@scene("pair", correct=[None, None], harmed=[None, "refused"])
+async def fails_over_once(world):
+    responses = []
+    for primary, backup in ("n1", "n2"), ("n2", "n1"):
+        world.kill(primary)
+        await sleep(60)
+        responses.append(await world.call(backup, "add", len(responses)))
+        world.start(primary)
+        world.restart("n3")
+        await sleep(3)
+    return responses
+
+
 async def distinct_ids(world, *, restart):
     """Request two IDs, set the clock back to before the first, and request a third."""
     world.clocks["n1"] = 1000.0005 - world.loop.time()
@@ -280,7 +294,82 @@ async def start_not_retried(world):
 @scene("workers", correct=([], []), harmed=([1], []))
 async def reclaim_needs_traffic(world):
     world.trap("n3", "n2", "1")
-    return await pending_after_submit(world), await pending_after_submit(world, 2)
+    return await pending_after_submit(world), await pending_after_submit(world, 3)
+
+
+@scene("workers", correct=([], []), harmed=([], [2]))
+async def eof_stops_worker(world):
+    world.reset("n3")
+    await world.outage("n3", 5)
+    after_reset_and_refusals = await pending_after_submit(world)
+    world.restart("n3")
+    return after_reset_and_refusals, await pending_after_submit(world, 2)
+
+
+@scene("workers", correct=([], [], []), harmed=([], [], [11, 13]))
+async def prefetched_jobs_dropped(world):
+    async def pending_after(fault, *jobs):
+        for job in jobs:
+            await world.servers["n3"].on_submit(job)
+        await sleep(0.01)
+        fault("n2")
+        await sleep(30)
+        return await world.call("n3", "pending")
+
+    return (
+        await pending_after(world.restart, 1),
+        await pending_after(world.reset, 3, 5, 7),
+        await pending_after(world.restart, 9, 11, 13),
+    )
+
+
+async def failing_share(world):
+    """Let each stale connection of n1 fail once, and return the share of reads that still fail."""
+    responses = [await world.call("n1", "read", "x") for _ in range(3 * POOL_SIZE)]
+    return sum(one is not None for one in responses[POOL_SIZE:]) / (2 * POOL_SIZE)
+
+
+async def failing_share_after_hang(world, seconds, rate):
+    """Cut the database off, while n1 gets *rate* reads a second."""
+    world.isolate("n3")
+    reads = []
+    for _ in range(seconds * rate):
+        reads.append(create_task(world.call("n1", "read", "x")))
+        await sleep(1 / rate)
+    world.cuts.clear()
+    await gather(*reads)
+    return await failing_share(world)
+
+
+@scene("profiles", correct=(0, 0), harmed=(0, 0.25))
+async def pool_partly_reconnects(world):
+    after_timeouts = await failing_share_after_hang(world, 3, rate=4)
+    world.restart("n3")
+    return after_timeouts, await failing_share(world)
+
+
+@scene("profiles", correct=(0, 0, 0), harmed=(0, 0, 1))
+async def expired_waiter_served(world):
+    return (
+        await failing_share_after_hang(world, 15, rate=4),
+        await failing_share_after_hang(world, 3, rate=16),
+        await failing_share_after_hang(world, 15, rate=16),
+    )
+
+
+@scene("profiles", correct=[0, 0, 0, 0], harmed=[0, 0, 0, 1])
+async def timeout_leaks_slot(world):
+    return [await failing_share_after_hang(world, 1, rate=2) for _ in range(4)]
+
+
+@scene("profiles", correct=["old"] * 4, harmed=["unknown", "unknown", "old", "old"])
+async def lock_never_expires(world):
+    for key in "xy":
+        await world.call("n1", "write", key, "old")
+    world.trap("n1", "n3", "commit")
+    await world.call("n1", "write", "x", "new")
+    await sleep(60)
+    return [await world.call(node, "read", key) for key in "xy" for node in ("n1", "n2")]
 
 
 @pytest.mark.parametrize("bug", get_args(Bug))

@@ -70,7 +70,7 @@ class World:
         self.clocks = dict.fromkeys(self.roles, 1e6)
         self.latency = lambda: LATENCY
         self.cuts, self.traps, self.servers, self.tasks, self.errors = set(), [], {}, {}, []
-        self.incarnations = count()
+        self.incarnations, self.pipes = count(), []
         for name in self.roles:
             self.start(name)
 
@@ -92,6 +92,12 @@ class World:
 
     def isolate(self, name):
         self.cuts |= {pair for other in self.roles for pair in ((name, other), (other, name))}
+
+    def reset(self, name):
+        """Reset every connection of a node, which a kill would close cleanly."""
+        for pipe in self.pipes:
+            if name in pipe.ends:
+                pipe.reader.set_exception(ConnectionResetError())
 
     async def outage(self, name, seconds, *, restart=None):
         """Let a node die unnoticed and stay away, and *restart* another one meanwhile."""
@@ -140,6 +146,7 @@ class World:
         if name not in self.servers:
             raise ConnectionRefusedError
         there, back = Pipe(self, source, name), Pipe(self, name, source)
+        self.pipes += there, back
         self._spawn(name, self.servers[name].serve, there.reader, back)
         return back.reader, there
 
