@@ -16,7 +16,11 @@ app.conf.broker_transport_options = {
     "unacked_restore_throttle": 1,
     "unacked_mutex_expire": 3,
     "socket_keepalive": True,
-    "socket_keepalive_options": {socket.TCP_KEEPIDLE: 5},
+    "socket_keepalive_options": {
+        socket.TCP_KEEPIDLE: 5,
+        socket.TCP_KEEPINTVL: 2,
+        socket.TCP_KEEPCNT: 3,
+    },
 }
 
 

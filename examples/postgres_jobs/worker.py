@@ -16,7 +16,8 @@ RETURNING job
 
 def work(url, name):
     # Without keepalives, a query would wait for hours if the database's host died.
-    with psycopg.connect(url, autocommit=True, connect_timeout=2, keepalives_idle=5) as database:
+    keepalives = {"keepalives_idle": 5, "keepalives_interval": 2, "keepalives_count": 3}
+    with psycopg.connect(url, autocommit=True, connect_timeout=2, **keepalives) as database:
         # A worker that is frozen or cut off must not keep its job locked.
         database.execute("SET idle_in_transaction_session_timeout = '5s'")
         while True:

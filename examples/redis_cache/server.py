@@ -45,6 +45,8 @@ class Store:
                 autocommit=True,
                 connect_timeout=2,
                 keepalives_idle=5,
+                keepalives_interval=2,
+                keepalives_count=3,
                 prepare_threshold=None,
             )
         try:
