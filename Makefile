@@ -216,7 +216,7 @@ crash-defects: with-test ## check that crash tests find the defects of eight oth
 	NODE_PATH="$(CURDIR)/build/crash-defects/node_modules" build/crash-defects/bin/python -m tests.end_to_end.crash_defects $(ARGS)
 	$(if $(ARGS),,$(BIN)/python -m pytest -m "" tests/end_to_end/crash_safety/test_full_disk.py)
 
-detection: with-test ## measure how often the chaos suite catches each bug of nine small services; not part of CI (JOBS=)
+detection: with-test ## measure how often the chaos suite catches each bug of ten small services; not part of CI (JOBS=)
 	$(BIN)/python -m benchmarks.detection --jobs $(JOBS) $(ARGS)
 
 embeddings: with-embeddings ## check the embedding examples and the conformance check; run the core and the driver on other interpreters (INSTALL=)

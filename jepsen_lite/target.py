@@ -216,6 +216,12 @@ def options_of(target: Target) -> dict[str, object]:
     return dict(zip(names, arguments, strict=False)) | keywords
 
 
+def sets(target: Target, attribute: str) -> bool:
+    """Return whether *target* sets *attribute*, even if only to its default."""
+    owners = (target, *type(target).__mro__)
+    return any(attribute in vars(owner) for owner in owners if owner is not Target)
+
+
 def defines(target: Target, method: str) -> bool:
     """Return whether *target* overrides the optional *method*."""
     return method in vars(target) or getattr(type(target), method) is not getattr(Target, method)

@@ -168,10 +168,12 @@ BUILT_IN: Final = FaultTable(
         "Each kind of operation is repeated with one fault at each of its messages.",
         needs=(Need.PROXY, Need.CUTS), only_by_name=True, action="every_message:AtMessage"),
     Row("outage", "outage:OUTAGE",
-        "A role that others call dies silently and stays away, while a caller restarts.",
-        least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS), action="outage:Outage",
+        "A role that others call restarts, hangs, stalls, and then dies silently and stays away.",
+        least_nodes=2, needs=(Need.CONNECTIONS, Need.CUTS),
+        action="faults.dependencies:Restart,faults.dependencies:Hang,faults.dependencies:Outage",
         milder="outage:milder_outage",
         follows="kill,kill-all,kill-all-together,kill-all-late-return,crash,kill-mid-request",
-        seconds=lambda t: (2 if t.nodes == 2 else 1) * (t.recovery + t.fault + t.restart),
+        seconds=lambda t: (2 if t.nodes == 2 else 1) * (t.recovery + t.fault + t.restart)
+            + (t.leaders > 1 or not t.elects) * (t.recovery / 2 + 8 * t.fault + t.restart),
         risk="a caller that hangs or gives up reconnecting goes unnoticed"),
 )  # fmt: skip

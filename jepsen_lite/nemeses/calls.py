@@ -47,6 +47,12 @@ class Calls:
             found.update(more)
         return found.difference(nodes)
 
+    def users_of(self, links: Collection[Link]) -> set[str]:
+        """Return the nodes that call over *links* in either direction, and their `dependents`."""
+        used = (one for one in self.links if one in links or Link(one.target, one.source) in links)
+        callers = {link.source for link in used if not self._are_peers(link)}
+        return callers | self.dependents(callers)
+
     def most_called(self, nodes: Iterable[str]) -> str:
         """Return the leader if it is among *nodes* and is called, or else the most called one."""
         calls, leader = Counter(link.target for link in self.links), self.cluster.leader()

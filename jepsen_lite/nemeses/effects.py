@@ -52,6 +52,7 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     - `writes_missed` counts the writes that were acknowledged while a follower was cut off.
     - `half_open` counts the connections whose callers were not told that their server had died.
     - `exited` lists the nodes that exited by themselves while their dependency was away.
+    - `failover_lost` is true if no node took over in two waits, although one did in a like fault.
     """
 
     bytes_held: int | None = None
@@ -91,6 +92,7 @@ class FaultEffect(msgspec.Struct, frozen=True, omit_defaults=True):
     writes_missed: int | None = None
     half_open: int | None = None
     exited: tuple[str, ...] | None = None
+    failover_lost: bool | None = None
 
 
 def bytes_held(links: Iterable[Link], before: ProxyReport, after: ProxyReport) -> int:

@@ -28,6 +28,10 @@ class WorkUnfinished(ClusterNotReady):
     """The nodes serve requests, but a worker or a job makes no progress."""
 
 
+class RequestsFail(ClusterNotReady):
+    """The nodes respond, but some fail more requests than before the faults."""
+
+
 class WritesStopped(ClusterNotReady):
     """No write has succeeded since a fault was healed."""
 
@@ -53,11 +57,13 @@ class Gate:
         """How long that took."""
 
     async def before_fault(self) -> None:
-        """Check the nodes, unless a fault is active or they have passed since the latest one."""
+        """Check the nodes, unless a fault is active or they have worked since the latest one."""
         closed = self._journal.closed
+        if self._health and self._health.has_doubts():
+            self._passed_after = None
         await self._check(_after(closed[-1].kind) if closed else "before the first fault")
 
-    async def after_fault(self, kind: str, *, still_active: int = 0) -> bool:
+    async def after_fault(self, kind: str, *, still_active: int = 0, closely: bool = False) -> bool:
         """Wait for a write after a fault of *kind*. Then check the nodes if no fault is active.
 
         Raise `ClusterNotReady` if the system fails although no fault is active. If the caller
@@ -81,15 +87,15 @@ class Gate:
                 if still_active:
                     return False
                 raise WritesStopped(activity.explain(f"{problem} {_after(kind)}"))
-        await self._check(_after(kind))
+        await self._check(_after(kind), closely=closely)
         if not journal.active:
             cluster.supervisor.excused.clear()
         return True
 
     async def recheck(self, when: str) -> None:
-        """Check the nodes even if they have passed since the latest fault."""
+        """Check the nodes closely, even if they have passed since the latest fault."""
         self._passed_after = None
-        await self._check(when)
+        await self._check(when, closely=True)
 
     async def at_end(self) -> str:
         """Check the nodes once more, because one may fail late. Return the problem, or ""."""
@@ -137,7 +143,7 @@ class Gate:
             return await wait(within)
         return await cluster.operator.attend(wait, self._expected.recovery_seconds)
 
-    async def _check(self, when: str) -> None:
+    async def _check(self, when: str, *, closely: bool = False) -> None:
         """Require every node to work. Give up if a series on another track starts a fault."""
         if self._health is None:
             return
@@ -145,7 +151,7 @@ class Gate:
             faults, begin_ns = len(self._journal.closed), self._cluster.now()
             if self._journal.active or self._passed_after == faults:
                 return
-            checking = asyncio.create_task(self._health.require(when))
+            checking = asyncio.create_task(self._health.require(when, closely=closely))
             try:
                 while self._is_quiet_since(faults) and not checking.done():
                     await asyncio.wait([checking], timeout=POLL_SECONDS)

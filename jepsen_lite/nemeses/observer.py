@@ -27,8 +27,14 @@ FULL_WAITS: Final = 2
 class Health(Protocol):
     """The evidence that every node works, which `gate.Gate` asks for."""
 
-    async def require(self, when: str) -> None:
-        """Wait for it, or raise `ClusterNotReady` with a message that starts with *when*."""
+    async def require(self, when: str, *, closely: bool) -> None:
+        """Wait for it, or raise `ClusterNotReady` with a message that starts with *when*.
+
+        If it looks *closely*, it waits for more requests, and so finds rarer failures.
+        """
+
+    def has_doubts(self) -> bool:
+        """Return whether requests have failed since the evidence was complete."""
 
     async def drain(self) -> str:
         """Wait for the jobs that are outstanding now. Return the problem, or ""."""
@@ -52,6 +58,12 @@ class Expectations:
     pause_clients: Callable[[], AbstractAsyncContextManager[object]] = field(
         default=nullcontext, kw_only=True
     )
+    crowd: Callable[[Collection[str]], AbstractAsyncContextManager[object]] = field(
+        default=nullcontext, kw_only=True
+    )
+    """Returns a block in which extra requests wait at the given nodes."""
+    suspect: Callable[[str], None] | None = field(default=None, kw_only=True)
+    """Announces a second wait for a failover. Without it, there is only one."""
 
 
 class Observer:
@@ -62,7 +74,7 @@ class Observer:
         self._activity = activity
         self._expected = expected
         self._timeouts: Counter[str] = Counter()
-        self._write_pauses = 0
+        self._write_pauses = self._second_waits = 0
         self.slowest_failover = 0.0
         """The longest time that a failover has taken so far, in seconds."""
 
@@ -81,6 +93,10 @@ class Observer:
         """Whether other nodes should take over from a leader that has failed."""
         size, essential = len(self._cluster.nodes), len(self._cluster.essential())
         return self._expected.failover_seconds is not None and size > max(1, essential)
+
+    def crowd(self, nodes: Collection[str]) -> AbstractAsyncContextManager[object]:
+        """Keep extra requests waiting at *nodes* during the block."""
+        return self._expected.crowd(nodes)
 
     def can_spare(self, nodes: Collection[str]) -> bool:
         """Return whether other nodes should take over from *nodes*, if they form a quorum."""
@@ -101,14 +117,20 @@ class Observer:
         return max(at_least, self._expected.failover_seconds or 0)
 
     async def failover(
-        self, active: ActiveFault, at_least: float, *, must_serve: bool = False
+        self,
+        active: ActiveFault,
+        at_least: float,
+        *,
+        must_serve: bool = False,
+        has_worked: bool = False,
     ) -> bool | None:
         """Wait until a node other than the fault's targets leads or accepts writes.
 
         If *must_serve* is true, a new leader counts only once a write has succeeded, because a
         target may name a leader that is none.
 
-        Return False if none does within the `patience`, and None if it cannot be observed.
+        Return False if none does within the `patience`, and None if it cannot be observed. If such
+        a failover *has_worked* before, a second wait may tell a slow one from one that never comes.
         """
         cluster, activity, record = self._cluster, self._activity, active.record
         since_ns = cluster.now()
@@ -132,11 +154,24 @@ class Observer:
         least = 2 * at_least if len(cluster.nodes) > 2 else at_least  # Two need not fail over.
         if not await cluster.until(has_failed_over, self.patience(record.kind, least)):
             self._timeouts[record.kind] += 1
+            if has_worked:
+                await self._wait_again(active, has_failed_over)
             return False
         self.note_leader(active)
         if is_leader or cluster.now() - since_ns > at_least * 1e9:
             self.slowest_failover = max(self.slowest_failover, (cluster.now() - since_ns + 1) / 1e9)
         return True
+
+    async def _wait_again(self, active: ActiveFault, has_failed_over: Callable[[], bool]) -> None:
+        expected, record = self._expected, active.record
+        if expected.suspect is None or self._second_waits >= FULL_WAITS:
+            return
+        self._second_waits += 1
+        expected.suspect(f"no other node has taken over from {', '.join(record.target)}")
+        both = 2 * max(expected.failover_seconds or 0, expected.recovery_seconds)
+        waited = (self._cluster.now() - record.begin_ns) / 1e9
+        if not await self._cluster.until(has_failed_over, both - waited):
+            note(active, failover_lost=True)
 
     def note_leader(self, active: ActiveFault) -> bool:
         """Record the new leader in the fault's effect. Return whether there is one."""

@@ -1,23 +1,23 @@
-"""The fault `outage`, in which the host of a dependency dies silently and stays away.
+"""The fault `outage`, in which a dependency restarts, hangs, stalls, and dies silently.
 
-It finds callers that wait forever on a half-open connection, that give up reconnecting, or that
-never connect if the dependency is away when they start.
+Each step is done to every called role before the next begins, so the cheapest findings come first.
+Only the last step restarts callers, which would refill a pool that has leaked.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from random import Random
 from typing import TYPE_CHECKING, Final
 
-from jepsen_lite.machine.proxy.network import BreakableNetwork, BypassableNetwork
-from jepsen_lite.nemeses.built_in import BUILT_IN
+from jepsen_lite.machine.proxy.links import Link
+from jepsen_lite.machine.proxy.network import BypassableNetwork
+from jepsen_lite.nemeses.built_in import BUILT_IN, PAUSES
 from jepsen_lite.nemeses.calls import Calls
-from jepsen_lite.nemeses.effects import FaultEffect
 from jepsen_lite.nemeses.faults import Kill
-from jepsen_lite.nemeses.faults.injection import Injection
+from jepsen_lite.nemeses.faults.dependencies import Hang, Outage, Restart
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -28,13 +28,20 @@ if TYPE_CHECKING:
     from jepsen_lite.nemeses.series import Series
     from jepsen_lite.target import Target
 
-# ruff: noqa: D102  # `Action` documents the methods and their arguments
-
 NAME: Final = "outage"
 
 ABSENCE_SHARE: Final = 0.9
 """The length of an outage, as a share of `recovery_seconds`. A caller that doubles its delay after
 each attempt may need as long again, and must still be in time."""
+
+HANG_SHARE: Final = 0.5
+"""The length of a hang, as a share of `recovery_seconds`. It outlasts the usual timeouts."""
+
+STALLS: Final = (1, 0.4, 0.7, 0.4, 0.4, 1, 0.4, 0.7, 0.4, 0.7)
+"""The length of each stall, as a share of a fault. Each may cost a pool only one connection."""
+
+_SILENCES: Final = (*PAUSES, "isolate", "one-way", "halves", "bridge", "churn", "cut-mid-request")
+"""The faults by which a target promises to survive a node that does not respond."""
 
 WRITES_AFTER: Final = 50
 """The writes that follow an outage. They use the idle connections of a caller's pool."""
@@ -46,6 +53,12 @@ _BYPASSED: Final = Gap(
     "a connection between nodes bypassed the proxy, so it could not be left half open",
     "make the nodes dial the public ports, or use --network namespaces",
 )
+_NO_HANGS: Final = Gap(
+    GapCode.METHOD_LIMIT,
+    NAME,
+    "no dependency hung or stalled, because the faults include neither pauses nor partitions",
+    f"use --faults {NAME} if your system should survive that",
+)
 _BRIEF: Final = Gap(
     GapCode.METHOD_LIMIT,
     NAME,
@@ -54,46 +67,16 @@ _BRIEF: Final = Gap(
 )
 
 
-class Outage(Kill, frozen=True):
-    """Kill *nodes*, and leave the connections that other nodes have opened to them half open.
-
-    Until the system has recovered, a node that depends on them is restarted whenever it exits.
-    """
-
-    verbs = (NAME,)
-    needs_length = True
-    excuses_failures = True
-
-    async def needs_lull(self, injection: Injection) -> bool:
-        """A busy worker would send data, and get a reset. An idle one waits in its long poll."""
-        cluster = injection.cluster
-        roles, callers = cluster.roles, (await Calls.of(cluster)).callers(self.nodes)
-        return any(node in roles and not roles[node].clients for node in callers)
-
-    async def apply(self, injection: Injection) -> None:
-        cluster = injection.cluster
-        if not isinstance(cluster.proxy, BreakableNetwork):
-            raise self.unsupported()
-        cluster.supervisor.excuse((await Calls.of(cluster)).dependents(self.nodes))
-        injection.note(half_open=await cluster.proxy.vanish(self.nodes))
-        await super().apply(injection)
-
-    async def undo(self, injection: Injection) -> None:
-        exits = injection.cluster.supervisor.excused
-        injection.note(exited=tuple(sorted(filter(exits.get, exits))) or None)
-        await super().undo(injection)
-
-    def describe(self, effect: FaultEffect) -> Iterable[str]:
-        if (count := effect.half_open) is not None:
-            yield f"{count:,} connection{'s' * (count != 1)} stayed half open"
-        for node in effect.exited or ():
-            yield f"{node} exited meanwhile, and was restarted"
-
-
-def milder_outage(target: Target, *, is_optional: bool, holds_locks: bool) -> Kind:
+def milder_outage(
+    target: Target, usual: Collection[str], *, is_optional: bool, holds_locks: bool
+) -> Kind:
     """Return the form of the kind for a system that has not promised to survive it."""
-    spares_replicas = is_optional and not _survives_several_kills(target)
-    series = partial(_outages, is_brief=holds_locks, spares_replicas=spares_replicas)
+    series = partial(
+        _outages,
+        is_brief=holds_locks,
+        spares_replicas=is_optional and not _survives_several_kills(target),
+        may_hang=not is_optional or any(one.name in usual for one in BUILT_IN.kinds(_SILENCES)),
+    )
     return series_kind(NAME, series, optional=True)
 
 
@@ -106,11 +89,11 @@ def _survives_several_kills(target: Target) -> bool:
 
 
 async def _outages(
-    series: Series, *, is_brief: bool = False, spares_replicas: bool = False
+    series: Series, *, is_brief: bool = False, spares_replicas: bool = False, may_hang: bool = True
 ) -> None:
     """Take away each role that others call. If all nodes are peers, take away one of them.
 
-    If *is_brief* is true, an outage lasts as long as other faults. If *spares_replicas* is true, a
+    If *is_brief* is true, no step lasts longer than other faults. If *spares_replicas* is true, a
     role with failover loses only one node, and no caller restarts meanwhile.
     """
     await _is_bypassed(series.cluster)  # The first call starts the watch.
@@ -119,6 +102,15 @@ async def _outages(
     calls = await Calls.of(series.cluster)
     seconds = series.seconds if is_brief else ABSENCE_SHARE * series.observer.recovery_seconds
     planned = list(_of_roles(calls, series.rng, spares_replicas=spares_replicas))
+    called = {nodes: calls.callers(nodes) for nodes, _ in planned}
+    for nodes in called:
+        await _step(series, "restart", Restart(nodes), nodes, [series.seconds])
+    hang = series.seconds if is_brief else HANG_SHARE * series.observer.recovery_seconds
+    steps = {"hang": [hang], "stall": [min(share * series.seconds, hang) for share in STALLS]}
+    for step, lengths in steps.items() if may_hang else ():
+        for nodes, callers in called.items():
+            if links := _links_between(nodes, callers):
+                await _step(series, step, Hang(links, resets=()), nodes, lengths)
     if calls.links and not planned:  # A restart of another peer could break the quorum.
         planned.append(((calls.most_called(series.nodes),), []))
     for nodes, restarted in planned:
@@ -129,6 +121,8 @@ async def _outages(
         series.gap = _NO_CALLS
     elif is_brief:
         series.gap = _BRIEF
+    elif called and not may_hang:
+        series.gap = _NO_HANGS
 
 
 def _of_roles(
@@ -153,6 +147,23 @@ def _of_roles(
         if singles := [role[0] for role in roles if len(role) == 1]:
             yield nodes, singles
     yield from later
+
+
+def _links_between(nodes: Sequence[str], callers: Sequence[str]) -> tuple[Link, ...]:
+    pairs = ((node, caller) for node in nodes for caller in callers)
+    return tuple(Link(*ends) for pair in pairs for ends in (pair, pair[::-1]))
+
+
+async def _step(
+    series: Series, step: str, fault: Restart | Hang, nodes: Sequence[str], lengths: Sequence[float]
+) -> None:
+    """Inject *fault* once for each of *lengths*. The system must work again after each time."""
+    kind = f"{NAME}-{step}"
+    for number, seconds in enumerate(lengths, 1):
+        await series.acknowledgement()
+        async with series.fault(kind, fault, nodes):
+            await asyncio.sleep(seconds)
+        await series.gate.after_fault(kind, closely=number == len(lengths))
 
 
 async def _take_away(

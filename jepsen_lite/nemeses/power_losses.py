@@ -11,7 +11,7 @@ from jepsen_lite.machine.cluster.process import LOG_LINES
 from jepsen_lite.machine.disks.values import LOSE_ALL
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.nemeses.faults import Cut, Kill, PowerLoss, halves
-from jepsen_lite.nemeses.gate import WorkUnfinished
+from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.nemeses.obstacles import series_kind
 from jepsen_lite.nemeses.series import Series
@@ -79,8 +79,8 @@ async def _await_health(series: Series) -> str:
     try:
         if not (problem := await series.gate.readiness()):
             await series.recovery()
-    except WorkUnfinished:
-        raise  # The nodes are back, and the final reads will show what became of the jobs.
+    except (WorkUnfinished, RequestsFail):
+        raise  # The nodes are back, and the end of the run decides what the failure means.
     except ClusterNotReady as failure:
         return str(failure)
     return problem

@@ -29,6 +29,7 @@ from jepsen_lite.nemeses.gate import Gate
 from jepsen_lite.nemeses.inject import ActiveFault, Witness, inject
 from jepsen_lite.nemeses.journal import FaultRecord, Journal
 from jepsen_lite.nemeses.observer import Observer, note
+from jepsen_lite.nemeses.precedents import has_precedent
 from jepsen_lite.nemeses.sync_coverage import SyncCoverage
 from jepsen_lite.nemeses.tracks import spare
 from jepsen_lite.outcome.gaps import Gap
@@ -96,6 +97,9 @@ class Series:
                     active = await stack.enter_async_context(injecting)
                 note(active, unstarted=unstarted or None, only_reads=only_reads or None)
                 self.observer.probe_killed(active)
+                if waiting := await fault.waiting_nodes(injection):
+                    with_clients = sorted(waiting.intersection(self.cluster.with_clients()))
+                    await stack.enter_async_context(self.observer.crowd(with_clients))
                 self._active += 1
                 try:
                     yield active
@@ -167,7 +171,12 @@ class Series:
         """
         if not self.observer.can_spare(active.record.target):
             return None
-        has_failed_over = await self.observer.failover(active, self.seconds, must_serve=must_serve)
+        has_failed_over = await self.observer.failover(
+            active,
+            self.seconds,
+            must_serve=must_serve,
+            has_worked=has_precedent(active.record, self.journal),
+        )
         if has_failed_over or (has_failed_over is not None and spare(len(self.nodes))):
             note(active, failover=has_failed_over)
         return has_failed_over

@@ -81,7 +81,7 @@ class Row:
 
     - *source* is the `Kind`, or its place in this package as `module:NAME`.
     - *description* is a sentence for the manual.
-    - *action* is the place of an `Action` that is defined beside the kind.
+    - *action* is the place of an `Action` that only this kind uses, or several with commas.
     - *without_leader* replaces *source* for a target that does not define `leader()`.
     - *milder* is the place of a function that implements `milder_kind`.
     - *least_nodes*, *needs* and *only_on* say which runs can inject it.
@@ -149,13 +149,18 @@ class Row:
         kind: Kind = _load(self.source) if isinstance(self.source, str) else self.source
         return kind
 
-    def milder_kind(self, target: Target, *, is_optional: bool, holds_locks: bool) -> Kind:
+    def milder_kind(
+        self, target: Target, usual: frozenset[str], *, is_optional: bool, holds_locks: bool
+    ) -> Kind:
         """Return the form of `kind` for a run whose user did not name it.
 
-        *is_optional* is true if the user did not select it through a group either.
+        *is_optional* is true if the user did not select it through a group either. *usual* has the
+        names of the kinds that the user or the target did select.
         """
         assert self.milder is not None
-        kind: Kind = _load(self.milder)(target, is_optional=is_optional, holds_locks=holds_locks)
+        kind: Kind = _load(self.milder)(
+            target, usual, is_optional=is_optional, holds_locks=holds_locks
+        )
         return kind
 
     @property
@@ -196,7 +201,7 @@ class FaultTable:
 
     def actions(self) -> list[type]:
         """Import and return the actions that the rows name."""
-        return [_load(row.action) for row in self if row.action]
+        return [_load(place) for row in self if row.action for place in row.action.split(",")]
 
     def groups(self) -> dict[str, tuple[Row, ...]]:
         """Return the rows of each group."""

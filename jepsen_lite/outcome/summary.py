@@ -28,6 +28,7 @@ class Topic(Enum):
     VERBOSE = auto()
 
     # Each of these is printed as a whole, if those before it have left enough room.
+    CAUSE = auto()
     DISK_IMAGE = auto()
     OPERATIONS = auto()
     MORE_FINDINGS = auto()
@@ -98,7 +99,11 @@ class Summary:
             yield from about(Topic.VERBOSE, gap_rows(gaps))
             return
         yield Line()
-        yield from about(Topic.ESSENTIAL, gap_rows(voiding, said=self.headline))
+        rows = list(gap_rows(voiding, said=self.headline))
+        # A failure to recover leaves further gaps, which say less than its cause does.
+        essential = 1 if any(line.topic is Topic.CAUSE for line in self.body) else len(rows)
+        yield from about(Topic.ESSENTIAL, rows[:essential])
+        yield from about(Topic.DOUBTS, rows[essential:])
         yield from about(Topic.LESSER_GAPS if voiding else Topic.ESSENTIAL, gap_rows(narrowing))
         yield from about(Topic.VERBOSE, gap_rows(informing))
         if informing and not voiding:

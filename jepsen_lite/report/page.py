@@ -104,7 +104,9 @@ def _header(data: ReportData) -> Iterator[Element]:
 
 
 def _other_problems(results: RunResults) -> Iterator[Element]:
-    """Yield a list item for each finding and unknown verdict that the headline does not state."""
+    """Yield an item for each cause, finding and unknown verdict that is not in the headline."""
+    for sentence, _, logged in (one.partition("\n") for one in results.cause):
+        yield el("li", sentence, *((" ", el("code", logged)) if logged else ()))
     for number, finding in enumerate(results.findings[:FINDINGS_MAX], 1):
         if not results.is_in_headline(finding):
             target = f"#finding-{number}" if _has_proof(finding) else "#checks"

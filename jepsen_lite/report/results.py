@@ -50,6 +50,7 @@ class _Stored(msgspec.Struct, frozen=True):
     at_message: dict[str, Any] | None = None
     gaps: tuple[Gap, ...] | None = None
     untested: tuple[str, ...] = ()
+    cause: tuple[str, ...] = ()
     checks: dict[str, CheckResult] = {}
     valid: bool | Literal["unknown"] = "unknown"
 
@@ -66,6 +67,8 @@ class RunResults:
     gaps: tuple[Gap, ...]
     names_cause: bool = False
     """Whether the headline also names the fault at a message that the worst finding followed."""
+    cause: tuple[str, ...] = ()
+    """Sentences that explain a failure to recover. Logged text follows a line break."""
 
     def is_in_headline(self, finding: Finding) -> bool:
         """Return whether the headline states *finding*."""
@@ -111,7 +114,9 @@ class RunResults:
             headline = findings[0].message
         findings.sort(key=lambda one: one.message != headline)
         gaps = tuple(map(gap_of_sentence, stored.untested)) if stored.gaps is None else stored.gaps
-        return cls(verdict, headline, stored.checks, tuple(findings), gaps, names_cause)
+        return cls(
+            verdict, headline, stored.checks, tuple(findings), gaps, names_cause, stored.cause
+        )
 
 
 def _as_finding(name: str, check: CheckResult) -> Finding:

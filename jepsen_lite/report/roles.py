@@ -91,6 +91,7 @@ def _results(results: RunResults, label: NodeLabels) -> RunResults:
     return replace(
         results,
         headline=label.in_text(results.headline),
+        cause=tuple(map(label.in_text, results.cause)),
         checks=checks,
         findings=tuple(map(finding, results.findings)),
         gaps=label.in_gaps(results.gaps),

@@ -49,6 +49,7 @@ def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> Summary:
     page, results = write_page(data, folder / FILE), data.results
     body = (
         *about(Topic.ESSENTIAL, describe_culprit(data), 2),
+        *about(Topic.CAUSE, (one.replace("\n", " ") for one in results.cause), 2),
         *(_findings(data, folder) if results.findings else _survived(data)),
         Line(),
         *_checks(data),

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Journal
 from jepsen_lite.outcome.node_labels import NodeLabels
+from jepsen_lite.support.values import printable
 from jepsen_lite.workload import Recorder
 
 
@@ -40,6 +41,10 @@ class Progress:
     labels: NodeLabels = field(default_factory=NodeLabels)
     announce: Callable[[str], None] = field(default=lambda _duration: None)
     """Called before the first fault, with a sentence on how long the run will take."""
+
+    def tell(self, message: str) -> None:
+        """Print the first line of *message*, which may name nodes and quote their errors."""
+        self.say(printable(self.labels.in_text(message.partition("\n")[0])))
 
     def line(self) -> str:
         """Return the status line: the phase, operation counts, active faults and current leader."""

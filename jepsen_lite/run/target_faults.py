@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
+from functools import partial
 from typing import Final
 
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome, Pace, kinds_named
@@ -34,10 +36,12 @@ from jepsen_lite.run.target_load import TargetLoad
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks.evidence import under_faults_ns
 from jepsen_lite.run_checks.record import RunEnd
-from jepsen_lite.target import Target
+from jepsen_lite.target import Target, sets
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.workload.catalogue.jobs import Jobs
 from jepsen_lite.workload.catalogue.lock import Lock
+from jepsen_lite.workload.crowd import crowd
+from jepsen_lite.workload.processes import RATE_MAX
 
 RESPONSES_MIN: Final = 50
 RESPONSES_SHARE: Final = 0.05
@@ -77,7 +81,10 @@ class TargetFaults(Chaos):
             was_requested = row.name in plan.faults and not plan.is_optional
             if row.milder and not was_requested and row.kind in self.kinds:
                 self.substitutes[row.kind] = row.milder_kind(
-                    target, is_optional=plan.is_optional, holds_locks=issubclass(load.kind, Lock)
+                    target,
+                    plan.usual_kinds,
+                    is_optional=plan.is_optional,
+                    holds_locks=issubclass(load.kind, Lock),
                 )
         self._steps: tuple[str, ...] = ()
         self._by_role: dict[str, int] = {}
@@ -123,7 +130,8 @@ class TargetFaults(Chaos):
 
     def new_nemesis(self, live: Live, most: float, is_enough: Callable[[], bool]) -> Nemesis:
         """Return a nemesis at whose gate every node must show that it works."""
-        target = self._target
+        target, health = self._target, self._load.health
+        extra_clients = partial(crowd, self._load.bound, min(self.plan.rate, RATE_MAX))
         return Nemesis(
             live.cluster,
             live.journal,
@@ -140,8 +148,10 @@ class TargetFaults(Chaos):
                 target.recovery_seconds,
                 self._load.readiness.serving,
                 operation_seconds=target.operation_seconds,
-                health=self._load.health,
+                health=health,
                 pause_clients=lambda: self._load.stepper("lull").paused(),
+                crowd=nullcontext if sets(target, "clients_per_node") else extra_clients,
+                suspect=health.suspect if health.may_accuse else None,
             ),
         )
 

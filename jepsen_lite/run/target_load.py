@@ -81,7 +81,12 @@ class TargetLoad(Load):
             self.bound, cluster.with_clients(), target.start_seconds
         )
         self.health = TargetHealth(
-            target, cluster, self.bound, self.readiness, may_pause=self.may_pause
+            target,
+            cluster,
+            self.bound,
+            self.readiness,
+            may_pause=self.may_pause,
+            is_thorough=self._system.plan.thorough,
         )
         self._placed = self.bound.place_processes(self._system.plan.seed)
         return self.bound.warnings
@@ -96,6 +101,8 @@ class TargetLoad(Load):
         """Run the client processes during the block."""
         is_progress = added(self.bound.workload).is_progress
         self.activity = live.recorder.activity = Activity(live.cluster.now, is_progress)
+        self.activity.listener = partial(self.health.reliability.note, live.journal)
+        self.health.say = live.progress.tell
         self._clients = ClientProcesses(
             live.recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS
         )
@@ -114,9 +121,11 @@ class TargetLoad(Load):
             if problem := await unless_stopped(waiting, live.progress.stop):
                 self._gaps.append(Gap(GapCode.NO_WRITES, "load", problem))
                 raise Stop(StopCode.NO_WRITES, problem)
+            await self.health.reliability.await_baseline()
         await self.bound.count_serving()
         self.readiness.writers = lambda: activity.writers_since(_undisturbed_ns(live.journal))
         self.readiness.ready.clients = partial(self._pausable_clients, live.journal)
+        self.readiness.ready.on_second_attempt = self.health.suspect
         self.readiness.note_ports()
 
     def report(self, ending: RunEnd) -> RunEnd:

@@ -9,6 +9,7 @@ from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.features.blind_spots import BlindSpots
 from jepsen_lite.run.features.bypasses import Bypasses
 from jepsen_lite.run.features.clocks import OwnClocks
+from jepsen_lite.run.features.confirmation import Confirmation
 from jepsen_lite.run.features.data_watch import DataWatch
 from jepsen_lite.run.features.disks import Disks, crash_model_of
 from jepsen_lite.run.features.early_stop import EarlyStop, seconds_after_crash
@@ -50,10 +51,11 @@ def with_features(
     plan, target = system.plan, system.target
     system.crash_model = crash_model_of(plan, target, faults.kinds)
     load.may_pause = faults.includes_pauses
-    sweep = Sweeping(system, load, faults, again) if faults.sweeps else None
+    sweep = Sweeping(system, load, faults) if faults.sweeps else None
     is_checked = sweep.is_active if sweep else lambda: False
     recovery = Recovery(system, load)
     features = (
+        Confirmation(system, again, None if faults.replay else sweep),
         Disks(system),
         BlindSpots(faults),
         DataWatch(system, load, faults.kinds) if system.crash_model else None,

@@ -101,7 +101,16 @@ def _check_folder(
     checks = with_doubts(checks, ending, faults, read_sweep(folder))
     if any(check.valid is Verdict.FALSE for check in checks):
         ending = _without(GapCode.PLANT_MISSED, ending)
-    return Results(checks, mutation, gaps=ending.gaps)
+    has_passed = all(check.valid is Verdict.TRUE for check in checks)
+    return Results(
+        checks, mutation, gaps=ending.gaps, cause=() if has_passed else _cause_of(ending)
+    )
+
+
+def _cause_of(ending: RunEnd) -> tuple[str, ...]:
+    if ending.suspicion and ending.suspicion.is_confirmed is False:
+        return *ending.cause, "The same faults did not do this to a new cluster."
+    return ending.cause
 
 
 def with_doubts(

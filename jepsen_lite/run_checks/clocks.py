@@ -16,7 +16,7 @@ def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
     A node whose clock was ahead keeps timestamps from the future, and may wait until they have
     passed. No run waits that long, so a failure is unknown, even after a power loss.
     """
-    if (ahead := _seconds_ahead(faults)) < 1:
+    if (ahead := seconds_ahead(faults)) < 1:
         return recovery
     message = (
         f"{recovery.message.removesuffix('.')}; a clock jump may be the cause, because a node may "
@@ -27,7 +27,7 @@ def doubt_after_jumps(recovery: Check, faults: Sequence[FaultRecord]) -> Check:
     return check_with_gaps(recovery.name, [gap], details=blamed)
 
 
-def _seconds_ahead(faults: Sequence[FaultRecord]) -> float:
+def seconds_ahead(faults: Sequence[FaultRecord]) -> float:
     """Return how far the latest time that a node has seen was ahead, when the last fault began."""
     seen = [
         seconds(one.end_ns or one.begin_ns) + offset

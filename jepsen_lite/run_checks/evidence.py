@@ -18,6 +18,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Verdict, check_with_gaps, listed
 from jepsen_lite.run_checks.fault_evidence import missed_servers, missing_failovers, outages
 from jepsen_lite.run_checks.node_failures import (
+    check_confirmed,
     check_crashes,
     check_missing,
     check_stopped_writing,
@@ -183,6 +184,8 @@ def check_recovery(ending: RunEnd, faults: Sequence[FaultRecord] = ()) -> Check:
         return check_missing(ending)
     if ending.stopped_writing and is_no_rejoin_a_finding(ending):
         return check_stopped_writing(ending)
+    if ending.suspicion and ending.suspicion.is_confirmed:
+        return check_confirmed(ending.suspicion)
     if ending.settled_ns is None or ending.unwritten:
         unready = f"the cluster did not recover after the faults were healed: {ending.unready}"
         reason = unready if ending.settled_ns is None else ending.unwritten

@@ -7,12 +7,17 @@ thorough run.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from textwrap import shorten
 from typing import Final
 
+from jepsen_lite.nemeses.journal import FaultRecord
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding, Verdict, check_with_gaps, listed
-from jepsen_lite.run_checks.record import RunEnd
+from jepsen_lite.run_checks.clocks import seconds_ahead
+from jepsen_lite.run_checks.record import RunEnd, StopCode, Suspicion
 from jepsen_lite.support.values import join_names
+
+_PROBLEM_CHARACTERS: Final = 330
 
 _IF_SLOW: Final = "raise the target's recovery_seconds if it is only slow"
 
@@ -32,10 +37,12 @@ def check_crashes(ending: RunEnd) -> Check:
 def check_missing(ending: RunEnd) -> Check:
     """Return the check `recovery` of a run in which some nodes never rejoined."""
     summary, *log = (ending.unready or ending.unwritten).splitlines()
+    if ending.stuck_workers == ending.missing or not ending.unexpected_ends:
+        summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
+    summary = shorten(summary, _PROBLEM_CHARACTERS)
     message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
     if (workers := ending.stuck_workers) == ending.missing:
         stuck = "are stuck workers" if len(workers) > 1 else "is a stuck worker"
-        summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
         message = f"{join_names(workers, 'and')} {stuck}: {summary}"
     if is_no_rejoin_a_finding(ending):
         return _failed("recovery", "no-rejoin", f"{message}.", log)
@@ -47,6 +54,23 @@ def check_stopped_writing(ending: RunEnd) -> Check:
     """Return the check `recovery` of a thorough run whose system no longer accepts writes."""
     problem, *log = ending.unwritten.splitlines()
     return _failed("recovery", "no-rejoin", f"The system stopped accepting writes: {problem}.", log)
+
+
+def check_confirmed(suspicion: Suspicion) -> Check:
+    """Return the check `recovery` of a run whose *suspicion* has been confirmed."""
+    message = f"The system did not recover: {shorten(suspicion.problem, _PROBLEM_CHARACTERS)}."
+    evidence = (
+        "That worked before, stayed broken through two waits, and did so on a new cluster too."
+    )
+    return _failed("recovery", "no-rejoin", message, [evidence])
+
+
+def needs_confirmation(ending: RunEnd, faults: Sequence[FaultRecord]) -> bool:
+    """Return whether a repetition of the *faults* can give a run its first finding."""
+    has_violation = ending.stop in {StopCode.VIOLATION, StopCode.FAILED_TRIAL}
+    has_finding = has_violation or ending.missing or ending.stopped_writing or ending.no_recovery
+    has_other_cause = ending.unexpected_ends or ending.unmodelled or seconds_ahead(faults) >= 1
+    return bool(ending.suspicion and faults and not (has_finding or has_other_cause))
 
 
 def is_no_rejoin_a_finding(ending: RunEnd) -> bool:

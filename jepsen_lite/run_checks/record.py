@@ -50,6 +50,28 @@ class NoRecovery(msgspec.Struct, frozen=True):
     """One line on what is wrong. The last lines of a node's log may follow."""
 
 
+class Symptom(StrEnum):
+    """What worked before a fault, and stayed broken through both waits. Runs store these values."""
+
+    DATA = "data"
+    """Some keys cannot be used, or the final state cannot be read."""
+    SERVICE = "service"
+    """Fewer nodes serve, but it is not known which are standbys."""
+    WORKER = "worker"
+    """One worker leaves all jobs to the others."""
+    LOCK = "lock"
+    FAILOVER = "failover"
+
+
+class Suspicion(msgspec.Struct, frozen=True):
+    """A failure to recover that is a finding only if a new cluster has the same *symptom*."""
+
+    symptom: Symptom
+    problem: str
+    is_confirmed: bool | None = None
+    """None if the faults were not repeated."""
+
+
 class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
     """What a run saw while it repeated its final reads for the sake of late replicas."""
 
@@ -144,6 +166,9 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     """The share of the requests that must succeed, if the run requires one."""
     figures: dict[str, int | float] = {}
     """Measurements to show in the report, by their labels."""
+    suspicion: Suspicion | None = None
+    cause: tuple[str, ...] = ()
+    """Sentences that explain a failure to recover. Logged text follows a line break."""
 
     def adding(self, gaps: Iterable[Gap] = (), **fields: object) -> Self:
         """Return a copy that also has *gaps*, and new values for *fields*."""

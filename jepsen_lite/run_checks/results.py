@@ -36,6 +36,8 @@ class Results:
     """Whether a run that passed only in part is unknown."""
     sweep: SweepRecord | None = None
     """The trials of the fault `every-message`, if the run had it."""
+    cause: tuple[str, ...] = ()
+    """See `RunEnd.cause`."""
 
     def __post_init__(self) -> None:
         gaps = in_order((*self.gaps, *(gap for check in self.checks for gap in _gaps_of(check))))
@@ -86,6 +88,7 @@ class Results:
             "valid": self.valid.to_json(),
             "headline": self.headline,
             **at_message,
+            **({"cause": list(self.cause)} if self.cause else {}),
             "untested": list(self.untested),
             "gaps": [gap.to_json() for gap in self.gaps],
             "checks": {check.name: check.to_json() for check in self.checks},

@@ -38,6 +38,8 @@ class Activity:
         self.wants_writes = True
         """False while a fault needs the clients to leave the data alone."""
         self._error = ""
+        self.listener: Callable[[str, int, Request, Outcome, bool], None] = lambda *_: None
+        """Gets each node, time of sending, request and outcome, and whether that was a write."""
 
     def sent(self, process: int) -> None:
         """Note that *process* is about to send a request."""
@@ -47,13 +49,15 @@ class Activity:
         """Note the *outcome* of the request that *process* sent to *node*."""
         sent_ns = self._in_flight.pop(process)
         self.completed += 1
+        is_write = outcome.is_response and self._is_progress(request, outcome)
+        self.listener(node, sent_ns, request, outcome, is_write)
         if not outcome.is_response:
             self._unhandled[request.f] += 1
             self._error = f'; the last error was "{outcome.error}", for {request.f} at {node}'
             return
         del self._unhandled[request.f]
         self._handled_ns[request.f] = max(sent_ns, self._handled_ns.get(request.f, sent_ns))
-        if self._is_progress(request, outcome):
+        if is_write:
             self.writes += 1
             self._written_ns[node] = max(sent_ns, self._written_ns.get(node, sent_ns))
             self._written.set()

@@ -24,7 +24,12 @@ from jepsen_lite.workload.catalogue import Workload
 from jepsen_lite.workload.catalogue.base import Call, Paced, Repeat
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.clients.request import REFUSED
-from jepsen_lite.workload.clients.target_client import PATIENT_FACTOR, Perform, TargetClient
+from jepsen_lite.workload.clients.target_client import (
+    PATIENT_FACTOR,
+    Extension,
+    Perform,
+    TargetClient,
+)
 from jepsen_lite.workload.drains import Drains
 from jepsen_lite.workload.generators import Generator
 from jepsen_lite.workload.processes import PlacedProcess, Process
@@ -61,6 +66,11 @@ class TargetWorkload:
         self.workload: Workload
         self.errors: dict[str, str] = {}
         """The last error of each node that is not serving requests."""
+        self.unread: dict[str, Request] = {}
+        """The request that failed at each node, in the latest round of final requests."""
+        self.extension = Extension(
+            max(PATIENT_FACTOR * target.operation_seconds, target.recovery_seconds / 3)
+        )
         self.probing_since: dict[str, float] = {}
         """Since when the probes of each node have had no error except timeouts."""
         self.warnings: list[str] = []
@@ -79,7 +89,9 @@ class TargetWorkload:
     def client(self, node: str, timeout_factor: float = 1) -> TargetClient:
         """Return a new client of *node*."""
         timeout = timeout_factor * self._target.operation_seconds
-        return TargetClient(self._target, self._members[node], self._perform, timeout)
+        return TargetClient(
+            self._target, self._members[node], self._perform, timeout, extension=self.extension
+        )
 
     def patient_client(self, node: str, perform: Perform | None = None) -> TargetClient:
         """Return a new client of *node* for probes and final reads."""
@@ -235,6 +247,7 @@ class TargetWorkload:
         is_behind: Callable[[float, frozenset[int]], Awaitable[bool]] | None = None,
         *,
         repeats: bool = True,
+        retry_seconds: float | None = None,
         is_futile: Callable[[float], Awaitable[bool]] | None = None,
     ) -> tuple[str, ...]:
         """Send the final requests to every node, and record them.
@@ -242,9 +255,10 @@ class TargetWorkload:
         Give up on a node after *within* seconds without a success, and leave it in `errors`.
         Return the nodes that were skipped because they are standbys. While the workload expects
         more, or a replica *is_behind*, send the requests again, for up to *within* seconds, unless
-        *repeats* is false, or a longer wait *is_futile*.
+        *repeats* is false, or a longer wait *is_futile*. *retry_seconds* gives up on a node sooner.
         """
-        standbys = await self._read_every_node(recorder, within)
+        read = partial(self._read_every_node, recorder, retry_seconds or within)
+        standbys = await read()
         now = asyncio.get_running_loop().time
         begin, waited, pause = now(), 0.0, RETRY_SECONDS
         while repeats and not self.errors:
@@ -257,8 +271,13 @@ class TargetWorkload:
             await asyncio.sleep(min(pause, left))
             waited = max(now() - begin, within if left <= pause else 0)  # A timer may be early.
             pause = min(2 * pause, within / 10)  # Each read may add a whole set to the history.
-            standbys = await self._read_every_node(recorder, within)
+            standbys = await read()
         return standbys
+
+    async def read_again(self, recorder: Recorder, within: float, request: Request) -> None:
+        """Retry one final *request* at every node. Leave the nodes that failed in `errors`."""
+        first = self._unused_process(recorder)
+        await self._send_to_every_node(recorder, within, [request], first, {FINAL: True})
 
     async def read_interim(
         self, recorder: Recorder, within: float, requests: Sequence[Request], number: int
@@ -289,7 +308,7 @@ class TargetWorkload:
         first: int,
         extra: Mapping[str, object],
     ) -> tuple[str, ...]:
-        self.errors, self._results = {}, set()
+        self.errors, self.unread, self._results = {}, {}, set()
         self._rounds += 1
         readers = max(1, recorder.processes // len(self._members))
         refusing: set[str] = set()
@@ -307,6 +326,7 @@ class TargetWorkload:
                     if outcome.type is not EventType.OK:
                         is_slow = outcome.type is EventType.INFO and not client.has_error
                         self.errors[node] = f"{outcome.error}{SLOW_ADVICE * is_slow}"
+                        self.unread[node] = request
                         if self._is_from_standby(outcome):
                             refusing.add(node)
                     elif again := self.workload.again(request, outcome):
@@ -336,6 +356,7 @@ class TargetWorkload:
         now = asyncio.get_running_loop().time
         deadline, why = now() + within, ""
         number = self._unused_process(recorder)
+        self._rounds += 1
         while True:
             for node in tuple(self._members):
                 client = self.patient_client(node)

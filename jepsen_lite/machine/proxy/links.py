@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
@@ -57,6 +57,7 @@ class LinkReport:
     - `bytes_passed` counts the bytes forwarded to the link's target.
     - `packets_dropped` counts the packets that faults dropped. Only namespaces drop packets.
     - `messages_hit` counts the messages that a `Disturbance` or a trap stalled or lost.
+    - `open_streams` counts the proxy's connections that use the link now, in either direction.
     """
 
     link: Link
@@ -67,6 +68,7 @@ class LinkReport:
     bytes_delayed: int
     packets_dropped: int = 0
     messages_hit: int = 0
+    open_streams: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -109,6 +109,7 @@ class LinkState:
             bytes_delayed=self.bytes_delayed,
             packets_dropped=self.packets_dropped,
             messages_hit=self.messages_hit,
+            open_streams=len(self._streams),
         )
 
 

@@ -56,6 +56,10 @@ class Action(msgspec.Struct, frozen=True, tag=True):
         """Return whether it must begin while the clients rest and the workers are idle."""
         return False
 
+    async def waiting_nodes(self, injection: Injection) -> set[str]:
+        """Return the nodes in which extra requests should queue up meanwhile."""
+        return set()
+
     @abstractmethod
     async def apply(self, injection: Injection) -> None:
         """Inject the fault."""

@@ -104,7 +104,7 @@ class Cut(_OnLinks, frozen=True):
 
     def format(self, names: Names, target: Sequence[str]) -> str:
         reset = f" reset={names.of_links(self.resets, target)}" if self.resets else ""
-        return f"cut {names.of_links(self.links, target)}{reset}"
+        return f"{self.verbs[0]} {names.of_links(self.links, target)}{reset}"
 
     def check(self, target: Target) -> None:
         if self.resets and set(self.resets).isdisjoint(self.links):

@@ -80,6 +80,7 @@ class Replay:
         for part in _split(self._steps, lambda step: step.verb == "recover"):
             if part[0].verb == "recover":
                 await asyncio.sleep(part.pop(0).seconds - (cluster.now() - ended_ns) / 1e9)
+                await series.gate.before_fault()
             loses_power = any(Need.DISKS in row.needs for row in _rows_of(part))
             async with outage(series) if loses_power else nullcontext():
                 await series.await_leader()

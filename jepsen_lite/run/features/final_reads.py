@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import partial
 
+from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Nemesis
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.components import Component, Live
-from jepsen_lite.run.features.recovery import Recovery
+from jepsen_lite.run.features.recovery import WAITS, Recovery
+from jepsen_lite.run.health.samples import is_timeout
 from jepsen_lite.run.stop import Stop
+from jepsen_lite.run.sweep.checkpoint import Unreadable
 from jepsen_lite.run.sweep.sweep import SweepStopped
 from jepsen_lite.run.target_load import TargetLoad
-from jepsen_lite.run_checks.record import HISTORY, CatchUp, RunEnd
+from jepsen_lite.run_checks.record import HISTORY, CatchUp, RunEnd, Symptom
+from jepsen_lite.support.values import join_names, show
+from jepsen_lite.workload.catalogue.lock import Lock
+from jepsen_lite.workload.on_target import SLOW_ADVICE
 
 
 @dataclass
@@ -28,10 +35,12 @@ class FinalReads(Component):
     responders: tuple[str, ...] = ()
     gaps: tuple[Gap, ...] = ()
     _earlier_wait: CatchUp | None = None
+    _was_unreadable: bool = False
 
     async def after_faults(self, live: Live, nemesis: Nemesis, stop: Stop | None) -> None:
         """Note if a sweep has just waited in vain for missing writes. One such wait is enough."""
         self._earlier_wait = stop.catch_up if isinstance(stop, SweepStopped) else None
+        self._was_unreadable = isinstance(stop and stop.failure, Unreadable)
 
     async def read_finally(self, live: Live) -> None:
         """Send the workload's final requests to every node, and confirm that it makes progress.
@@ -50,6 +59,8 @@ class FinalReads(Component):
         self.unread_nodes = workload.errors
         if not self.unread_nodes:
             self.stuck = await workload.confirm_progress(live.recorder, within)
+        if self._may_suspect(live):
+            await (self._read_again if self.unread_nodes else self._acquire_again)(live, within)
         self.responders = (await cluster.proxy.report()).responders_since(before)
         if standbys:
             subject = f"the final state of {', '.join(standbys)}"
@@ -68,20 +79,55 @@ class FinalReads(Component):
             responders=self.responders,
         )
 
+    def _may_suspect(self, live: Live) -> bool:
+        """Return whether a failure of the final requests would be news, and could be a finding."""
+        recovery = self.recovery
+        is_known = recovery.unready or recovery.missing or recovery.suspicion
+        is_over = live.progress.stop.is_set() or self.load.health.failed_waits >= WAITS
+        return bool(recovery.may_accuse() and live.journal.closed and not (is_known or is_over))
+
+    async def _read_again(self, live: Live, within: float) -> None:
+        """Give the second wait to a final request that failed, if such requests worked before."""
+        workload, health = self.load.bound, self.load.health
+        node, error = next(iter(self.unread_nodes.items()))
+        request = workload.unread[node]
+        if request.key is None and is_timeout(error):
+            return  # A read of all the data may only have become slow.
+        is_probe = request == workload.workload.probe()  # That one was served at the start.
+        if not (is_probe or health.reliability.worked_before(node, request, error)):
+            return
+        nodes = sorted(one for one in self.unread_nodes if workload.unread[one] == request)
+        what = request.f if request.key is None else f"{request.f} of {show(request.key)}"
+        error = error.removesuffix(SLOW_ADVICE)
+        problem = f'the {what} kept failing at {join_names(nodes, "and")}, with "{error}"'
+        if not self._was_unreadable:
+            health.suspect(problem)
+            await workload.read_again(live.recorder, within, request)
+        if node in workload.errors:
+            self.recovery.suspect(Symptom.DATA, problem)
+
+    async def _acquire_again(self, live: Live, within: float) -> None:
+        """Give the second wait to a lock. Another kind of progress may never have worked."""
+        was_granted = live.recorder.counts["acquire", EventType.OK] > 1
+        if self.stuck and was_granted and issubclass(self.load.kind, Lock):
+            self.load.health.suspect(self.stuck)
+            if await self.load.bound.confirm_progress(live.recorder, within):
+                self.recovery.suspect(Symptom.LOCK, self.stuck)
+
     async def _read(self, live: Live, within: float) -> tuple[str, ...]:
         """Send the final requests, note how the replicas caught up, and return the standbys."""
         cluster, recorder, load, recovery = live.cluster, live.recorder, self.load, self.recovery
         self.catch_up = None if recovery.unready else self._earlier_wait
+        retry_seconds = min(within, recovery.timeout(has_failed=load.health.failed_waits >= WAITS))
+        read = partial(load.bound.read_finally, recorder, within, retry_seconds=retry_seconds)
         if self.catch_up or not load.may_converge_late():
-            standbys = await load.bound.read_finally(recorder, within, repeats=not self.catch_up)
+            standbys = await read(repeats=not self.catch_up)
             await recovery.rule_out_crash_loops()
             return standbys
         live.progress.phase = f"final reads, for up to {within:g} s"
         watch = LagWatch.of_file(cluster.run_folder / HISTORY, load.kind.model, load.model_options)
         is_futile = load.health.is_wait_futile if recovery.unwritten else None
-        standbys = await load.bound.read_finally(
-            recorder, within, watch.is_behind, is_futile=is_futile
-        )
+        standbys = await read(watch.is_behind, is_futile=is_futile)
         down = set(cluster.nodes).difference(cluster.running())
         down.update(cluster.supervisor.unstable())
         await recovery.rule_out_crash_loops()

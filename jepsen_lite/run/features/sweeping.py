@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from jepsen_lite.nemeses import Nemesis, NemesisOutcome
 from jepsen_lite.nemeses.every_message import SWEEP
 from jepsen_lite.outcome.gaps import Gap
-from jepsen_lite.plan import REPLAY, InvalidPlan, RunPlan
+from jepsen_lite.plan import REPLAY, InvalidPlan
 from jepsen_lite.run.components import Component, Inject, Live, Perform
-from jepsen_lite.run.features.final_reads import FinalReads
-from jepsen_lite.run.features.recovery import Recovery
-from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
-from jepsen_lite.run.sweep.confirmation import confirm
 from jepsen_lite.run.sweep.control import discard
 from jepsen_lite.run.sweep.sweep import Sweep
 from jepsen_lite.run.target_faults import TargetFaults
@@ -28,12 +23,11 @@ from jepsen_lite.run_checks.record import HISTORY, RunEnd
 
 @dataclass
 class Sweeping(Component):
-    """Performs the trials of *faults*. *again* plans the run that confirms a culprit."""
+    """Performs the trials of *faults*."""
 
     system: TargetSystem
     load: TargetLoad
     faults: TargetFaults
-    again: Callable[[RunPlan], PlannedRun]
     sweep: Sweep | None = None
     _gaps: list[Gap] = field(default_factory=list)
 
@@ -46,7 +40,7 @@ class Sweeping(Component):
         return self.sweep is not None and self.sweep.is_active
 
     async def around_run(self, folder: Path, progress: Progress, proceed: Perform) -> None:
-        """Start again if the control trial fails. Afterwards, confirm a trial that did harm."""
+        """Start again if the control trial fails."""
         kept, discarded = set(folder.glob("*")), None  # noqa: ASYNC240
         try:
             await proceed()
@@ -58,8 +52,6 @@ class Sweeping(Component):
             self._gaps.append(discarded)
             progress.say("a trial without a fault has failed; starting again on a new cluster")
             await proceed()
-        if self.sweep and not self.faults.replay:
-            await confirm(self.sweep, self._repeat, self.system.replay_command(self.system.plan))
 
     async def before_faults(self, live: Live) -> None:
         """Create `sweep`, and let the faults use it."""
@@ -79,6 +71,7 @@ class Sweeping(Component):
             system.cluster,
             load.stepper(SWEEP.name),
             load.activity,
+            load.health,
             checkpoints,
             live.journal,
             live.progress,
@@ -105,10 +98,3 @@ class Sweeping(Component):
     def obstacle(self, live: Live, ending: RunEnd) -> Gap | None:
         """Return why the messages were out of reach."""
         return self.sweep.obstacle(ending.gaps) if self.sweep else None
-
-    async def _repeat(self, plan: RunPlan, folder: Path, progress: Progress) -> Sweep | None:
-        """Perform *plan* on a new cluster, without the last stages, and return its sweep."""
-        run = self.again(plan)
-        run.features = [one for one in run.features if not isinstance(one, Recovery | FinalReads)]
-        await run.perform(folder, progress)
-        return next(one.sweep for one in run.features if isinstance(one, Sweeping))

@@ -76,6 +76,8 @@ class Background:
     gaps: dict[str, Gap] = field(default_factory=dict)
     stuck: tuple[str, ...] = ()
     """The workers that stopped although jobs were waiting, if the latest wait failed for that."""
+    idle: tuple[str, ...] = ()
+    """The workers that left all jobs to the others, if the latest wait failed for that."""
     _workers: set[str] = field(default_factory=set)
     """The nodes that have ever finished a job."""
     _relays: set[str] = field(default_factory=set)
@@ -149,7 +151,7 @@ class Background:
         """Wait for the jobs, and for the nodes that should work. Wait briefly for the others."""
         first = traffic = await Traffic.of(self.cluster)
         jobs, begin_ns, self.stuck = JobWatch(within), self.cluster.now(), ()
-        standbys, started_at = self._standbys, 0.0
+        standbys, started_at, self.idle = self._standbys, 0.0, ()
         while True:
             backlog = await read() if self._has_jobs(traffic) else None
             waited = seconds(self.cluster.now() - begin_ns)
@@ -298,6 +300,7 @@ class Background:
             idle = [node for node in group if node not in nodes]
             had_no_standby = standbys.are_counted and standbys.spare.isdisjoint(group)
             if idle and had_no_standby and self._do_jobs(group):
+                self.idle = tuple(idle)
                 return (
                     f"{join_names(idle, 'and')} finished no job for {waited:.0f} s, although all "
                     "workers shared the jobs before, so a worker may be stuck"

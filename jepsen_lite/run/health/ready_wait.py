@@ -26,11 +26,15 @@ class ReadyWait:
         self._cluster = cluster
         self._needs_pause: bool | None = None
         """None until the nodes have been ready since the clients started."""
+        self.has_failed_twice = False
+        """Whether the latest wait was in vain both with and without load."""
+        self.on_second_attempt: Callable[[str], None] = lambda _problem: None
         self.clients: Callable[[], Stepper | None] = lambda: None
         """Returns the clients, if they may be paused now."""
 
     async def wait(self, within: float) -> float:
         """Wait for every node, or raise `ClusterNotReady`. Return what is left of *within*."""
+        self.has_failed_twice = False
         if self.clients() is None:
             return await self._attempt(within, pauses=False)
         pauses = self._needs_pause is not False
@@ -44,12 +48,13 @@ class ReadyWait:
                 return within - BEFORE_PAUSE_SECONDS + left
         try:
             left = await self._attempt(within, pauses=pauses)
-        except ClusterNotReady:
+        except ClusterNotReady as failure:
             if not self._gets_second_attempt(within):
                 raise
-            pauses = not pauses
+            self.on_second_attempt(str(failure))
+            pauses, self.has_failed_twice = not pauses, True
             left = await self._attempt(within, pauses=pauses)
-        self._needs_pause = pauses
+        self._needs_pause, self.has_failed_twice = pauses, False
         return left
 
     def _gets_second_attempt(self, within: float) -> bool:

@@ -1,20 +1,22 @@
-"""What the nodes of a target must show at the gate between faults."""
+"""What the nodes of a target must show between faults, and after the last one."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
 from functools import partial
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.proxy import ProxyReport
-from jepsen_lite.nemeses.gate import WorkUnfinished
-from jepsen_lite.outcome.gaps import Gap
+from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished
+from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.health.background import Background, Read
 from jepsen_lite.run.health.job_watch import JobWatch, SecondWait
 from jepsen_lite.run.health.readiness import Readiness
+from jepsen_lite.run.health.reliability import Reliability, Shortfall
 from jepsen_lite.run.health.traffic import Traffic
 from jepsen_lite.support.clock import seconds
+from jepsen_lite.support.values import join_names, show
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.workload.backlog import Backlog
@@ -34,6 +36,7 @@ class TargetHealth:
         readiness: Readiness,
         *,
         may_pause: bool = False,
+        is_thorough: bool = False,
     ) -> None:
         self._target = target
         self._cluster = cluster
@@ -49,6 +52,16 @@ class TargetHealth:
         self._started: dict[str, ProxyReport | None] = {}
         """The `traffic_at_start` of the latest incarnation of each node that passed a gate."""
         self._has_lost_node = False
+        self._expects_loss = "no-rejoin" in added(target).expected_failures
+        self._gaps: list[Gap] = []
+        self.may_accuse = is_thorough and not self._expects_loss
+        """Whether a failure to recover can become a finding, so that it gets two waits."""
+        self.say: Callable[[str], None] = lambda _message: None
+        self.reliability = Reliability(cluster, load.extension, target)
+        self.shortfall: tuple[Shortfall, str] | None = None
+        """The nodes that have become unreliable, if any, and a sentence on them."""
+        self.failed_waits = 0
+        """How many whole waits have been in vain since the nodes last served requests."""
         self.second_wait: SecondWait | None = None
         """This is set if the latest wait for jobs has given up on some."""
         self.has_awaited_jobs = False
@@ -57,17 +70,32 @@ class TargetHealth:
     @property
     def gaps(self) -> tuple[Gap, ...]:
         """What the gates could not see."""
-        return tuple(self._background.gaps.values())
+        return (*self._background.gaps.values(), *self._gaps)
 
     @property
     def stuck(self) -> tuple[str, ...]:
         """The workers that stopped although jobs were waiting."""
         return self._background.stuck
 
-    async def require(self, when: str) -> None:
+    @property
+    def idle(self) -> tuple[str, ...]:
+        """The workers that finished no job in the latest wait, while the others did."""
+        return self._background.idle
+
+    def suspect(self, problem: str) -> None:
+        """Announce the second wait, before which *problem* is only a suspicion."""
+        self.say(f"suspicion: {problem.splitlines()[0]}; waiting once more")
+
+    def has_doubts(self) -> bool:
+        """Return whether a node has failed requests of late."""
+        return not self._is_excused() and bool(self.reliability.suspects())
+
+    async def require(self, when: str, *, closely: bool) -> None:
         """Wait until every node has shown that it works, or raise `ClusterNotReady`."""
         if not self._is_excused():
             await self._require_service(when)
+        if not self._is_excused():
+            await self._require_reliability(when, closely=closely)
         if not self._is_excused():
             await self._require_work(when)
 
@@ -113,12 +141,53 @@ class TargetHealth:
         wait = partial(self._readiness.recovery, under_load=True)
         problem = await self._cluster.operator.attend(wait, self._target.recovery_seconds)
         if not problem or self._is_excused():
+            self.failed_waits = 0
             return
-        if not (self._readiness.missing and "no-rejoin" in added(self._target).expected_failures):
+        if not (self._readiness.missing and self._expects_loss):
+            self.failed_waits += 1 + self._readiness.ready.has_failed_twice
             raise ClusterNotReady(f"{when}, {problem}")
+        self._go_on_without(self._readiness.missing, when)
+
+    async def _require_reliability(self, when: str, *, closely: bool) -> None:
+        reliability, within = self.reliability, self._target.recovery_seconds
+
+        async def settle(seconds: float) -> str:
+            await reliability.settle(seconds, self._is_excused, closely=closely)
+            nodes = [] if self._is_excused() else reliability.suspects(closely=closely)
+            return f"requests still failed at {join_names(nodes, 'and')}" if nodes else ""
+
+        if problem := await self._cluster.operator.attend(settle, within, reliability.is_failing):
+            if reliability.is_failing():
+                self.suspect(f"{when}, {problem} after {within:g} s")
+            found = await reliability.second_wait(to_the_end=self.may_accuse)
+            if found and not self._is_excused():
+                self._report(found, when)
+        await reliability.count_connections()
+
+    def _report(self, found: Shortfall, when: str) -> None:
+        keys = join_names([show(key) for key in found.keys], "and")
+        requests = f"the requests for {keys}" if keys else "more requests than before"
+        problem = (
+            f"{when}, {requests} failed at {join_names(found.nodes, 'and')} for over "
+            f'{self._target.recovery_seconds:g} s, mostly with "{found.error}"'
+        )
+        if not found.is_certain:
+            reason = (
+                f"{problem}, but chance, slowness, stale connections or the design may explain that"
+            )
+            remedy = "read the logs, and raise --rate or the client's timeouts"
+            self._gaps.append(Gap(GapCode.PARTLY_CHECKED, "recovery", reason, remedy))
+            self.reliability.tolerate(found.nodes)
+            return
+        self.shortfall = found, problem
+        if not self._expects_loss:
+            raise RequestsFail(problem)
+        self._go_on_without(found.nodes, when)
+
+    def _go_on_without(self, nodes: Collection[str], when: str) -> None:
         self._has_lost_node = True
         reason = f"a node did not rejoin {when}, so later faults waited only for a write"
-        self._background.narrow(self._readiness.missing, reason, "define intervene() to repair it")
+        self._background.narrow(nodes, reason, "define intervene() to repair it")
 
     async def _require_work(self, when: str) -> None:
         cluster, background = self._cluster, self._background

@@ -5,7 +5,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.nemeses.gate import Gate
+from jepsen_lite.workload import Recorder
 from jepsen_lite.workload.activity import Activity
 
 REQUESTS: Final = 20
@@ -67,3 +70,23 @@ async def await_writes(
     else:
         return ""
     return activity.explain(f"{missing} in the {within:g} s after the faults were healed")
+
+
+async def await_service(
+    cluster: CommandCluster, gate: Gate, activity: Activity, recorder: Recorder, *, every_kind: bool
+) -> None:
+    """After final requests, wait until clients write and nodes work, or raise `ClusterNotReady`.
+
+    With *every_kind*, each kind of operation that has ever succeeded must do so again.
+    """
+    when = "after the final requests"
+    since_ns, goal = cluster.now(), activity.completed + REQUESTS
+
+    def works() -> bool:
+        has_written = bool(activity.writers_since(since_ns)) or not activity.writes
+        return has_written and not (every_kind and recorder.has_stalled_since(since_ns))
+
+    within = cluster.target.recovery_seconds
+    if not (await cluster.until(lambda: activity.completed >= goal and works(), within) or works()):
+        raise ClusterNotReady(activity.explain(f"requests kept failing {when}"))
+    await gate.recheck(when)

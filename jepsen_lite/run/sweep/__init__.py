@@ -2,5 +2,5 @@
 
 `sweep` is the series. It finds the messages with `tracing`, hits each one in a `trial`, and reads
 and checks the data at a `checkpoint` before the next. `control` is about the first trial, which has
-no fault, and `confirmation` repeats a finding.
+no fault.
 """

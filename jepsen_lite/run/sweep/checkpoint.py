@@ -28,6 +28,10 @@ KEYS_REREAD: Final = 5
 """How many of the first and of the last keys are read again even if nothing has used them."""
 
 
+class Unreadable(ClusterNotReady):
+    """A final request has kept failing for a whole wait."""
+
+
 @dataclass
 class Checkpoints:
     """Checks the history at *path*. Missing writes get *within* seconds to arrive."""
@@ -116,7 +120,7 @@ class Checkpoints:
     async def _read(self, requests: Sequence[Request]) -> frozenset[int]:
         results = await self.load.read_interim(self.recorder, self.within, requests, self._number)
         if unread := [f"{node} ({why})" for node, why in self.load.errors.items()]:
-            raise ClusterNotReady(f"the data could not be read at {listed(unread)}")
+            raise Unreadable(f"the data could not be read at {listed(unread)}")
         return results
 
     def _check(self) -> tuple[Check, bool]:

@@ -10,22 +10,15 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Final
 
-from jepsen_lite.machine.cluster import ClusterNotReady, clean
-from jepsen_lite.machine.cluster.commands import CommandCluster
-from jepsen_lite.nemeses.gate import Gate
+from jepsen_lite.machine.cluster import clean
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run.health.writes import REQUESTS
 from jepsen_lite.support.folders import DISCARDED, remove_certificates, remove_data
 from jepsen_lite.user_code.hooks import describe
-from jepsen_lite.workload import Recorder
-from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.catalogue import Workload
 
 ROUNDS: Final = 2
 """How often load and another checkpoint follow the first one. Only a repetition may do harm."""
-
-_WHEN: Final = "after the final requests"
 
 
 class ControlFailed(Exception):  # noqa: N818  # our style omits the Error suffix
@@ -36,25 +29,6 @@ def has_own_final(workload: Workload) -> bool:
     """Return whether *workload* has final requests that a user's code may choose or perform."""
     kind = type(workload)
     return kind.final is not Workload.final and not kind.__module__.startswith("jepsen_lite.")
-
-
-async def await_service(
-    cluster: CommandCluster, gate: Gate, activity: Activity, recorder: Recorder, *, every_kind: bool
-) -> None:
-    """Wait until the running clients write and all nodes work, or raise `ClusterNotReady`.
-
-    With *every_kind*, each kind of operation that has ever succeeded must do so again.
-    """
-    since_ns, goal = cluster.now(), activity.completed + REQUESTS
-
-    def works() -> bool:
-        has_written = bool(activity.writers_since(since_ns)) or not activity.writes
-        return has_written and not (every_kind and recorder.has_stalled_since(since_ns))
-
-    within = cluster.target.recovery_seconds
-    if not (await cluster.until(lambda: activity.completed >= goal and works(), within) or works()):
-        raise ClusterNotReady(activity.explain(f"requests kept failing {_WHEN}"))
-    await gate.recheck(_WHEN)
 
 
 def discard(folder: Path, kept: Collection[Path], error: Exception) -> Gap:

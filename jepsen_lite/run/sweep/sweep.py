@@ -28,11 +28,13 @@ from jepsen_lite.nemeses.messages.record import (
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
+from jepsen_lite.run.health.target import TargetHealth
+from jepsen_lite.run.health.writes import await_service
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop, stopped_after
 from jepsen_lite.run.sweep.bench import WAITS_IN_VAIN_MAX, Bench
 from jepsen_lite.run.sweep.checkpoint import Checkpoints
-from jepsen_lite.run.sweep.control import ROUNDS, ControlFailed, await_service, has_own_final
+from jepsen_lite.run.sweep.control import ROUNDS, ControlFailed, has_own_final
 from jepsen_lite.run.sweep.tracing import TAIL_SECONDS, Tracing
 from jepsen_lite.run.sweep.trial import TrialRunner
 from jepsen_lite.run_checks.record import CatchUp, StopCode
@@ -77,6 +79,7 @@ class Sweep:
     cluster: CommandCluster
     clients: Stepper
     activity: Activity
+    health: TargetHealth
     checkpoints: Checkpoints
     journal: Journal
     progress: Progress
@@ -320,6 +323,7 @@ class Sweep:
             if isinstance(failure, WorkUnfinished) and not self._has_crashed(ends):
                 raise
             self._waits_in_vain[aim.action] += 1
+            self.health.failed_waits += 1
             return str(failure)
         return self.checkpoints.undecided
 

@@ -1,4 +1,4 @@
-"""The parts of a thorough test, with those first that find the most in `benchmarks/detection`."""
+"""The parts of a thorough test, with those first that find the most."""
 
 from __future__ import annotations
 
@@ -168,7 +168,8 @@ class Agenda:
             for workload in self._others or ()
         ]
         parts = [*usual, *further, *extra, *single, *samples, *self._sweeps()]
-        return sorted(parts, key=lambda part: part.is_sample or part.trials is not Trials.BRIEF)
+        parts.sort(key=lambda part: part.is_sample or part.trials is not Trials.BRIEF)
+        return sorted(parts, key=lambda part: not (part.is_outage and self._has_roles))
 
     def _usual_parts(self) -> list[Part]:
         """Return the first workload with the usual faults. Several jobs get half of `all` each."""

@@ -25,8 +25,10 @@ from jepsen_lite.run.thorough.estimate import Estimate
 from jepsen_lite.run.thorough.execution import Ending, Forked, Perform, abort, await_news, execute
 from jepsen_lite.run.thorough.part import Part
 from jepsen_lite.run.thorough.status import Status
+from jepsen_lite.run.thorough.summary import unfinished
 from jepsen_lite.run.thorough.tally import Tally
 from jepsen_lite.support import folders
+from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.roles import node_count
 
@@ -72,12 +74,25 @@ class Thorough:
         self._status = Status(display, estimate, jobs)
         self._running: dict[Part, Forked] = {}
         self._folders: dict[Part, Path] = {}
-        self._deadline = inf
+        self._deadline, self._say = inf, display.say
         self.is_stopped = False
         """Set this to stop forked parts as Ctrl-C stops a run. A signal handler may do so."""
 
     def run(self) -> RunResult:
         """Perform the parts. Return the worst result, with a joint summary."""
+        try:
+            return self._run()
+        except (Exception, KeyboardInterrupt) as error:
+            for line in self._unfinished():
+                self._say(line)
+                error.add_note(line)
+            raise
+
+    def _unfinished(self) -> list[str]:
+        lines = unfinished(self._parts(), self._tally.outcomes, self._folders)
+        return list(map(printable, lines))
+
+    def _run(self) -> RunResult:
         with ExitStack() as kept:  # A later part must not prune the folder of an earlier one.
             claims = Path(kept.enter_context(TemporaryDirectory(prefix="jepsen-claims-")))
             kept.callback(self._abort)
@@ -100,7 +115,8 @@ class Thorough:
             gaps.append(_STOPPED)
         elif any(part not in self._tally.outcomes for part in self._parts()):
             gaps.append(_SKIPPED)
-        if (result := self._tally.combined(self._parts(), gaps)) is None:
+        notes = self._unfinished() if self.is_stopped else []
+        if (result := self._tally.combined(self._parts(), gaps, notes)) is None:
             raise KeyboardInterrupt  # It was stopped before a part had anything to check.
         folders.mark_latest(result.folder)
         return result
@@ -122,7 +138,8 @@ class Thorough:
         return [one for one in self._parts() if not (one in started or one.added_fault in fatal)]
 
     def _start(self, part: Part, kept: ExitStack, claims: Path) -> None:
-        seconds_max = inf if part.trials else PART_FACTOR_MAX * self._limit  # Those have a budget.
+        # Trials have a budget, and the length of an outage follows from `recovery_seconds`.
+        seconds_max = inf if part.trials or part.is_outage else PART_FACTOR_MAX * self._limit
         try:
             run = self._agenda.run_of(part, min(seconds_max, self._deadline - monotonic()), claims)
         except (FaultUnavailable, InvalidPlan) as error:

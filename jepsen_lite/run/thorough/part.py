@@ -7,6 +7,7 @@ from enum import Enum, auto
 from typing import Any
 
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
+from jepsen_lite.nemeses.outage import OUTAGE
 
 
 class Trials(Enum):
@@ -49,6 +50,11 @@ class Part:
     def added_faults(self) -> tuple[str, ...]:
         """The added fault and its variants, if there is one."""
         return (self.added_fault, *self.variants) if self.added_fault else ()
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether the added fault takes the dependencies away."""
+        return self.added_fault == OUTAGE.name
 
     @property
     def jumps_clocks(self) -> bool:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.summary import Line, Topic, about
+from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
@@ -55,3 +56,24 @@ def list_parts(
         if result is not None and not result.passed:
             where = "as shown above" if result is worst else f"see {report}"
             yield Line(f'part "{part.name}": {outcome}, {where}', Topic.BRIEF)
+
+
+def unfinished(
+    parts: Sequence[Part], outcomes: Mapping[Part, str], started: Container[Part]
+) -> Iterator[str]:
+    """Yield a line on the *parts* that passed, and one on those that never ran."""
+    passed = [part for part in parts if outcomes.get(part) == Verdict.TRUE.value]
+    skipped = [part for part in parts if not (part in outcomes or part in started)]
+    yield f"parts that passed: {_grouped(passed)}"
+    yield f"parts that never ran: {_grouped(skipped)}"
+
+
+def _grouped(parts: Iterable[Part]) -> str:
+    """Name *parts* briefly. Most workloads have the same ones."""
+    labels: defaultdict[str, list[str]] = defaultdict(list)
+    for part in parts:
+        labels[part.workload_name].append(part.label)
+    workloads: defaultdict[str, list[str]] = defaultdict(list)
+    for workload, own in labels.items():
+        workloads[", ".join(own)].append(workload)
+    return "; ".join(f"{own} ({', '.join(names)})" for own, names in workloads.items()) or "none"

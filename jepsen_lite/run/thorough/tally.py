@@ -13,7 +13,7 @@ from jepsen_lite.nemeses.messages.coverage import gaps_of_shares
 from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.node_labels import NodeLabels
-from jepsen_lite.outcome.summary import Summary
+from jepsen_lite.outcome.summary import Line, Summary
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import headline_of, untested_sentences
 from jepsen_lite.plan import InvalidPlan
@@ -80,8 +80,10 @@ class Tally:
         """
         return {part.added_fault for part, one in self._results.items() if _is_fatal(part, one)}
 
-    def combined(self, order: Sequence[Part], more_gaps: Sequence[Gap]) -> RunResult | None:
-        """Return the worst result with a joint summary, or None if there are no results."""
+    def combined(
+        self, order: Sequence[Part], more_gaps: Sequence[Gap], notes: Sequence[str]
+    ) -> RunResult | None:
+        """Return the worst result with a joint summary and *notes*, or None without results."""
         results = {part: self._results[part] for part in order if part in self._results}
         if not results:
             return None
@@ -103,6 +105,7 @@ class Tally:
         body += map(advice_on_fatal, sorted(self.fatal_faults()))
         outcomes = {part: self.outcomes[part] for part in order if part in self.outcomes}
         body += list_parts(outcomes, results, worst)
+        body += map(Line, notes)
         summary = Summary(first, tuple(body), labels.in_gaps(gaps), verdict)
         return replace(
             worst,

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import suppress
-from dataclasses import replace
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
 from typing import Any, Final, TypeAlias
 
 from jepsen_lite.errors import Refused, TargetError
@@ -43,6 +43,26 @@ PATIENT_FACTOR: Final = 5
 CLOSE_SECONDS: Final = 1.0
 
 
+NO_RESPONSE: Final = "no response within"
+
+
+@dataclass
+class Extension:
+    """Lets requests take up to *seconds* for a while, to tell a slow node from one that hangs."""
+
+    seconds: float = 0
+    is_granted: bool = False
+
+    @contextmanager
+    def granted(self) -> Iterator[None]:
+        """Extend the timeouts that expire during the block."""
+        self.is_granted = True
+        try:
+            yield
+        finally:
+            self.is_granted = False
+
+
 class TargetClient:
     """A `Client` that calls `target.client(node)`, and calls it again after an error.
 
@@ -59,12 +79,15 @@ class TargetClient:
         timeout: float,
         *,
         is_patient: bool = False,
+        extension: Extension | None = None,
     ) -> None:
         self.node = node.name
         self._target, self._node = target, node
         self._perform = perform
         self._timeout = self._first_timeout = timeout
         self._is_patient = is_patient
+        self._extension = extension or Extension()
+        self._allowed = timeout
         self.connect_seconds = (
             added(target).connect_seconds or PATIENT_FACTOR * target.operation_seconds
         )
@@ -106,8 +129,7 @@ class TargetClient:
         try:
             async with limit:
                 await self.connect()
-                limit.reschedule(now() + self._timeout)
-                with reporting_mistakes(self._perform):
+                with self._expiring(limit), reporting_mistakes(self._perform):
                     outcome = await self._perform(self.call, request)
         except TargetError:
             raise
@@ -125,11 +147,32 @@ class TargetClient:
         self._timeout = min(self._timeout, max(self._first_timeout, 2 * (now() - begin)))
         return replace(outcome, attempts=None)
 
+    @contextmanager
+    def _expiring(self, limit: asyncio.Timeout) -> Iterator[None]:
+        """Let *limit* expire after the timeout, or after several while an extension is granted."""
+        loop, extension = asyncio.get_running_loop(), self._extension
+        timer: asyncio.TimerHandle
+
+        def expire() -> None:
+            nonlocal timer
+            if extension.is_granted and 0 < self._allowed < extension.seconds:
+                self._allowed += self._timeout
+                timer = loop.call_later(self._timeout, expire)
+            else:
+                limit.reschedule(loop.time())
+
+        limit.reschedule(None)
+        self._allowed, timer = self._timeout, loop.call_later(self._timeout, expire)
+        try:
+            yield
+        finally:
+            timer.cancel()
+
     def _timed_out(self) -> str:
         if self._client is None:
             limit = f"{self.connect_seconds:g} s (connect_seconds)"
             return f"the client could not be created within {limit}"
-        why = f"no response within {self._timeout:g} s"
+        why = f"{NO_RESPONSE} {self._allowed:g} s"
         if self._is_patient:
             self._timeout *= 2
         return why

@@ -59,7 +59,7 @@ class FakeNetwork:
     async def report(self):
         fields = ("bytes_passed", "bytes_held", "bytes_delayed", "packets_dropped", "messages_hit")
         links = (
-            LinkReport(link, 0, 0, *(counts[field] for field in fields))
+            LinkReport(link, counts["dials"], 0, *(counts[field] for field in fields))
             for link, counts in self.counts.items()
         )
         return ProxyReport(tuple(links), (), 0)

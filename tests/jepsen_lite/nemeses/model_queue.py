@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter, deque
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import count
 from math import inf
 from types import SimpleNamespace
@@ -21,6 +21,7 @@ from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.backlog import Backlog
 from jepsen_lite.workload.catalogue.base import ok
 from jepsen_lite.workload.clients import Request
+from jepsen_lite.workload.clients.target_client import Extension
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop
 
@@ -60,21 +61,14 @@ class Behavior:
     """If set, the last worker finishes no jobs, and this share of them passes through it."""
 
 
-class Network(FakeNetwork):
-    async def report(self):
-        report = await super().report()
-        links = (replace(one, connections=self.counts[one.link]["dials"]) for one in report.links)
-        return replace(report, links=tuple(links))
-
-
 class ModelQueue(FakeCluster):
     """Also stands in for the workload, its client and the run's `Readiness`."""
 
-    missing = ()
+    missing, extension, ready = (), Extension(), SimpleNamespace(has_failed_twice=False)
 
     def __init__(self, folder, behavior):
         names = (BROKER, *WORKERS)
-        super().__init__(names, folder, Network(), names_leader=False)
+        super().__init__(names, folder, FakeNetwork(), names_leader=False)
         links = (*links_between(names), Link(BROKER, CLIENTS))
         self.proxy.counts = {link: Counter() for link in links}
         worker = Role("worker", 2, clients=False, failover=not behavior.essential)

@@ -36,6 +36,8 @@ STORED = {
     "kill db,app.2": {"type": "Kill", "nodes": ["n1", "n3"]},
     "graceful-restart app.2 grace=2.5": {"type": "Terminate", "nodes": ["n3"], "grace": 2.5},
     "outage db": {"type": "Outage", "nodes": ["n1"]},
+    "outage-restart db": {"type": "Restart", "nodes": ["n1"]},
+    "outage-hang app.1>clients": {"type": "Hang", "links": [LINK], "resets": []},
     "cut app.1>clients reset=app.1>clients": {"type": "Cut", "links": [LINK], "resets": [LINK]},
     "slow app.1>clients by=0.25": {"type": "Delay", "seconds": [[LINK, 0.25]]},
     "loss app.1>clients share=0.25": {"type": "Loss", "links": [LINK], "probability": 0.25},

@@ -1,7 +1,7 @@
 """Which nodes an outage takes away, restarts and excuses."""
 
 import asyncio
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import asynccontextmanager
 from unittest.mock import AsyncMock
 
@@ -14,8 +14,7 @@ from jepsen_lite.nemeses import Journal, Nemesis, Pace
 from jepsen_lite.nemeses.observer import Expectations
 from jepsen_lite.nemeses.outage import OUTAGE
 from jepsen_lite.run.launch import new_run
-from tests.jepsen_lite.nemeses.fakes import FakeCluster
-from tests.jepsen_lite.nemeses.model_queue import Network
+from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.jepsen_lite.run.toy.targets import Toy
 from tests.support.virtual_time import InstantLoop
 
@@ -32,16 +31,21 @@ class System(FakeCluster):
 
     def __init__(self, folder, calls, *, has_roles=True, names_leader=False, bypasses=()):
         names = sorted(set(calls.replace(">", " ").split()))
-        super().__init__(names, folder, Network(), names_leader=names_leader)
+        super().__init__(names, folder, FakeNetwork(), names_leader=names_leader)
         links = (Link(*call.split(">")) for call in calls.split() if ">" in call)
-        self.proxy.counts = {link: Counter(dials=1) for link in links}
+        self.proxy.counts = defaultdict(Counter, {link: Counter(dials=1) for link in links})
         self.proxy.bypasses = AsyncMock(return_value=bypasses)
         self.roles = {name: ROLES[name[0]] for name in names if has_roles}
-        self.excused, self.killed_in_lull = {}, set()
+        self.excused, self.killed_in_lull, self.crowded = {}, set(), []
 
     async def kill(self, nodes):
         self.excused.setdefault(nodes[0], set(self.supervisor.excused))
         return await super().kill(nodes)
+
+    @asynccontextmanager
+    async def crowd(self, nodes):
+        self.crowded.append((nodes, set(self.supervisor.excused)))
+        yield
 
     @asynccontextmanager
     async def pause_clients(self):
@@ -54,12 +58,16 @@ def run(tmp_path):
     async def main(calls, kind=OUTAGE, **traits):
         system = System(tmp_path, calls, **traits)
         await system.restart(system.nodes)
-        expected = Expectations(recovery_seconds=20, pause_clients=system.pause_clients)
+        expected = Expectations(
+            recovery_seconds=20, pause_clients=system.pause_clients, crowd=system.crowd
+        )
         options = {"seed": 1, "time_limit": 1e-9, "pace": Pace.lasting(1), "expected": expected}
         with Journal(tmp_path / "faults.jsonl") as journal:
             outcome = await Nemesis(system, journal, [kind], **options).run()
         assert (outcome.unbitten, system.supervisor.excused) == ((), {})
-        system.faults, system.gaps = outcome.faults, [gap.code for gap in outcome.gaps]
+        system.first_steps = [one for one in outcome.faults if one.kind.startswith("outage-")]
+        system.faults = outcome.faults[len(system.first_steps) :]
+        system.gaps = [gap.code for gap in outcome.gaps]
         return system
 
     with asyncio.Runner(loop_factory=InstantLoop) as runner:
@@ -132,10 +140,40 @@ def test_it_does_not_apply_to_nodes_that_call_nobody(run):
 @pytest.mark.parametrize("workload", ["lock", "set"])
 def test_an_added_outage_demands_no_more_than_the_target_promises(run, workload, usual, is_added):
     target = type("Modest", (Toy,), {"faults": (usual,)})
-    faults = new_run(target, faults="outage", workload=workload, is_optional=is_added).faults
+    given = {"is_optional": is_added, "usual_kinds": frozenset({"pause-one"})}
+    faults = new_run(target, faults="outage", workload=workload, **given).faults
 
     system = run("a1>r1 a2>r2", faults.substitutes.get(OUTAGE, OUTAGE))
 
     assert steps(system) == ("r" if is_added and usual == "kill-one" else "rr+a")
-    is_brief = system.faults[0].end_ns - system.faults[0].begin_ns < 2e9
+    assert {one.target for one in system.first_steps} == {system.faults[0].target}
+    is_brief = all(one.end_ns - one.begin_ns < 2e9 for one in (*system.first_steps, *system.faults))
     assert is_brief == bool(system.gaps) == (is_added and workload == "lock")
+
+
+def test_each_step_reaches_every_called_role_before_the_next_and_restarts_no_caller(run):
+    faults = run("a>d a>r").first_steps
+    assert [f"{one.kind} {one.target[0]}" for one in faults] == [
+        *("outage-restart d", "outage-restart r", "outage-hang d", "outage-hang r"),
+        *["outage-stall d"] * 10,
+        *["outage-stall r"] * 10,
+    ]
+    hang = faults[2]
+    assert (hang.nodes, set(hang.links)) == ((), {("a", "d"), ("d", "a")})
+    assert hang.end_ns - hang.begin_ns == pytest.approx(10e9)
+
+
+def test_in_a_hang_the_dependents_may_exit_and_those_with_clients_get_more(run):
+    assert run("a1>r r>d a2").crowded[0] == (["a1"], {"a1", "r"})
+
+
+def test_peers_get_only_the_last_step(run):
+    assert run("a1>a2 a2>a1").first_steps == []
+
+
+@pytest.mark.parametrize("usual", ["crash", "slow", "pause-one", "isolate-one"])
+def test_an_added_outage_hangs_only_if_the_faults_have_pauses_or_partitions(run, usual):
+    faults = new_run(Toy, faults="outage", is_optional=True, usual_kinds=frozenset({usual})).faults
+    system = run("a>d", faults.substitutes[OUTAGE])
+    hangs = usual.endswith("-one")
+    assert (len(system.first_steps), system.gaps) == ((12, []) if hangs else (1, ["method-limit"]))

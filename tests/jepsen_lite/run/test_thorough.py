@@ -269,7 +269,9 @@ def test_each_workload_gets_a_sweep_if_the_time_the_network_and_the_faults_allow
     assert ("every-message with register" in subjects(result, "not-selected")) == bool(change)
 
 
-@pytest.mark.parametrize("target, first", [(Plain, []), (WithRoles, ["register, brief trials"])])
+@pytest.mark.parametrize(
+    "target, first", [(Plain, []), (WithRoles, ["register, outage", "register, brief trials"])]
+)
 def test_the_parts_that_find_the_most_come_first(target, first):
     assert [part.name for part in agenda_of(target).parts] == [
         *first,
@@ -277,7 +279,7 @@ def test_the_parts_that_find_the_most_come_first(target, first):
         "set, main faults",
         "register, power-loss",
         "register, clock-jump",
-        "register, outage",
+        *["register, outage"] * (not first),
         "set, power-loss",
         "set, clock-jump",
         "set, brief trials",
@@ -301,7 +303,7 @@ def test_huffleraft_gets_an_outage_and_leaves_the_sweep_to_another_workload():
 
 def test_two_jobs_divide_the_usual_faults_without_losing_one(tmp_path):
     agenda = agenda_of(WithRoles, jobs=2)
-    halves = [agenda.run_of(part, 1, tmp_path).kind_names() for part in agenda.parts[:2]]
+    halves = [agenda.run_of(part, 1, tmp_path).kind_names() for part in agenda.parts[1:3]]
     assert sorted([*halves[0], *halves[1]]) == sorted(new_run(WithRoles).kind_names())
 
 
@@ -360,7 +362,7 @@ def test_a_sweep_that_the_user_named_is_not_repeated(thorough):
 )
 def test_a_plain_pass_needs_each_required_trial_in_some_part(thorough, brief, rest, passes):
     given = {"kinds": REQUEST_FAULTS, "time_limit": 60, "fail_on_gaps": True, "roles": ROLES}
-    assert thorough([brief, *["true"] * 4, rest], **given).passed == passes
+    assert thorough(["true", brief, *["true"] * 3, rest], **given).passed == passes
 
 
 @pytest.mark.parametrize("first, further, passes", [("a/a", "/a", True), ("/a", "a/a", False)])
@@ -484,3 +486,28 @@ class AtLeastOnce(Queue):
 def test_no_workload_demands_more_than_the_target_chose(first, others):
     offered = ("read", "write", "add", "elements", "enqueue", "dequeue", "increment")
     assert workloads_for(offered, Target(), first) == others
+
+
+def test_a_stopped_test_names_the_parts_that_passed_and_those_that_never_ran(thorough):
+    others = ("set", "counter", "queue", "bank", "unique-ids")
+    summary = str(thorough(["true", "unknown stopped"], others))
+    assert "\nparts that passed: faults all (register)\n" in summary
+    assert "power-loss, clock-jump (register, set)" in summary.split("never ran: ")[1]
+    assert fits_a_screen(summary)
+
+
+def test_an_error_in_a_later_part_names_them_too(thorough):
+    said = []
+    with pytest.raises(TargetError) as raised:
+        thorough(["true", "mistake"], say=said.append)
+    assert said[-2:] == raised.value.__notes__
+    assert [line.split(": ")[1] for line in said[-2:]] == [
+        "faults all (register)",
+        "clock-jump (register)",
+    ]
+
+
+@pytest.mark.parametrize("roles", [(), (Role("db"), Role("app"))])
+def test_the_outage_comes_first_if_there_are_roles(thorough, roles):
+    result = thorough(["false"], kinds=["kill-one"], roles=roles)
+    assert names(result) == ["register outage" if roles else "register usual"]

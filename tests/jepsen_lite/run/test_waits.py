@@ -20,9 +20,9 @@ class Lagging(Virtual):
 
 
 def waits_of(target):
-    """Return the seconds before each fault."""
+    """Return the seconds before each fault, without the one that measures the baseline."""
     faults = target.progress.journal.closed
-    ends = [0, *(one.end_ns for one in faults)]
+    ends = [1e9, *(one.end_ns for one in faults)]
     return [(one.begin_ns - end) / 1e9 for end, one in zip(ends, faults, strict=False)]
 
 
@@ -40,7 +40,7 @@ def test_such_a_node_can_be_swept(tmp_path):
 
 
 def test_a_node_that_lags_only_after_a_fault_costs_one_timeout(tmp_path):
-    results = run_virtually(target := Lagging(1, since=2), tmp_path, THREE_KILLS)
+    results = run_virtually(target := Lagging(1, since=3), tmp_path, THREE_KILLS)
     assert results.valid is Verdict.TRUE, results.headline
     assert [wait > target.recovery_seconds for wait in waits_of(target)] == [False, True, False]
 
@@ -59,7 +59,7 @@ def test_a_node_that_catches_up_only_with_a_write_gets_one(tmp_path, lags_at_fir
 
 
 def test_a_node_that_is_not_ready_either_way_ends_the_faults(tmp_path):
-    results = run_virtually(target := Lagging(99, since=2), tmp_path, THREE_KILLS)
+    results = run_virtually(target := Lagging(99, since=3), tmp_path, THREE_KILLS)
     assert (results.valid, len(waits_of(target))) == (Verdict.UNKNOWN, 1)
 
 

@@ -1,7 +1,7 @@
 """Whole runs in virtual time. The cluster is the real one, without its processes and its proxy."""
 
 import asyncio
-from contextlib import nullcontext
+from contextlib import asynccontextmanager, nullcontext
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -31,14 +31,17 @@ class VirtualSystem(TargetSystem):
     is_simulated = True
     loop_for_hooks = nullcontext
 
-    def start_cluster(self, folder):
+    @asynccontextmanager
+    async def start_cluster(self, folder):
         clock = SimpleNamespace(now=lambda: round(now() * 1e9))
-        return commands.CommandCluster.start(self.target, self.plan.nodes, folder, clock=clock)
+        starting = commands.CommandCluster.start(self.target, self.plan.nodes, folder, clock=clock)
+        async with starting as self.target.cluster:
+            yield self.target.cluster
 
 
 class Client:
     def __init__(self, target, node):
-        self.target, self.node, self.cluster = target, node.name, target.run.system.cluster
+        self.target, self.node, self.cluster = target, node.name, target.cluster
 
     async def add(self, element):
         await self.cluster.proxy.send(CLIENTS, self.node, "add")
@@ -78,7 +81,8 @@ def run_virtually(target, folder, schedule="", **given):
     if schedule:
         given |= {"replay": folder / "given.txt", "time_limit": REPLAY_ONCE}
         given["replay"].write_text(schedule.replace("; ", "\n"))
-    run, target.progress = new_run(target, seed=1, **given), Progress()
+    target.said = []
+    run, target.progress = new_run(target, seed=1, **given), Progress(say=target.said.append)
     fakes = {
         "CommandProcess": Process,
         "open_network": lambda *_: nullcontext(Network()),

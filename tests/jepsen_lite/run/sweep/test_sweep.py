@@ -141,7 +141,7 @@ def test_a_later_share_performs_what_an_earlier_one_had_no_time_for(tmp_path):
     for limit, is_narrowed in (0.2, True), (60, False), (60, False):
         folders.append(tmp_path / str(len(folders)))
         share = SweepShare(tmp_path / "claims", limit)
-        run = sweep(folders[-1], Service, "unique-ids", time_limit=1, sweep_share=share)
+        run = sweep(folders[-1], Service, "unique-ids", time_limit=2, sweep_share=share)
         assert (run.verdict, run.gaps) == ("true", set()), run.headline
         assert any(gap.code == "over-budget" for gap in gaps_of_shares(folders)) == is_narrowed
 

@@ -1,0 +1,70 @@
+"""What the summary and the page say about a failure to recover."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from jepsen_lite.machine.cluster.timed_log import LogTimer
+from jepsen_lite.report.summary import report_run
+from jepsen_lite.run.health.cause import logged_error
+from tests.jepsen_lite.report.reading import fits_a_screen
+from tests.jepsen_lite.run.health.service import outcome
+from tests.jepsen_lite.run.virtual import now
+
+TRACEBACK = """\
+Internal Server Error: /items/7
+Traceback (most recent call last):
+  File "pool.py", line 3, in get
+    raise OSError: from a source line
+pool.errors.PoolTimeout: no free connection
+(Background on this error at: the manual)
+"PUT /items/7" 500 Internal Server Error"""
+
+
+def log(folder, node, text, time_ns):
+    (path := folder / "nodes" / node / "log").parent.mkdir(parents=True, exist_ok=True)
+    with path.open("a", encoding="utf-8") as file:
+        print(text, file=file)
+    LogTimer(path, lambda: time_ns).mark()
+
+
+@pytest.mark.parametrize(
+    "before, during, after, expected",
+    [
+        ("", "OSError: refused", TRACEBACK, "pool.errors.PoolTimeout: no free connection"),
+        ("0:01 KeyError: 1", "", "stale handle\n0:09 KeyError: 2", "stale handle"),
+        ("", "connection lost, giving up", "still alive", "connection lost, giving up"),
+        ("GET /1 200", "", "GET /2 200", None),
+    ],
+)
+def test_the_quoted_line_is_the_error_that_is_new(tmp_path, before, during, after, expected):
+    for time, text in ((1, before), (3, during), (5, after)):
+        log(tmp_path, "n1", text, time)
+    cluster, fault = SimpleNamespace(run_folder=tmp_path), SimpleNamespace(begin_ns=2)
+    quoted = logged_error(cluster, [fault], ["n1"], [(4, 6), (2, 6)])
+    assert next(quoted, None) == (expected and f"n1 logged:\n{expected}")
+
+
+@pytest.mark.parametrize("thorough", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_the_summary_has_the_fault_the_share_and_the_logged_text_as_text(tmp_path, thorough):
+    text = "n1 said \x1b[2J<b>stale</b> " + "and more " * 40
+
+    def after(call):
+        log(tmp_path, call.node, f"OSError: {text}", round(now() * 1e9))
+        return OSError(text)
+
+    run = outcome(tmp_path, after, thorough=thorough, rate=5)
+    summary = report_run(tmp_path).replace(str(tmp_path), "runs/latest")
+    assert "The last fault was kill of db" in summary
+    assert "100% of the requests at app.1 and app.2 still failed" in summary
+    assert "app.1 logged: OSError: n1 said \\x1b[2J<b>stale</b>" in summary
+    assert "\x1b" not in summary + "".join(run.target.said)
+    assert "<b>stale" not in (tmp_path / "report.html").read_text("utf-8")
+    assert fits_a_screen(summary), summary
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("verb, result", [("outage", 1e6), ("outage", OSError()), ("kill", 1e6)])
+def test_keepalive_is_advised_only_if_requests_hang_after_an_outage(tmp_path, verb, result):
+    outcome(tmp_path, lambda _: result, schedule=f"{verb} db for=1", rate=5)
+    assert ("TCP keepalive" in report_run(tmp_path)) == ((verb, result) == ("outage", 1e6))

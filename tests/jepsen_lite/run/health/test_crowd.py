@@ -1,0 +1,28 @@
+"""How many requests wait in a node while its dependency hangs."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+
+from tests.jepsen_lite.run.health.service import Service
+from tests.jepsen_lite.run.virtual import run_virtually
+
+
+@pytest.mark.parametrize("settings, expected", [({}, 28), ({"clients_per_node": 2}, 4)])
+def test_extra_requests_queue_up_unless_the_target_sets_its_clients(tmp_path, settings, expected):
+    waiting, peaks = Counter(), []
+
+    class Queueing(Service):
+        async def serve(self, node, f, key):
+            waiting[node] += 1
+            peaks.append(waiting[node])
+            try:
+                await asyncio.sleep(3 * bool(self.cluster.proxy.faulty))
+                await super().serve(node, f, key)
+            finally:
+                waiting[node] -= 1
+
+    vars(target := Queueing()).update(settings)
+    results = run_virtually(target, tmp_path, "outage-hang app>db for=3; wait 3")
+    assert (results.valid.value, max(peaks), waiting.total()) == ("true", expected, 0)
