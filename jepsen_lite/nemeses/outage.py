@@ -163,7 +163,9 @@ async def _step(
         await series.acknowledgement()
         async with series.fault(kind, fault, nodes):
             await asyncio.sleep(seconds)
+        excused = tuple(series.cluster.supervisor.excused)
         await series.gate.after_fault(kind, closely=number == len(lengths))
+        series.cluster.supervisor.excuse(excused)  # One may notice so short a fault only later.
 
 
 async def _take_away(

@@ -51,7 +51,7 @@ class TargetLoad(Load):
         self.writers = 0
         """How many nodes accepted writes before the faults."""
         self.may_pause = False
-        """Whether the system has been promised to survive a pause of a node."""
+        """Whether the faults include pauses."""
         self._placed: list[PlacedProcess] = []
         self._gaps: list[Gap] = []
 

@@ -29,7 +29,7 @@ def read_schedule(
 ) -> tuple[Step, ...]:
     """Return the steps in the file *path*. Raise `InvalidPlan` unless they suit *target*."""
     steps: list[Step] = []
-    for number, line in enumerate(_text_of(path).splitlines(), 1):
+    for number, line in enumerate(text_of(path).splitlines(), 1):
         try:
             if words := shlex.split(" ".join(line.split()), comments=True):
                 step = Step.parse(words)
@@ -44,7 +44,8 @@ def read_schedule(
     return tuple(steps)
 
 
-def _text_of(path: str) -> str:
+def text_of(path: str) -> str:
+    """Return the text of the schedule in *path*, or raise `InvalidPlan`."""
     try:
         with Path(path).open("rb") as file:
             data = file.read(BYTES_MAX + 1)

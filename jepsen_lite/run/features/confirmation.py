@@ -7,6 +7,7 @@ a finding, because the cause is then neither chance nor the state of the machine
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -20,6 +21,7 @@ from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.lines import line_of
 from jepsen_lite.nemeses.messages.record import Aim, write_sweep
 from jepsen_lite.nemeses.schedules import SCHEDULE
+from jepsen_lite.nemeses.schedules.reading import text_of
 from jepsen_lite.nemeses.schedules.writing import schedule_of, with_head
 from jepsen_lite.plan import REPLAY_ONCE, InvalidPlan, RunPlan
 from jepsen_lite.run.components import Component, Perform
@@ -88,6 +90,9 @@ class Confirmation(Component):
         system = self.system
         if symptom is Symptom.FAILOVER:
             faults = _up_to_lost_failover(faults, system.target.recovery_seconds)
+        elif system.plan.replay and system.plan.time_limit <= REPLAY_ONCE:
+            with suppress(InvalidPlan):  # The journal lacks the first and the last wait.
+                return text_of(system.plan.replay)
         return schedule_of(faults, system.names(), system.replay_command(system.plan))
 
     async def _repeat(

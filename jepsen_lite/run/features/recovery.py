@@ -188,7 +188,7 @@ class Recovery(Component):
         within = self.timeout(has_failed=health.failed_waits >= WAITS)
         problem = await cluster.operator.attend(wait, within)
         health.failed_waits = health.failed_waits + 1 if problem else 0
-        if not (problem and health.reliability.rules_out_stale_connections()):
+        if not problem or health.reliability.may_be_stale_connections():
             return problem
         ever, now = activity.writers_since(0), activity.writers_since(since_ns)
         if now and len(ever) == writers:  # So the others are not standbys.

@@ -68,7 +68,7 @@ class Shortfall:
     is_certain: bool
     """Whether the evidence rules out every harmless explanation."""
     is_lasting: bool
-    """Whether the failures continued until the waiting ended."""
+    """Whether the failures continued until the waiting ended, and not due to an expected crash."""
 
 
 class Reliability:
@@ -180,11 +180,13 @@ class Reliability:
         ]
         is_lasting = nodes[0] in lasting
         is_certain = bool(certain) or not is_lasting
+        is_lasting &= not self._cluster.supervisor.unstable()
         return Shortfall(tuple(nodes), error, _failing_keys(samples), is_certain, is_lasting)
 
-    def rules_out_stale_connections(self) -> bool:
-        """Return whether a node has had more failures since the latest fault than connections."""
-        return any(Share.of(own).failed > self._stale[node] for node, own in self._samples.items())
+    def may_be_stale_connections(self) -> bool:
+        """Return whether requests have failed since the fault, but at most once per connection."""
+        failed = {node: Share.of(own).failed for node, own in self._samples.items()}
+        return any(failed.values()) and all(failed[node] <= self._stale[node] for node in failed)
 
     def tolerate(self, nodes: Sequence[str]) -> None:
         """Expect no more of *nodes* than they do now, so that later gates do not wait again."""

@@ -167,6 +167,10 @@ def test_in_a_hang_the_dependents_may_exit_and_those_with_clients_get_more(run):
     assert run("a1>r r>d a2").crowded[0] == (["a1"], {"a1", "r"})
 
 
+def test_a_caller_may_still_exit_while_the_next_role_has_its_turn(run):
+    assert run("a>d w>r").excused["r"] == {"a", "w"}
+
+
 def test_peers_get_only_the_last_step(run):
     assert run("a1>a2 a2>a1").first_steps == []
 
