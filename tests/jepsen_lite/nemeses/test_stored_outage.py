@@ -1,4 +1,4 @@
-"""A run of 0.7.0, in which an outage left the cache of a lone caller stale, still opens."""
+"""The runs in which releases have recorded an outage still open."""
 
 import shutil
 from pathlib import Path
@@ -16,3 +16,13 @@ def test_a_stored_outage_keeps_its_effect_and_its_verdict(tmp_path):
 
     assert failed == ["eventual-register"]
     assert [one.bit.half_open for one in outages] == [1, 1]
+
+
+def test_stored_steps_and_a_confirmed_suspicion_keep_their_finding_and_its_cause(tmp_path):
+    shutil.unpack_archive(Path(__file__).with_name("outage-0.8.0.zip"), tmp_path)
+
+    results, faults = check_run(tmp_path), read_faults(tmp_path / "faults.jsonl")
+
+    assert [one.fault.verbs for one in faults] == [("outage-restart",), ("outage-hang",)]
+    assert [one.kind for one in results.findings] == ["no-rejoin"]
+    assert "outage-hang" in results.cause[0]
