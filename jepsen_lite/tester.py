@@ -217,7 +217,7 @@ def _cleaned_up_if_killed(runs: Path) -> Iterator[None]:
     """Kill the nodes in *runs* if this process dies during the `with` block.
 
     pytest-timeout's thread method and SIGTERM end pytest without any teardown. A shell therefore
-    waits for a line from this process, and runs `jepsen-lite clean` if the pipe closes instead.
+    reads a pipe from this process, and runs `jepsen-lite clean` if that closes.
     """
     clean = [sys.executable, "-m", "jepsen_lite", "clean", "--runs", str(runs)]
     with subprocess.Popen(
@@ -230,4 +230,4 @@ def _cleaned_up_if_killed(runs: Path) -> Iterator[None]:
         try:
             yield
         finally:
-            shell.communicate(b"\n")
+            shell.kill()

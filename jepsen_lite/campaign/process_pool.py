@@ -10,12 +10,33 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import BrokenExecutor, Executor, Future, ProcessPoolExecutor
 from multiprocessing.connection import Connection, wait
-from typing import ParamSpec, TypeVar
+from multiprocessing.context import SpawnContext, SpawnProcess
+from typing import Any, Final, ParamSpec, TypeVar
 
 from jepsen_lite.campaign.worker import stop_runs
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
+
+EXIT_SECONDS: Final = 45.0
+"""How long a process may take to stop its runs. If it is killed, their supervisors stop them."""
+
+
+class _Context(SpawnContext):
+    """Remembers its processes, because an executor cannot kill them before Python 3.14."""
+
+    def __init__(self) -> None:
+        self._processes: list[SpawnProcess] = []
+
+    def Process(self, **options: Any) -> SpawnProcess:  # type: ignore[override]  # noqa: N802
+        self._processes = [one for one in self._processes if one.exitcode is None]
+        self._processes.append(process := SpawnProcess(**options))
+        return process
+
+    def kill_all(self) -> None:
+        for process in self._processes:
+            if process.is_alive():
+                process.kill()
 
 
 class ProcessPool(Executor):
@@ -27,6 +48,7 @@ class ProcessPool(Executor):
 
     def __init__(self) -> None:
         self._last_calls: dict[ProcessPoolExecutor, Future[object]] = {}
+        self._context = _Context()
         # The processes exit when this pipe closes, which also happens if this process is killed.
         self._reader, self._writer = multiprocessing.Pipe(duplex=False)
 
@@ -37,7 +59,7 @@ class ProcessPool(Executor):
         while True:
             idle = (process for process, call in self._last_calls.items() if call.done())
             process = next(idle, None) or ProcessPoolExecutor(
-                1, multiprocessing.get_context("spawn"), _prepare_process, (self._reader,)
+                1, self._context, _prepare_process, (self._reader,)
             )
             # A new process inherits the blocked signal, so Ctrl-C cannot interrupt its imports.
             blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
@@ -55,8 +77,13 @@ class ProcessPool(Executor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Stop all processes, including those that are in the middle of a call."""
         self._writer.close()
+        killer = threading.Timer(EXIT_SECONDS, self._context.kill_all)
+        killer.daemon = True
+        killer.start()
         for process in self._last_calls:
             process.shutdown(wait, cancel_futures=cancel_futures)
+        if wait:
+            killer.cancel()
         self._reader.close()
 
 

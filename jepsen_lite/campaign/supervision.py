@@ -21,8 +21,12 @@ import threading
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from jepsen_lite.campaign import supervisor
+
+EXIT_SECONDS: Final = 2 * supervisor.STOP_SECONDS
+"""How long a dismissed supervisor may take. The caller then kills it, and finishes its work."""
 
 
 def own_program() -> list[str]:
@@ -91,7 +95,9 @@ class SupervisedRun:
         with self._closing:
             if self._process.stdout.closed:
                 return
-            if self._process.wait() != 0:
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(EXIT_SECONDS)
+            if self._process.returncode != 0:
                 self._replace_supervisor()
             self._process.stdout.close()
             if self._code is None:
@@ -100,6 +106,7 @@ class SupervisedRun:
     def _replace_supervisor(self) -> None:
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(self._process.pid, signal.SIGKILL)  # The run is in the supervisor's group.
+        self._process.wait()
         supervisor.clean(self._program, self._folder)
         if self._temporary:
             shutil.rmtree(self._folder, ignore_errors=True)

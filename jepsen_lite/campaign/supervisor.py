@@ -29,6 +29,9 @@ TIMED_OUT: Final = 124
 STOP_SECONDS: Final = 15.0
 """How long a run may take to stop its nodes before they are killed."""
 
+CLEAN_SECONDS: Final = 45.0
+"""How long it may take to kill them."""
+
 _POLL_SECONDS: Final = 0.1
 _VERDICTS: Final = (0, 1, 2)
 
@@ -36,7 +39,8 @@ _VERDICTS: Final = (0, 1, 2)
 def clean(program: Sequence[str], folder: str) -> None:
     """Kill the nodes of a run in *folder* that could not stop them."""
     command = [*program, "clean", "--runs", folder]
-    subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    with suppress(subprocess.TimeoutExpired):
+        subprocess.run(command, input=b"", capture_output=True, check=False, timeout=CLEAN_SECONDS)
 
 
 def supervise(

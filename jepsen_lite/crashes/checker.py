@@ -7,7 +7,7 @@ import re
 import signal
 from collections import deque
 from collections.abc import Generator, Hashable, Iterable, Iterator
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
@@ -142,11 +142,11 @@ class Checker:
                 self._finish(worker)
 
     def close(self) -> None:
-        """Stop all sandboxes."""
-        for worker in (*self._busy, *self._idle):
-            worker.close()
-        self._idle.clear()
-        self._archive.close()
+        """Stop all sandboxes, even after Ctrl-C. At exit, Python would wait without a limit."""
+        with closing(self._archive), ExitStack() as stack:
+            for worker in (*self._busy, *self._idle):
+                stack.callback(worker.close)
+            self._idle.clear()
 
     def _start(self, state: State) -> _Worker:
         worker = self._idle.pop() if self._idle else Sandbox(self._run)

@@ -11,6 +11,7 @@ import multiprocessing
 import os
 import select
 import signal
+import socket
 import sys
 import time
 import traceback
@@ -23,12 +24,16 @@ from typing import Final, Generic, NamedTuple, NoReturn, TypeVar
 from jepsen_lite.crashes.flushing import flushing
 from jepsen_lite.crashes.options import Action
 from jepsen_lite.errors import FaultUnavailable
+from jepsen_lite.machine.cluster.family import kill_tree
 from jepsen_lite.machine.disks.boot import new_boot_id
 from jepsen_lite.machine.disks.mounts import Mounts
 from jepsen_lite.machine.namespaces.privileges import call_libc
 from jepsen_lite.machine.proxy.server import CommandRefused
 from jepsen_lite.support.descriptors import close_all_but, open_directories
-from jepsen_lite.support.forks import STOP_SIGNALS, fork
+from jepsen_lite.support.forks import STOP_SIGNALS, exits_within, fork
+
+EXIT_SECONDS: Final = 15.0
+"""How long a sandbox may take to clean up before it is killed."""
 
 _LOG_BYTES: Final = 8192
 _PR_SET_PDEATHSIG: Final = 1
@@ -84,8 +89,14 @@ class Sandbox(Generic[_R, _T]):
     def close(self) -> None:
         """Stop the function, and every process that it has started."""
         self._process.terminate()
+        # Python misses a signal that comes just before a read. Closing our end would not wake the
+        # sandbox, because later ones have inherited it.
+        with self._ours, socket.socket(fileno=os.dup(self._ours.fileno())) as ours:
+            ours.shutdown(socket.SHUT_RDWR)
+        if not exits_within(self._process, EXIT_SECONDS):
+            assert self._process.pid is not None
+            kill_tree(self._process.pid)
         self._process.join()
-        self._ours.close()
 
     def _main(self, function: Callable[[Mounts | None, _R], _T], parent: int) -> NoReturn:
         gc.freeze()  # A collection would copy all of the parent's memory.
@@ -97,6 +108,7 @@ class Sandbox(Generic[_R, _T]):
         call_libc("prctl", _PR_SET_PDEATHSIG, signal.SIGTERM.value, 0, 0, 0)
         if os.getppid() != parent:
             _abandon()
+        self._ours.close()
         os.register_at_fork(after_in_child=self._theirs.close)
         try:
             request = self._theirs.recv()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import signal
+import time
 import warnings
 from collections.abc import Callable
 from typing import Final
@@ -28,3 +29,13 @@ def fork(main: Callable[[], object]) -> multiprocessing.process.BaseProcess:
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     return process
+
+
+def exits_within(process: multiprocessing.process.BaseProcess, seconds: float) -> bool:
+    """Wait for *process*. `join` ignores its timeout once that has closed its descriptors."""
+    began = time.monotonic()
+    while process.is_alive():
+        if (waited := time.monotonic() - began) >= seconds:
+            return False
+        time.sleep(min(0.001 + waited / 8, 0.1))
+    return True

@@ -228,6 +228,12 @@ def signal_processes(pids: Sequence[int], number: signal.Signals) -> int:
     return received
 
 
+def kill_tree(pid: int) -> None:
+    """Send SIGKILL to our child *pid* and to its descendants."""
+    found = find_processes((), {pid: stat.birth}) if (stat := read_stat(pid)) else []
+    signal_processes(sorted({pid, *(one.pid for one in found)}), signal.SIGKILL)
+
+
 def _living_processes(since: int = 0) -> Iterator[ProcessStat]:
     """Yield every living process except this one, the kernel's, and those born before *since*."""
     if not HAS_TAGS:

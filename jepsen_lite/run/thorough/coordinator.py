@@ -38,6 +38,9 @@ PART_FACTOR_MAX: Final = 10
 AFTER_FAILURE_FACTOR: Final = 4
 """A test that can no longer pass looks for a violation for this many more time limits."""
 
+STOP_FACTOR: Final = 4
+"""After Ctrl-C, a part has this many time limits to check its history. It is then aborted."""
+
 _SKIPPED: Final = Gap(
     GapCode.NOT_SELECTED,
     "the remaining parts",
@@ -108,7 +111,8 @@ class Thorough:
             if self.is_stopped:
                 for process in self._running.values():
                     process.send_signal(signal.SIGINT)
-                while self._running:
+                deadline = monotonic() + STOP_FACTOR * self._limit
+                while self._running and monotonic() < deadline:
                     self._collect()
         gaps = list(self._agenda.gaps())
         if self.is_stopped:
