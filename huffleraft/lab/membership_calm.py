@@ -9,8 +9,10 @@ from typing import Any, Final
 from huffleraft.lab.calm import PATIENT, Calm, Patience
 from huffleraft.lab.clock import LATENCY_MS
 from huffleraft.lab.faults import can_snapshot
+from huffleraft.lab.interface import AppendEntries
 from huffleraft.lab.links import Packet
 from huffleraft.lab.rules import Rule, Stalled
+from huffleraft.lab.stalled_election import describe_election
 from huffleraft.lab.voters import Configuration, names_of
 from huffleraft.lab.world import World
 
@@ -59,6 +61,7 @@ class MembershipCalm(Calm):
         clock, referee = self._clock, self._referee
         self._commands, self._reads = [], []
         begun, limit, committed = clock.now, self._limit(patience), len(referee.commits.log)
+        first_step = len(self._world.steps)
         while True:
             leader, elapsed = self._leader(), clock.now - begun
             target = self._voters.permitted(leader, wanted)
@@ -72,8 +75,15 @@ class MembershipCalm(Calm):
             self._make_requests(leader, target)
             self._wait(max(RETRY_MS, elapsed / 8))
         rule, what = stall
-        if len(referee.commits.log) == committed:
+        if is_stuck := len(referee.commits.log) == committed:
             rule, what = Rule.CHANGES_FINISH, "no leader committed a command."
+        steps = self._world.steps[first_step:]
+        late = [packet for step in steps[len(steps) // 2 :] for packet in step.packets]
+        has_leader = any(isinstance(one.message, AppendEntries) for one in late)
+        if (is_stuck or not has_leader) and (election := describe_election(late, referee)):
+            rule, what = Rule.CHANGES_FINISH, what + election
+        elif is_stuck and not has_leader:
+            what += " In the end, no server sent RequestVote or AppendEntries."
         down = f" The operator has shut down {names_of(clock.dozing)}." if clock.dozing else ""
         raise Stalled(rule, f"With no faults for {self._seconds()}, {what}{down}")
 

@@ -153,8 +153,8 @@ class Rule(Enum):
     )
     CHANGES_FINISH = (
         "A leader can be elected at any point of a change, finishes it, and accepts the next.",
-        "12-membership",
-        "Joining and leaving",
+        "labs",
+        "Cases that are easy to miss",
     )
     PROTOCOL = (
         "A program writes one line of JSON to stdout for each event, and nothing else.",

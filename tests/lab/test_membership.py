@@ -11,10 +11,14 @@ from huffleraft.cli.lab import app
 from huffleraft.lab import check_stage, solution_with_clients
 from huffleraft.lab.files import TEMPLATE, load_server
 from huffleraft.lab.host import RecordingHost
-from huffleraft.lab.rules import Rule
+from huffleraft.lab.interface import RequestVote, RequestVoteResponse
+from huffleraft.lab.links import Packet
+from huffleraft.lab.rules import Rule, Stage
 from huffleraft.lab.solution_with_membership import Server
 from huffleraft.lab.stages import why_no_membership
+from huffleraft.lab.stalled_election import describe_election
 from huffleraft.lab.voters import Configuration, Voters
+from huffleraft.lab.world import World
 from tests.lab.edits import mistaken, server_from, with_clients
 from tests.lab.mistakes import MISTAKES
 
@@ -97,3 +101,26 @@ def test_a_failure_is_shrunk_and_shows_each_servers_voters(tmp_path):
     assert Rule.MAJORITY_OF_COPIES.statement in explanation
     assert len(re.findall(r" \d+\. n\d", explanation)) <= 10
     assert "voters: n1 {1}+{1 2}  n2,n3,n4,n5,n6 {1}" in explanation, explanation
+
+
+def test_a_stalled_election_lists_the_votes_for_the_most_up_to_date_candidate():
+    sent = [
+        (1, 2, RequestVote(9, 1, 7, 1)),
+        *((2, to, RequestVote(8, 2, 3, 2)) for to in (1, 3, 4, 6)),
+        *((voter, 2, RequestVoteResponse(8, False)) for voter in (1, 3, 6)),
+        (1, 2, RequestVoteResponse(8, True)),
+    ]
+    referee = World(Server, Stage.MEMBERSHIP, 6, 0, initial_voters=5).referee
+    assert describe_election([Packet(*one, (0, 0)) for one in sent], referee) == (
+        " The best candidate was n2, with the voters {1 2 3 4 5} and a log that ends at 3:2. It was"
+        " always refused by n3. It got no response from n4. It did not ask n5."
+        " It got votes from n1."
+    )
+
+
+@pytest.mark.long
+def test_a_stall_names_the_server_that_refuses_and_never_campaigns(tmp_path, unshrunk):
+    server = server_from(mistaken(MISTAKES["removed-server-never-campaigns"]), tmp_path)
+    explanation = check_stage(server, 7, range(19, 200, 4))
+    assert re.search(r"refused by (n\d)\. Despite a more up-to-date log, \1 did not", explanation)
+    assert "labs#cases-that-are-easy-to-miss" in explanation
