@@ -6,14 +6,13 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from contextlib import closing
 from dataclasses import replace
 from functools import cache, partial
-from itertools import dropwhile
 from typing import Final, NamedTuple
 
 from jepsen_lite.crashes.causes import Cause, Symptoms, words_of
 from jepsen_lite.crashes.checker import Checker
 from jepsen_lite.crashes.exploration import Exploration
 from jepsen_lite.crashes.options import Options
-from jepsen_lite.crashes.recording import CHANGES, FULL, PRINT, SHORT, Recording
+from jepsen_lite.crashes.recording import CHANGES, FULL, SHORT, Recording
 from jepsen_lite.crashes.repairs import Place, Repair, candidates, describe, places_in, syncs_of
 from jepsen_lite.crashes.states import Point, State, visit
 
@@ -30,16 +29,13 @@ _NOTHING_LOST: Final = (
     "for mmap without msync, or for a change in several steps."
 )
 _AFTER_AN_ERROR: Final = (
-    "After a write or a sync has failed, do not acknowledge that data or rely on it. "
-    "A second sync succeeds without writing it."
-)
-_SHORT_WRITE: Final = (
-    "The program seems to have ignored a short write: the disk accepted only a part of the data. "
-    "Check the count that each write returns, write the rest in a loop, and stop if that fails."
+    "After a write or a sync has failed, do not acknowledge that data or rely on it, and remove a "
+    "partial record before the next append. A second sync succeeds without writing the data."
 )
 _FULL_DISK: Final = (
-    "A full disk can cause a short write, and then refuses all that needs more space. Check the "
-    "result and the count of each write, and keep the old data until the new data is complete."
+    "A full disk can cause a short write, which leaves a part of the data in the file. Check the "
+    "result and the count of each write. After a failure, remove the partial record before the "
+    "next append, or stop writing. Keep the old data until the new data is complete."
 )
 _NO_SYNC: Final = (
     "None of the syncs that were tried removes this failure. If a write was torn or left zeros, "
@@ -126,10 +122,6 @@ def _merge(causes: Sequence[Cause], repairs: Mapping[Cause, Repair]) -> list[Cau
 
 def _after_errors(recording: Recording) -> str:
     """Return the advice for a run in which calls have failed."""
-    # A refused retry proves nothing: libuv makes one, and then returns the short count.
-    later = list(dropwhile(lambda event: event.error != SHORT, recording.events))
-    if any(event.name in {"sync", "rename", "link", PRINT} for event in later):
-        return _SHORT_WRITE
     is_full = any(event.error in {FULL, SHORT} for event in recording.events)
     return _FULL_DISK if is_full else _AFTER_AN_ERROR
 

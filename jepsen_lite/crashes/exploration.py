@@ -12,6 +12,7 @@ from jepsen_lite.crashes.recording import Recording
 from jepsen_lite.crashes.shapes import group_by_shape
 from jepsen_lite.crashes.states import Point, State, key_of, points_of, visit
 from jepsen_lite.crashes.untouched import set_aside
+from jepsen_lite.machine.disks.model import Outcome
 from jepsen_lite.machine.disks.values import Call
 
 _TURN_MAX: Final = 32
@@ -26,7 +27,10 @@ _CROWDED_POINTS: Final = 3
 
 
 class Exploration:
-    """Up to *budget* distinct states of *recording*, at all its crash points or *only* at some."""
+    """Up to *budget* distinct states of *recording*, at all its crash points or *only* at some.
+
+    The *urgent* points come first, and no other point stands in for them.
+    """
 
     def __init__(
         self,
@@ -35,23 +39,31 @@ class Exploration:
         *,
         every_call: bool = False,
         only: Collection[Point] | None = None,
+        urgent: Collection[Point] = (),
     ) -> None:
         self._recording, self._untouched = set_aside(recording)
         self._budget = budget
-        self.groups: dict[Hashable, list[Point]] = {}
+        self.groups: dict[Hashable, list[Point]] = {object(): [point] for point in urgent}
         """The points of each shape. With *only*, each point is a group of its own."""
         if only is None:
-            events = {point.event for point in points_of(recording, every_call)}
+            events = {
+                point.event for point in points_of(recording, every_call) if point not in urgent
+            }
             for shape, members in group_by_shape(self._recording, events).items():
                 self.groups[shape] = _spread([Point(event) for event in members])
         else:
             self.groups = {point: [point] for point in _spread(sorted(only))}
         self.sizes = dict.fromkeys(sorted(chain(*self.groups.values())), 1)
         """How many outcomes each point has. They are counted only when its turn comes near."""
+        self._extras: dict[Point, list[Outcome]] = {}
         ends = {point for points in self.groups.values() for point in points[:2]}
         disks = visit(self._recording, ends if only is None else ())
         self.crowded = {point for point, disk, _ in disks if disk.represented()}
         """The first and last points of shapes at which a few files stand for many."""
+
+    def needed(self, point: Point) -> int:
+        """Return how many outcomes of *point* must be tried to finish its shape."""
+        return self.sizes[point] - len(self._extras.get(point, ()))
 
     def last_calls(self) -> dict[Point, Call | None]:
         """Return the call before each point."""
@@ -74,16 +86,17 @@ class Exploration:
         ]
         firsts = [points[0] for shape, points in groups if shape not in finished]
         rests = [points if shape in finished else points[1:] for shape, points in groups]
-        if (yield from self._states_at(firsts, seen, limit)):
+        if (yield from self._states_at(self._in_turns(firsts, self._budget), seen, limit)):
             limit = min(limit, len(seen) + (repeats or self._budget))
+            yield from self._states_at(self._extra_ranks(), seen, limit)
             others = filter(None, chain.from_iterable(zip_longest(*rests)))
-            yield from self._states_at(list(islice(others, 4 * self._budget)), seen, limit)
+            turns = self._in_turns(list(islice(others, 4 * self._budget)), limit - len(seen))
+            yield from self._states_at(turns, seen, limit)
 
     def _states_at(
-        self, points: Sequence[Point], seen: set[Hashable], limit: int
+        self, candidates: Iterator[tuple[Point, int]], seen: set[Hashable], limit: int
     ) -> Generator[State, None, bool]:
         """Yield states until *seen* has *limit* keys. Return whether none was left out."""
-        candidates = self._in_turns(points, limit - len(seen))
         for number in range(_ROUNDS_MAX):
             ranks: dict[Point, list[int]] = {}
             for point, rank in islice(candidates, max(limit - len(seen), 2**number)):
@@ -104,6 +117,15 @@ class Exploration:
                     )
         return False
 
+    def _extra_ranks(self) -> Iterator[tuple[Point, int]]:
+        """Yield each extra outcome once, at the last of the counted points that have it."""
+        latest = {
+            outcome: (point, rank)
+            for point, extras in sorted(self._extras.items())
+            for rank, outcome in enumerate(extras, self.needed(point))
+        }
+        return iter(latest.values())
+
     def _in_turns(self, points: Sequence[Point], budget: int) -> Iterator[tuple[Point, int]]:
         """Yield the ranks of some outcomes of each point, then of some more, and so on."""
         turn = min(max(budget // _TURNS_MIN, 1), _TURN_MAX)
@@ -117,10 +139,11 @@ class Exploration:
                 batch = set(points[len(counted) : _FIRST_BATCH + 4 * len(counted)])
                 for member, disk, _ in visit(self._recording, batch):
                     self.sizes[member] = len(disk.outcomes(member.event))
+                    self._extras[member] = disk.extra_outcomes()
                 counted |= batch
-            stop = min(start + turn if start else first_turn, self.sizes[point])
+            stop = min(start + turn if start else first_turn, self.needed(point))
             yield from ((point, rank) for rank in range(start, stop))
-            if stop < self.sizes[point]:
+            if stop < self.needed(point):
                 queue.append((point, stop))
 
 

@@ -59,7 +59,7 @@ def record_run(
             gaps.append(Gap(GapCode.DATA_ELSEWHERE, "--run", reason, remedy))
     before = loader.events + (takes["setup"].events if "setup" in takes else [])
     return SavedRecording(
-        3, bytes(directory), before, takes["run"].events, gaps, recorder=choose(recorder)
+        4, bytes(directory), before, takes["run"].events, gaps, recorder=choose(recorder)
     )
 
 

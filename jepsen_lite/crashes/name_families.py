@@ -4,11 +4,27 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Final
 
 FAMILY_MIN: Final = 16
 """This many similar names in one place are taken to be made up, even if they have no numbers."""
+
+TREE_MIN: Final = 64
+"""This many unrelated names are a *tree*: data that a program copies, and has not named itself."""
+
+
+def families_by_use(uses: Mapping[str, Hashable]) -> dict[str, str]:
+    """Like `families_of`, but in a tree, join the many paths that have equal *uses*."""
+    families = families_of(uses)
+    if len(set(families.values())) >= TREE_MIN:
+        alike = defaultdict(list)
+        for path, use in uses.items():
+            alike[use].append(path)
+        for use, paths in alike.items():
+            if len({families[path] for path in paths}) >= FAMILY_MIN:
+                families |= dict.fromkeys(paths, f"** {use}")
+    return families
 
 
 def families_of(paths: Iterable[str]) -> dict[str, str]:

@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from jepsen_lite.crashes.result import CrashResult
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -17,6 +17,9 @@ Action: TypeAlias = str | Callable[[], object]
 
 UserCheck: TypeAlias = str | Callable[[list[str]], object]
 """A shell command, or a function of the acknowledged lines."""
+
+STATES: Final = 2000
+"""The default budget."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

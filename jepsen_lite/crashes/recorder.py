@@ -67,6 +67,7 @@ class Filling(NamedTuple):
 
     pages: int
     seconds: float
+    refusals: int = 0
 
 
 class Take(NamedTuple):
@@ -80,6 +81,8 @@ class Take(NamedTuple):
     """The recorder's blind spots that the program may have touched."""
     has_missed_changes: bool = False
     """Whether the events lead to other files than those which the program has left."""
+    turning_points: tuple[int, ...] = ()
+    """Those of its `Space`, if the disk has filled up."""
 
 
 class Recorder:
@@ -130,7 +133,8 @@ class Recorder:
         """Return how many of *size* bytes fit, or raise OSError."""
         if self._next_error():
             self._call("write", inode, offset, b"")
-        return self._fitting(inode, offset, size) or self._refuse("write", inode, offset, b"")
+        fitting = self._fitting(inode, offset, size)
+        return fitting or self._refuse("write", inode, offset, b"", size=size)
 
     def admit_fallocate(self, inode: int, mode: int, offset: int, length: int) -> int:
         """Return how many of *length* bytes fit, or raise OSError."""
@@ -151,6 +155,12 @@ class Recorder:
     def free_pages(self) -> int | None:
         """Return the free space of a disk that has filled up."""
         return self.space.free() if self.space else None
+
+    def take(self, ended: Exit, gaps: tuple[Gap, ...], *, is_over: bool) -> Take:
+        """Return what was recorded. *is_over* means that all the processes have exited."""
+        unmodelled = self._disk.counts().unmodelled
+        points = self.space.turning_points() if self.space else ()
+        return Take(self.events, ended, unmodelled, not is_over, gaps, turning_points=points)
 
     def write(self, inode: int, offset: int, data: bytes | memoryview) -> int:
         """Record a write, and whether it was cut short."""
@@ -257,13 +267,15 @@ class Recorder:
             self._cuts[inode] = offset + fitting
         return fitting
 
-    def _refuse(self, name: str, inode: int, *args: Any) -> NoReturn:
+    def _refuse(self, name: str, inode: int, *args: Any, size: int = 0) -> NoReturn:
         """Fail for lack of space. A loop of retries is recorded once."""
         self._cuts.pop(inode, None)
         self.record_output()
         event = Event(name, (inode, *args), {}, 0, FULL)
         if self.events[-1:] != [event]:
             self.events.append(event)
+        if self.space:
+            self.space.note_refusal((name, event.args, size))
         raise OSError(errno.ENOSPC, FULL)
 
     def _charge(self, size: int) -> None:
@@ -370,7 +382,7 @@ def record(
             drive.serve()
         recorder.record_output(is_complete=is_over)
         gaps = *holds.gaps(), *interceptor.gaps(has_lost_naming=drive.has_lost_naming)
-        return Take(recorder.events, ended, disk.counts().unmodelled, not is_over, gaps)
+        return recorder.take(ended, gaps, is_over=is_over)
 
     with closing(Sandbox(serve, needs_mounts=True)) as sandbox:
         sandbox.submit(None)

@@ -10,7 +10,9 @@ from typing import Any, Final, Literal, NamedTuple
 
 import msgspec
 
-from jepsen_lite.crashes.representatives import represented
+from jepsen_lite.crashes.representatives import crowd_on
+from jepsen_lite.machine.disks.model.inodes import MAX_SIZE, NOW
+from jepsen_lite.machine.disks.model.survival import FileOutcome, Outcome
 from jepsen_lite.machine.disks.model.trail import TracedDisk
 from jepsen_lite.machine.disks.values import Trouble
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -50,10 +52,25 @@ class StillDisk(TracedDisk):
     """A disk on which nothing becomes durable with age, so the program's speed does not matter."""
 
     has_representatives = True
+    knows_trees = True
 
     def represented(self) -> set[int]:
         """Return the inodes for which a few similar ones stand."""
-        return represented(self) if self.has_representatives else set()
+        if not self.has_representatives:
+            return set()
+        return crowd_on(self, knows_trees=self.knows_trees).inodes
+
+    def extra_outcomes(self) -> list[Outcome]:
+        """Lose the data of each represented file of a tree alone, as a recovery may rely on one."""
+        if not (self.has_representatives and self.knows_trees):
+            return []
+        crowd = crowd_on(self, knows_trees=True)
+        inodes = crowd.inodes & {file.number for file in self._unsynced_files() if crowd.is_tree}
+        return [Outcome(NOW, NOW, NOW, (FileOutcome(one, MAX_SIZE),)) for one in sorted(inodes)]
+
+    def outcomes(self, seed: int) -> Sequence[Outcome]:
+        """List the usual outcomes, and then the extra ones, which a pass does not need."""
+        return [*super().outcomes(seed), *self.extra_outcomes()]
 
     def advance(self, now: int) -> None:
         """Set the time that files are stamped with."""
@@ -131,7 +148,7 @@ class Recording:
 class SavedRecording(msgspec.Struct, frozen=True):
     """The content of the file `recording` in a crash test's folder, as MessagePack."""
 
-    version: Literal[1, 2, 3]
+    version: Literal[1, 2, 3, 4]
     """A recording keeps the states that it had when its version was current."""
     directory: bytes
     setup: list[Event]
@@ -151,6 +168,7 @@ class SavedRecording(msgspec.Struct, frozen=True):
         start = Recording(StillDisk(model, now=0), self.setup).final_disk()
         start.tears_alone = self.tears_alone
         start.tracks_times = start.has_representatives = self.version > 2
+        start.knows_trees = self.version > 3
         start.punches_past_the_end = self.version <= 2
         return Recording(start, self.run)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from contextlib import closing
 from random import Random
@@ -10,11 +11,13 @@ from typing import Final, TypeVar
 from jepsen_lite.crashes.causes import Failed, Symptoms
 from jepsen_lite.crashes.checker import Checked, Checker
 from jepsen_lite.crashes.exploration import Exploration
-from jepsen_lite.crashes.options import Action, Options
+from jepsen_lite.crashes.freed_space import FreedSpace, next_promise
+from jepsen_lite.crashes.options import STATES, Action, Options
 from jepsen_lite.crashes.recorder import FALLIBLE, Filling, Injection, Take
 from jepsen_lite.crashes.recorders import record_with
-from jepsen_lite.crashes.recording import CHANGES, PRINT, SHORT, SYNCS, Recording
+from jepsen_lite.crashes.recording import CHANGES, PRINT, SHORT, SYNCS, Event, Recording
 from jepsen_lite.crashes.result import PointTally
+from jepsen_lite.crashes.shapes import kinds_of
 from jepsen_lite.crashes.space import fill_points
 from jepsen_lite.crashes.states import Point, rebuild
 from jepsen_lite.outcome.gaps import Gap, GapCode
@@ -26,10 +29,15 @@ TIMEOUTS_MAX: Final = 5
 _SHARE_MIN: Final = 10
 """The smallest budget of a further recording."""
 
+_FREED_EFFORT: Final = 0.6
+"""With the default budget, the runs with freed space add this part to the runs and the states."""
+_FREED_SHARE_MIN: Final = 2
+"""Each of them is crashed at least at its end and at its `next_promise`."""
+
 _REPRESENTED: Final = Gap(
     GapCode.SAMPLED,
     "each of many similar files",
-    "a few of them were lost and torn one by one, and the others only together",
+    "a few of them were torn in every way, and the others mostly together",
     "test an unusual file in a smaller run",
 )
 _NO_SHORT_WRITE: Final = Gap(
@@ -38,8 +46,15 @@ _NO_SHORT_WRITE: Final = Gap(
     "none was seen, and a full disk cuts a write only at the end of a page",
     "save more than 8 KiB at once",
 )
+_NO_LATER_WORK: Final = Gap(
+    GapCode.NOT_APPLICABLE,
+    "work after a full disk",
+    "the run acknowledged none once there was room again",
+    "let it catch the error and carry on, if your service does",
+)
 
 _T = TypeVar("_T")
+_Fault = TypeVar("_Fault", Injection, Filling)
 
 
 class Search:
@@ -59,20 +74,32 @@ class Search:
         self._recorder = options.recorder
         self._every_call = options.every_call
         self._progress = options.progress
-        self._shapes: set[Hashable] = set()
-        self._finished: dict[bool, set[Hashable]] = {False: set(), True: set()}
-        """The finished shapes, by whether an error or a crash came first."""
+        self._shapes: set[tuple[bool, Hashable]] = set()
+        """The shapes that a plain pass needs, each after whether an error or a crash came first."""
+        self._finished: dict[tuple[bool, bool], set[Hashable]] = defaultdict(set)
+        """The finished shapes, by that and by whether space was freed."""
+        self._hung = self._left_out_when_freed = 0
         self._timeouts = 0
 
     def crash(
-        self, recording: Recording, budget: int, repeats: int | None = None, stage: str = ""
+        self,
+        recording: Recording,
+        budget: int,
+        repeats: int | None = None,
+        stage: str = "",
+        *,
+        is_freed: bool = False,
     ) -> list[Checked]:
         """Check up to *budget* new states of *recording*, and return those that passed.
 
-        At most *repeats* of them go to shapes that are finished.
+        At most *repeats* of them go to shapes that are finished. If space *is_freed* in the
+        recording, its shapes are only sampled.
         """
         self._progress(stage or "listing the crash states")
-        exploration = Exploration(recording, budget, every_call=self._every_call)
+        urgent = [Point(len(recording.events)), next_promise(recording.events)] if is_freed else []
+        exploration = Exploration(
+            recording, budget, every_call=self._every_call, urgent=set(filter(None, urgent))
+        )
         self.gaps += [_REPRESENTED] * bool(exploration.crowded)
         tallies = {
             point: PointTally(_kind(recording, point), call, recording.context, left_out=1)
@@ -80,7 +107,7 @@ class Search:
         }
         self.points += tallies.values()
         # A recovery is another program, so the shapes of the run do not stand in for its own.
-        finished = self._finished[bool(recording.context)]
+        finished = self._finished[bool(recording.context), is_freed]
         states = exploration.states(self.seen, finished, repeats)
         passed: list[Checked] = []
         try:
@@ -98,8 +125,9 @@ class Search:
             for point, tally in tallies.items():
                 tally.left_out = exploration.sizes[point] - tally.tried
             for shape, points in exploration.groups.items():
-                self._shapes.add((bool(recording.context), shape))
-                if any(not tallies[point].left_out for point in points):
+                if not is_freed:
+                    self._shapes.add((bool(recording.context), shape))
+                if any(tallies[point].tried >= exploration.needed(point) for point in points):
                     finished.add(shape)
         return passed
 
@@ -107,18 +135,16 @@ class Search:
         """Run the program again for each call that can fail or fill the disk, and crash it."""
         calls = sum(event.name in FALLIBLE for event in main.events)
         injections = [Injection(number, error) for number in range(calls) for error in self._errors]
-        injected = len(self._run_with(injections, "error", main, run, seconds))
+        injected = sum(1 for _ in self._run_with(injections, "error", main, run, seconds))
         self.statistics.append(
             f"Injected {injected:,} of {count(len(injections), 'possible error')}."
         )
         if "ENOSPC" in self._errors:
-            fillings = [Filling(pages, seconds / 2) for pages in fill_points(main)]
-            errors = self._run_with(fillings, "full disk", main, run, seconds)
-            self.statistics.append(
-                f"Filled the disk at {len(errors):,} of {count(len(fillings), 'possible place')}."
-            )
-            self.gaps += [_NO_SHORT_WRITE] * (SHORT not in errors)
-            injected += len(errors)
+            injected += self._fill_disk(main, run, seconds, injected)
+        if self._hung:
+            reason = f"after {count(self._hung, 'error')}, the run did not exit in time"
+            remedy = "make it exit after an error, or raise --timeout"
+            self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
         if not injected:
             reason, remedy = "no error could be injected", "leave out --errors"
             self.gaps.append(Gap(GapCode.NO_EFFECT, "--errors", reason, remedy))
@@ -163,48 +189,96 @@ class Search:
         """
         if self.is_interrupted:
             return
+        unfinished = sum(shape not in self._finished[key, False] for key, shape in self._shapes)
         if self._timeouts >= TIMEOUTS_MAX:
             reason = f"the search stopped after {TIMEOUTS_MAX} timeouts"
             yield Gap(GapCode.PARTLY_CHECKED, "the remaining states", reason, "raise --timeout")
-        elif unfinished := len(self._shapes) - sum(map(len, self._finished.values())):
+        elif unfinished:
             reason = f"the budget left {unfinished:,} of {len(self._shapes):,} unfinished"
             yield Gap(GapCode.OVER_BUDGET, "some shapes of crash point", reason)
-        elif states := sum(point.left_out for point in self.points):
+        elif states := sum(point.left_out for point in self.points) - self._left_out_when_freed:
             reason = f"each shape was finished once, and at least {states:,} states were left out"
             yield Gap(GapCode.SAMPLED, "some repeated crash points", reason)
 
+    def _fill_disk(self, main: Recording, run: Action, seconds: float, earlier_runs: int) -> int:
+        """Fill the disk at each place, and then also free it again. Return how often it filled."""
+        kinds, freed, errors = kinds_of(main), FreedSpace(), []
+        places = {Filling(pages, seconds / 2): kinds[call] for pages, call in fill_points(main)}
+        for filling, take, failed in self._run_with(list(places), "full disk", main, run, seconds):
+            errors.append(failed.error)
+            freed.add(filling, places[filling], take, failed)
+        self.statistics.append(
+            f"Filled the disk at {len(errors):,} of {count(len(places), 'possible place')}."
+        )
+        self.gaps += [_NO_SHORT_WRITE] * (SHORT not in errors)
+        if errors:
+            self._free_space(freed, main, run, seconds, earlier_runs + len(errors))
+        return len(errors)
+
+    def _free_space(
+        self, freed: FreedSpace, main: Recording, run: Action, seconds: float, earlier_runs: int
+    ) -> None:
+        """Crash one run of each group in *freed*, and more in proportion to the effort so far."""
+        effort, possible = _FREED_EFFORT * max(self._budget / STATES, 1), freed.runs()
+        budget = max(int(effort * self.states), _FREED_SHARE_MIN * len(freed.groups))
+        budget = min(budget, self._budget)
+        wanted = max(int(effort * earlier_runs), len(freed.groups))
+        chosen = possible[: min(wanted, budget // _FREED_SHARE_MIN)]
+        limit, first_point, has_promised, done = self.states + budget, len(self.points), False, 0
+        while done < len(chosen) and self._timeouts < TIMEOUTS_MAX:
+            self._progress(stage := f"freed space {done + 1:,} of {len(chosen):,}")
+            left, waiting = limit - self.states, len(chosen) - done
+            share = left // waiting
+            most = max(share, (left - _FREED_SHARE_MIN * waiting) // 4)
+            take, _ = self._crash_with(chosen[done], main, run, seconds, (most, share, stage))
+            has_promised |= next_promise(take.events) is not None
+            done += 1
+        tried = f"{done:,} of {count(len(possible), 'possible run')}"
+        self.statistics += [f"Freed space again in {tried}."] * bool(possible)
+        self._left_out_when_freed = states = sum(one.left_out for one in self.points[first_point:])
+        if done < len(possible) or states:
+            code = GapCode.OVER_BUDGET if len(chosen) < len(freed.groups) else GapCode.SAMPLED
+            reason = f"{tried} had a turn, and left out at least {count(states, 'state')}"
+            self.gaps.append(Gap(code, "some crashes after space was freed", reason))
+        self.gaps += [_NO_LATER_WORK] * (not has_promised)
+
     def _run_with(
+        self, faults: Sequence[_Fault], noun: str, main: Recording, run: Action, seconds: float
+    ) -> Iterator[tuple[_Fault, Take, Event]]:
+        """Crash a run with each of *faults*. Yield those that failed a call, with the first one."""
+        tried = 0
+        for fault, share in self._share(faults, noun):
+            take, failed = self._crash_with(fault, main, run, seconds, share)
+            if failed:
+                yield fault, take, failed
+            tried += 1
+        if tried < len(faults) and self._timeouts < TIMEOUTS_MAX:
+            reason = f"only {tried:,} of {count(len(faults), f'possible {noun}')} had a turn"
+            self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
+
+    def _crash_with(
         self,
-        injections: Sequence[Injection | Filling],
-        noun: str,
+        fault: Injection | Filling,
         main: Recording,
         run: Action,
         seconds: float,
-    ) -> list[str]:
-        """Crash a run with each of *injections*. Return the first error of each that had one."""
-        tried, hung, errors = 0, 0, []
+        share: tuple[int, int, str],
+    ) -> tuple[Take, Event | None]:
+        """Record and crash a run with *fault*. Return it, and its first call that failed."""
         record = record_with(self._recorder)
-        for injection, share in self._share(injections, noun):
-            take = record(run, main.start, self._checker.directory, seconds, injection=injection)
-            self._note_unseen(take)
-            if failed := next((event for event in take.events if event.error), None):
-                errors.append(failed.error)
-                context = f"A {failed.name} fails with {failed.error}."
-                if isinstance(injection, Filling):
-                    context = f"The disk fills up during a {failed.name}."
-                if not take.unmodelled:
-                    self.crash(Recording(main.start, take.events, context), *share)
-            tried += 1
-            hung += take.exit.status is None
-            self._timeouts += take.exit.status is None
-        if hung:
-            reason = f"after {count(hung, noun)}, the run did not exit in time"
-            remedy = "make it exit after an error, or raise --timeout"
-            self.gaps.append(Gap(GapCode.UNDECIDED, "--errors", reason, remedy))
-        elif tried < len(injections) and self._timeouts < TIMEOUTS_MAX:
-            reason = f"only {tried:,} of {count(len(injections), f'possible {noun}')} had a turn"
-            self.gaps.append(Gap(GapCode.OVER_BUDGET, "some failing calls", reason))
-        return errors
+        take = record(run, main.start, self._checker.directory, seconds, injection=fault)
+        self._note_unseen(take)
+        failed = next((event for event in take.events if event.error), None)
+        if failed and not take.unmodelled:
+            context, is_freed = f"A {failed.name} fails with {failed.error}.", False
+            if isinstance(fault, Filling):
+                context = f"The disk fills up during a {failed.name}."
+                if is_freed := fault.refusals > 0:
+                    context += f" It has room again after {count(fault.refusals, 'refusal')}."
+            self.crash(Recording(main.start, take.events, context), *share, is_freed=is_freed)
+        self._hung += take.exit.status is None
+        self._timeouts += take.exit.status is None
+        return take, failed
 
     def _note_unseen(self, take: Take) -> None:
         self.gaps += take.gaps

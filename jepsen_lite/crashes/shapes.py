@@ -13,7 +13,7 @@ from collections.abc import Collection
 from itertools import islice, pairwise
 from typing import Final, NamedTuple
 
-from jepsen_lite.crashes.name_families import families_of
+from jepsen_lite.crashes.name_families import families_by_use, families_of
 from jepsen_lite.crashes.recording import (
     CHANGES,
     NAMINGS,
@@ -71,7 +71,7 @@ class _Made(NamedTuple):
 def group_by_shape(recording: Recording, points: Collection[int]) -> dict[Shape, list[int]]:
     """Group the *points*, which are indexes of events. Shapes with a rare call come first."""
     groups: defaultdict[Shape, list[int]] = defaultdict(list)
-    events, kinds, tracker = recording.events, _kinds_of(recording), _Tracker()
+    events, kinds, tracker = recording.events, kinds_of(recording), _Tracker()
     for index, disk in recording.replay():
         if index and events[index - 1].name in SYNCS:
             tracker.forget_synced(disk)
@@ -149,14 +149,19 @@ class _Tracker:
         return Shape(unsynced, order, work, self._error)
 
 
-def _kinds_of(recording: Recording) -> dict[int, Kind]:
+def kinds_of(recording: Recording) -> dict[int, Kind]:
     """Return the kind of each change and sync, by the index of its event."""
     calls = {
         index: (_name_of(event, disk), _paths_of(event, disk))
         for index, disk in islice(recording.replay(), len(recording.events))
         if (event := recording.events[index]).name in _STEPS
     }
-    families = families_of(path for _, paths in calls.values() for path in paths)
+    uses: defaultdict[str, dict[tuple[str, int], None]] = defaultdict(dict)
+    for name, paths in calls.values():
+        for position, path in enumerate(paths):
+            uses[path][name, position] = None
+    find = families_by_use if recording.start.knows_trees else families_of
+    families = find({path: tuple(use) for path, use in uses.items()})
     return {
         index: Kind(name, tuple(families[path] for path in paths))
         for index, (name, paths) in calls.items()

@@ -95,9 +95,7 @@ def record(
         is_same = tracer.finish()
         recorder.record_output(is_complete=is_over)
         gaps = *holds.gaps(), *tracer.gaps, *_refusals(tracer, outside)
-        return Take(
-            recorder.events, ended, disk.counts().unmodelled, not is_over, gaps, not is_same
-        )
+        return recorder.take(ended, gaps, is_over=is_over)._replace(has_missed_changes=not is_same)
 
     def serve(mounts: Mounts | None, _: None) -> Take:
         with places.filled(mounts, directory, disk.walk()):

@@ -150,5 +150,5 @@ def test_an_ignored_short_write_is_named_or_reported_as_untested(crash, recorder
 
     result = crash(run, check, setup=old, errors="ENOSPC", recorder=recorder, fail_on_gaps=True)
     assert result.passed == (loops or size < PAGE)
-    assert ("ignored a short write" in str(result)) != result.passed
+    assert ("the count of each write" in str(result)) != result.passed
     assert ("short writes" in {gap.subject for gap in result.gaps}) == (size < PAGE)

@@ -180,7 +180,7 @@ def test_a_recording_of_version_1_is_read():
 
 @pytest.mark.parametrize(
     "change",
-    [{"version": 4}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
+    [{"version": 5}, {"run": [["crash", [1], {}, 0]]}, {"run": [["write", [], {}, 0]]}, {"run": 1}],
 )
 def test_a_damaged_recording_is_refused(tmp_path, change):
     saved = msgspec.msgpack.decode((VERSION_1 / "recording").read_bytes())
