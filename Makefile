@@ -208,7 +208,7 @@ patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit whe
 targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL and our own missing syncs, and no others (SEED=, QUICK=1, ARGS='--only NAME')
 	$(BIN)/python -m tests.end_to_end.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-crash-defects: with-test ## check that crash tests find the defects of eight other stores, and pass five sound ones; not part of CI (ARGS=CASE)
+crash-defects: with-test ## check that crash tests find the defects of ten other stores, and pass five sound ones; not part of CI (ARGS=CASE)
 	$(BIN)/uv venv --quiet --allow-existing --python $(BIN)/python build/crash-defects
 	$(BIN)/uv pip install --quiet --compile-bytecode --python build/crash-defects --constraint constraints.txt \
 		--editable . --requirement examples/crash_defects/requirements.txt

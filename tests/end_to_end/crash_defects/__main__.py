@@ -15,10 +15,12 @@ from jepsen_lite.errors import FaultUnavailable
 from jepsen_lite.machine.disks.client import why_unavailable
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from tests.end_to_end.crash_defects.cases import CASES, DEFECTS, perform
+from tests.end_to_end.crash_defects.releases import provide
 
 RECORDERS = ("fuse", "ptrace")
 CPU_SECONDS_MAX = 10
-ROW = "{:<20}{:<10}{:<9}{:>7}{:>8}{:>8}{:>8}  {}"
+CPU_SECONDS_OF_SLOW_CASES = {"leveldb_full_disk": 20}  # It is run again for each of its many calls.
+ROW = "{:<21}{:<10}{:<9}{:>7}{:>8}{:>8}{:>8}  {}"
 
 
 def main():
@@ -48,22 +50,24 @@ def main():
 
 def report(name, recorder):
     """Run the case *name*, print its row, and return whether it went as expected."""
-    before = sum(os.times()[2:4])
-    with ProcessPoolExecutor(1, get_context("spawn")) as pool:
-        try:
+    try:
+        provide(name)
+        before = sum(os.times()[2:4])
+        with ProcessPoolExecutor(1, get_context("spawn")) as pool:
             result, problems = pool.submit(perform, name, recorder).result()
-        except (ImportError, ValueError, FaultUnavailable) as error:
-            print(f"{name} could not run: {error}")
-            return False
+    except (ImportError, ValueError, FaultUnavailable) as error:
+        print(f"{name} could not run: {error}")
+        return False
     seconds, remark = sum(os.times()[2:4]) - before, "ok"
     if problems:
         print(result)
     if result.passed and (gaps := with_effect(result.gaps, GapEffect.NARROWS)):
         remark = f"ok, but only in part: {'; '.join(gap.reason for gap in gaps)}"
     if name in DEFECTS:
-        remark = f"ok, within {CPU_SECONDS_MAX} s: {'; '.join(one.name for one in DEFECTS[name])}"
-        if seconds > CPU_SECONDS_MAX:
-            problems.append(f"took more than {CPU_SECONDS_MAX} CPU seconds")
+        limit = CPU_SECONDS_OF_SLOW_CASES.get(name, CPU_SECONDS_MAX)
+        remark = f"ok, within {limit} s: {'; '.join(one.name for one in DEFECTS[name])}"
+        if seconds > limit:
+            problems.append(f"took more than {limit} CPU seconds")
     if problems:
         remark = f"WRONG: {'; '.join(problems)}"
     counts = len(result.points), result.states, sum(one.states for one in result.failures)

@@ -87,7 +87,22 @@ DEFECTS = {
             "a short write is ignored",
             r"found 4096 bytes",
             r"^failed write \S+ cut short(?s:.*)^(kept)? rename \S+ to settings$",
-            r"ignored a short write",
+            r"the count of each write",
+        )
+    ],
+    "leveldb_full_disk": [
+        Cause(
+            "a partial record is buried in the log",
+            r"lost the keys",
+            r"^failed write \S+\.log cut short(?s:.*)^(kept)? write \S+\.log ",
+            r"remove the partial record",
+        )
+    ],
+    "mosquitto_full_disk": [
+        Cause(
+            "a failed write or sync is ignored",
+            r"lost the old retained message|no start",
+            r"^failed \w+ mosquitto\.db\.new (?s:.*)^(kept)? rename \S+ to mosquitto\.db$",
         )
     ],
 }
@@ -103,15 +118,16 @@ EARLY_REPLY = Cause(
 )
 
 CASES = [*DEFECTS, *ETCDS, *(name + suffix for name in SOUND for suffix in ("", "_unsafe"))]
-CASES.append("sqlite3_full_disk")
+CASES += ["sqlite3_full_disk", "lmdb_full_disk"]
 
 
 def perform(name, recorder):
     """Test the case *name*. Return the result and what is wrong in it."""
     if name in DEFECTS:
         program = import_module(f"examples.crash_defects.{name}")
-    elif name == "sqlite3_full_disk":
-        program = SOUND["sqlite3"]("sqlite3", safe=True, errors="ENOSPC")
+    elif name.endswith("_full_disk"):
+        module = name.removesuffix("_full_disk")
+        program = SOUND[module](module, safe=True, errors="ENOSPC")
     elif name in ETCDS:
         program = Etcd(ETCDS[name]())
     else:
@@ -124,11 +140,14 @@ def perform(name, recorder):
         errors=getattr(program, "errors", ()),
         runs="runs/crash-defects",
         recorder=recorder,
+        fail_on_gaps=name.endswith("_full_disk"),
     )
     if name in DEFECTS:
         return result, problems(result.failures, DEFECTS[name])
     if name == "etcd_early_reply":
         return result, problems(result.failures, [EARLY_REPLY])
+    if "work after a full disk" in {gap.subject for gap in result.gaps}:
+        return result, ["did not carry on after a full disk"]
     if not name.endswith("_unsafe"):
         return result, [] if result.passed else ["did not pass"]
     # Without any sync, the files may also be corrupted in many ways.

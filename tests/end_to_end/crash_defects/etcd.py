@@ -11,18 +11,9 @@ from contextlib import closing, contextmanager, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 
-from tests.end_to_end.targets.cases import Release
-from tests.end_to_end.targets.install import install_release
+from tests.end_to_end.crash_defects.releases import installed
 
-DEFECTIVE = Release("etcd", "3.4.16")
 VALUE = b64encode(b"value" * 20).decode()
-
-
-def defective_etcd():
-    program = DEFECTIVE.folder.absolute() / "bin/etcd"
-    if not program.exists() and (problem := install_release(DEFECTIVE)):
-        raise ValueError(problem)
-    return program
 
 
 def fixed_etcd():
@@ -31,7 +22,7 @@ def fixed_etcd():
     raise ValueError("it needs Debian's etcd-server, which .ci/programs unpacks")
 
 
-ETCDS = {"etcd_early_reply": defective_etcd, "etcd": fixed_etcd}
+ETCDS = {"etcd_early_reply": lambda: installed("etcd_early_reply"), "etcd": fixed_etcd}
 
 
 class Etcd:

@@ -1,5 +1,6 @@
 """Stores that must pass a crash test, each with a documented unsafe setting that must fail it."""
 
+from contextlib import suppress
 from hashlib import shake_128
 from importlib import import_module
 
@@ -28,11 +29,18 @@ class Store:
     def run(self):
         self.open()
         for key in range(1, 7):
-            self.put(key)
+            self.retrying(self.put, key)
             print(key)
             if key == 4:
-                self.checkpoint()
+                self.retrying(self.checkpoint)
         self.db.close()
+
+    def retrying(self, step, *arguments):
+        """Carry on after an error, as a service would."""
+        for _ in range(2 * bool(self.errors)):
+            with suppress(self.library.Error):
+                return step(*arguments)
+        return step(*arguments)
 
     def check(self, acknowledged):
         self.open()

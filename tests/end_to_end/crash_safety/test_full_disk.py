@@ -1,22 +1,49 @@
 """No failed call and no full disk makes huffleraft lose what it has acknowledged."""
 
+from contextlib import suppress
 from functools import partial
 
 import pytest
 
+from huffleraft.journal_file import JournalFile
 from tests.end_to_end.crash_safety import test_backup as backup
 from tests.end_to_end.crash_safety import test_journal as journal
 from tests.end_to_end.crash_safety import test_node_store as store
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(1200)]
 
+
+def apply_and_reopen_after_errors():
+    acknowledged = 0
+    for _ in range(3):
+        with suppress(OSError), JournalFile("n1/journal") as file:
+            member = journal.Member(True, file)
+            for command in journal.COMMANDS[acknowledged:]:
+                if command not in member.state:  # A write that failed may have been stored.
+                    if member.state:
+                        member.replica.take_snapshot(b" ".join(member.state), 0)
+                        member.serve()
+                    member.replica.propose(command, 0)
+                    member.serve()
+                acknowledged += 1
+                print(f"applied {len(member.state)}")
+            return
+
+
+def back_up_again_after_errors():
+    for _ in range(3):
+        with suppress(AssertionError):  # The command did not exit with 0.
+            backup.back_up()
+            return
+
+
 PROGRAMS = {
     "journal": (
         partial(journal.Member, True),
-        partial(journal.run, True),
+        apply_and_reopen_after_errors,
         partial(journal.check, True),
     ),
-    "backup": (backup.former_backup, backup.back_up, backup.check_backup),
+    "backup": (backup.former_backup, back_up_again_after_errors, backup.check_backup),
     "node": (partial(store.contents, store.NODE), store.run, store.check),
 }
 
@@ -31,3 +58,4 @@ def test_nothing_acknowledged_is_lost(crash_test, name, tmp_path):
 
     print(result)
     assert "Filled the disk at 0 " not in str(result)
+    assert "work after a full disk" not in {gap.subject for gap in result.gaps}

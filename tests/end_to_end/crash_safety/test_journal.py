@@ -17,8 +17,8 @@ COMMANDS = [b"a" * 10, b"b" * 5000, b"c" * 600]
 class Member:
     """The only member of a cluster. Its state is the list of the applied commands."""
 
-    def __init__(self, snapshot_files):
-        self.journal, self.state = JournalFile("n1/journal"), []
+    def __init__(self, snapshot_files, journal=None):
+        self.journal, self.state = journal or JournalFile("n1/journal"), []
         self.replica = Replica(
             "n1",
             self.journal.read(),

@@ -1,6 +1,7 @@
 """A node's store keeps its vote, log and rows through a compaction, a snapshot and a checkpoint."""
 
 import os
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
@@ -11,6 +12,7 @@ import pytest
 from huffleraft.core.effects import Persist
 from huffleraft.core.log import Entry, Snapshot
 from huffleraft.core.types import Vote
+from huffleraft.errors import StorageFull
 from huffleraft.ports import Flush, Row
 from huffleraft.store.memory import MemoryDisk, open_memory
 from huffleraft.store.sqlite import open_sqlite
@@ -62,13 +64,21 @@ def expected():
     return [anyio.run(after, count) for count in range(len(STEPS) + 1)]
 
 
+async def repeat_while_full(step, store):
+    """Repeat *step* as a node does, but not for ever."""
+    for _ in range(2):
+        with suppress(StorageFull):
+            return await step(store)
+    return await step(store)
+
+
 def run(exit_after=None):
     async def steps():
         store, _ = await open_sqlite(NODE, found=FOUNDING)
         store._writer.on_idle = lambda: False  # Idle work would make the recording depend on time.
         try:
             for name, step in STEPS.items():
-                await step(store)
+                await repeat_while_full(step, store)
                 print(name)
                 if name == exit_after:
                     os._exit(0)
