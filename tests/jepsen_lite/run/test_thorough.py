@@ -438,6 +438,14 @@ def test_jobs_do_not_change_the_result(thorough):
     assert (names(forked), forked.gaps, forked.verdict) == (names(alone), alone.gaps, alone.verdict)
 
 
+def test_a_part_that_misses_ctrl_c_is_aborted_after_a_limit(thorough, monkeypatch):
+    module = "jepsen_lite.run.thorough"
+    monkeypatch.setattr(f"{module}.coordinator.STOP_FACTOR", 0)
+    monkeypatch.setattr(f"{module}.execution.ABORT_SECONDS", 0)
+    monkeypatch.setattr(f"{module}.execution.Forked.send_signal", lambda *_: None)
+    assert thorough(["endless", "true stopped"], jobs=2).verdict is Verdict.UNKNOWN
+
+
 def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
     result = thorough(["endless", "false"], jobs=2)
     assert (result.verdict, names(result)) == (Verdict.FALSE, ["register power-loss"])
