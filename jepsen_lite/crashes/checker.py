@@ -146,6 +146,7 @@ class Checker:
         with closing(self._archive), ExitStack() as stack:
             for worker in (*self._busy, *self._idle):
                 stack.callback(worker.close)
+            self._busy.clear()
             self._idle.clear()
 
     def _start(self, state: State) -> _Worker:

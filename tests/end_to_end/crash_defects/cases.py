@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from importlib import import_module
 
 from jepsen_lite import crash_test
+from jepsen_lite.crashes.options import STATES
 from jepsen_lite.report.calls import call_text
 from tests.end_to_end.crash_defects.etcd import ETCDS, Etcd
 from tests.end_to_end.crash_defects.sound_stores import SOUND
@@ -141,6 +142,7 @@ def perform(name, recorder):
         runs="runs/crash-defects",
         recorder=recorder,
         fail_on_gaps=name.endswith("_full_disk"),
+        states=4000 if name == "sqlite3_full_disk" else STATES,  # ptrace sees more of its calls.
     )
     if name in DEFECTS:
         return result, problems(result.failures, DEFECTS[name])

@@ -2,13 +2,17 @@
 
 from contextlib import suppress
 from functools import partial
+from random import Random
 
 import pytest
 
+from huffleraft import SyncClient
+from huffleraft.cli import main
 from huffleraft.journal_file import JournalFile
 from tests.end_to_end.crash_safety import test_backup as backup
 from tests.end_to_end.crash_safety import test_journal as journal
 from tests.end_to_end.crash_safety import test_node_store as store
+from tests.huffleraft.client.test_both_clients import server
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(1200)]
 
@@ -31,10 +35,13 @@ def apply_and_reopen_after_errors():
 
 
 def back_up_again_after_errors():
-    for _ in range(3):
-        with suppress(AssertionError):  # The command did not exit with 0.
-            backup.back_up()
-            return
+    with server() as node, SyncClient(node.address) as client:
+        client.set("several pages", Random(0).randbytes(20_000))
+        for _ in range(3):
+            with pytest.raises(SystemExit) as exited:
+                main(["cluster", "backup", "backup", "--endpoints", node.address, "-o", "jsonl"])
+            if not exited.value.code:
+                return
 
 
 PROGRAMS = {
@@ -58,4 +65,4 @@ def test_nothing_acknowledged_is_lost(crash_test, name, tmp_path):
 
     print(result)
     assert "Filled the disk at 0 " not in str(result)
-    assert "work after a full disk" not in {gap.subject for gap in result.gaps}
+    assert not {"short writes", "work after a full disk"} & {gap.subject for gap in result.gaps}
