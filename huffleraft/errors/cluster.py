@@ -103,6 +103,10 @@ class HandshakeRefused(StructuredError):
     template = "the peer connection was refused: {why}"
 
 
+class WrongNode(HandshakeRefused):
+    """Another node than the expected one responded at an address."""
+
+
 @dataclass(eq=False)
 class StateDiverged(StructuredError):
     """The node *node_id* makes no backup, because its state differs from that of other members."""

@@ -26,7 +26,7 @@ from huffleraft.http.etcd.routes import ETCD_ROUTES
 from huffleraft.http.limits import KV_PATH, is_for_etcd
 from huffleraft.http.messages import Request
 from huffleraft.http.options import SESSION, parse_key, parse_options
-from huffleraft.http.problems import Problem, to_problem
+from huffleraft.http.problems import Problem, not_ready, to_problem
 from huffleraft.http.route import Keys, Route, Rule
 from huffleraft.http.table import ROUTES, find_rule
 from huffleraft.kv.commands import CONDITIONAL_SINCE
@@ -132,6 +132,8 @@ class Access:
         self._use(self._file.value)
         self.level: Callable[[], int] = lambda: OLDEST
         """A function that returns the cluster version. It is replaced when the node is opened."""
+        self.has_caught_up: Callable[[], bool] = lambda: True
+        """Returns whether `level` can be trusted. An empty log looks like the oldest version."""
         self.reloads = 0
         """How many times the rules have changed."""
         self.on_reload: set[Callable[[], None]] = set()
@@ -175,6 +177,8 @@ class Access:
             return name
         caller = self._callers[name]
         if caller.prefix and is_about_a_session(head) and self.level() < CONDITIONAL_SINCE:
+            if not self.has_caught_up():  # a client that is forbidden sessions never asks again
+                return not_ready("it does not know the cluster version yet", 0)
             return _forbidden(
                 f"{name} is limited to the prefix {caller.prefix!r}, and so cannot use sessions "
                 "until `huffleraft cluster upgrade` gives them owners; write without a session"

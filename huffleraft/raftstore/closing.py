@@ -66,6 +66,7 @@ class Closing:
         Do not use this around a write. Stopping promises that nothing was changed, but a cancelled
         write may still take effect.
         """
+        self._node.api.require_own_loop()
         self.require_open()
         with anyio.CancelScope() as wait:
             self._waits.add(wait)

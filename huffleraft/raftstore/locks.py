@@ -61,6 +61,7 @@ class LocalLocks(async_transport.Transport):
         self, key: str, ttl: int, value: bytes, timeout: float | None
     ) -> AbstractAsyncContextManager[async_lock.Lock]:
         """Implement `RaftStore.lock`."""
+        self._opened.node.api.require_own_loop()
         return async_lock.hold(self._state, self.run, key, ttl=ttl, value=value, timeout=timeout)
 
     def hold_in_thread(
@@ -99,6 +100,7 @@ class LocalLocks(async_transport.Transport):
 
     async def run(self, steps: Steps[T]) -> T:
         """Run the generator *steps* and return its result."""
+        self._opened.node.api.require_own_loop()
         with self.translating_errors():
             return await super().run(steps)
 

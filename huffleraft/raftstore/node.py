@@ -95,6 +95,7 @@ class NodeOperations:
 
         Raises NoSuchMember if the node was never a member. Raises QuorumAtRisk if too few of the
         remaining voters are responding to form a quorum. Set *force* to skip the quorum check.
+        Without *force*, a leader transfers its leadership before it is removed.
         """
         await self._members.remove(node_id, force=force, timeout=timeout)
 

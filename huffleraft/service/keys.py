@@ -47,6 +47,7 @@ from huffleraft.machine import results as common
 from huffleraft.machine.commands import Register, RegisterOwned, SessionStamp
 from huffleraft.machine.results import Registered
 from huffleraft.runtime.requests.pending import Answer
+from huffleraft.service.levels import Levels
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.results import ApiOutcome
 from huffleraft.service.retries import Retries
@@ -91,6 +92,7 @@ class KeyOperations:
         self._machine = opened.machine
         self._forward = forward
         self._retries = Retries(opened.node, opened.settings, retry=retry)
+        self._levels = Levels(opened.node, self._retries)
         self._propose = partial(opened.node.api.write, forward=forward)
 
     def set(
@@ -145,6 +147,8 @@ class KeyOperations:
     ) -> ApiOutcome[Registered]:
         """Register a new session. If *owner* is given, only that caller can use the session."""
         command: Command = Register()
+        if owner is not None and self._levels.is_unknown(CONDITIONAL_SINCE):
+            timeout = await self._levels.catch_up(timeout)
         if owner is not None and self._level >= CONDITIONAL_SINCE:
             command = RegisterOwned(owner)
         answer = await self._write(command, timeout)
@@ -235,15 +239,23 @@ class KeyOperations:
         self._require_keys()
         if command.session is None:
             owner = None
-        if changed is not None:
-            self._require_level(CONDITIONAL_SINCE)
-        elif owner is None or self._level < CONDITIONAL_SINCE:
+        if changed is None and owner is None:
             return self._write(command, timeout)
-        return self._write(Conditional(command, owner, changed), timeout)
+        conditional = Conditional(command, owner, changed)
+        if self._level >= CONDITIONAL_SINCE:
+            return self._write(conditional, timeout)
+        if changed is None and self._node.has_caught_up:
+            return self._write(command, timeout)
 
-    def _require_level(self, needed: int) -> None:
-        if self._level < needed:
-            raise errors.LevelTooLow(needed, self._level)
+        async def after_catching_up() -> Answer:
+            left = await self._levels.catch_up(timeout)
+            if self._level >= CONDITIONAL_SINCE:
+                return await self._write(conditional, left)
+            if changed is not None:
+                raise errors.LevelTooLow(CONDITIONAL_SINCE, self._level)
+            return await self._write(command, left)
+
+        return after_catching_up()
 
     def _write(self, command: Command, timeout: float | None) -> Awaitable[Answer]:
         propose = partial(self._propose, encode_command(command))

@@ -5,6 +5,8 @@ Decisions 8, 10 and 12 in docs/decisions explain the design.
 
 from __future__ import annotations
 
+from functools import partial
+
 import anyio
 
 from huffleraft.codec.levels import NEWEST, OLDEST
@@ -12,10 +14,13 @@ from huffleraft.core import Configuration, Leader, LogIndex, NodeId, Server
 from huffleraft.errors import (
     BadRequest,
     ConfigurationInvalid,
+    Halted,
     MemberRefused,
+    MemberRemoved,
     MemberUnreachable,
     NotLeader,
     OutcomeUnknown,
+    TransferPending,
 )
 from huffleraft.naming import check_advertised
 from huffleraft.runtime.peers.handshake import Welcome
@@ -24,6 +29,7 @@ from huffleraft.runtime.requests.change_requests import (
     ChangeRequest,
     Promote,
     decode_standings,
+    encode_standings,
 )
 from huffleraft.runtime.requests.pending import Answer, no_leader
 from huffleraft.service.parts import OpenedNode
@@ -36,7 +42,7 @@ from huffleraft.service.results import (
     Newcomer,
     Roster,
 )
-from huffleraft.service.retries import Retries
+from huffleraft.service.retries import PAUSE, Retries
 from huffleraft.wire import Standing
 
 
@@ -87,7 +93,8 @@ class MemberOperations:
         """Remove the member *node_id*. Removing a member a second time is not an error.
 
         Raises NoSuchMember if the node was never a member. Raises QuorumAtRisk if too few of the
-        remaining voters are responding to form a quorum. *force* skips the quorum check.
+        remaining voters are responding to form a quorum. *force* skips the quorum check,
+        and the transfer of leadership that precedes the removal of a leader.
         """
         outcome = await self.change_members(
             MemberChange(remove=(node_id,), force=force), timeout=timeout
@@ -115,16 +122,58 @@ class MemberOperations:
             except ConfigurationInvalid as error:
                 raise BadRequest(error.why) from None
 
-        async def step(left: float) -> ApiOutcome[MembersChanged]:
-            deadline = anyio.current_time() + left
-            request = await self._build_request(change, deadline)
-            left = deadline - anyio.current_time()
-            answer = await self._node.api.change_members(request, left, forward=self._forward)
-            changed = decode_change(request, answer, self._node.server.configuration)
-            return ApiOutcome(changed, answer.index, answer.term)
-
         seconds = self._retries.seconds(timeout)
-        return await self._retries.attempt(step, seconds, repeatable=True)
+        deadline = anyio.current_time() + seconds
+        self._node.api.require_own_loop()
+        self._node.require_open()
+        removes_leader = self._node.server.leader in change.remove
+        try:
+            return await self._retries.attempt(
+                partial(self._step, change), seconds, repeatable=True
+            )
+        except TransferPending:
+            if not removes_leader or (left := deadline - anyio.current_time()) <= 0:
+                raise
+        # The leader hands over before it is removed. One request must still be enough for that.
+        patient = MemberOperations(self._opened, forward=True, retry=True)
+        return await patient.change_members(change, timeout=left)
+
+    async def _step(self, change: MemberChange, seconds: float) -> ApiOutcome[MembersChanged]:
+        deadline = anyio.current_time() + seconds
+        request = await self._build_request(change, deadline)
+        left = deadline - anyio.current_time()
+        try:
+            answer = await self._node.api.change_members(request, left, forward=self._forward)
+        except (OutcomeUnknown, Halted):
+            if (own := await self._answer_from_own_removal(request, deadline)) is None:
+                raise
+            answer = own
+        changed = decode_change(request, answer, self._node.server.configuration)
+        return ApiOutcome(changed, answer.index, answer.term)
+
+    async def _answer_from_own_removal(
+        self, request: ChangeRequest, deadline: float
+    ) -> Answer | None:
+        """Return the response to *request*, if this node halts because it has taken effect.
+
+        The leader may close its connection to a removed node before it has responded.
+        """
+        node = self._node
+        if node.server.id not in request.remove or request.level > node.level:
+            return None
+
+        def is_in_log() -> bool:
+            return set(request.remove).isdisjoint(node.server.configuration.members)
+
+        while node.closed is None and is_in_log() and anyio.current_time() < deadline:  # noqa: ASYNC110
+            await anyio.sleep(PAUSE)
+        if not (
+            isinstance(node.failure, MemberRemoved) and (is_in_log() or len(request.named) == 1)
+        ):
+            return None
+        server = node.server
+        roles = {member: _find_standing(server, member) for member in server.configuration.members}
+        return Answer(encode_standings(roles), server.membership.index, server.current_term)
 
     async def transfer_leadership(
         self,

@@ -21,7 +21,6 @@ from huffleraft.runtime.peers.network import PeerNetwork
 from huffleraft.settings import NodeSettings
 from huffleraft.store.memory import MemoryDisk, MemoryStore
 from huffleraft.store.sqlite import SqliteStore
-from huffleraft.system.binding import bound_address
 from huffleraft.tls.credentials import Credentials
 
 _log = logging.getLogger("huffleraft.node")
@@ -39,6 +38,8 @@ class OpenedNode:
     network: PeerNetwork | None
     hub: MemoryHub | None
     listening: socket.socket | None
+    address: str | None
+    """The HOST:PORT that `listening` is bound to. It stays after the socket has closed."""
     cluster_id: str
     advertised: str | None
     seeds: tuple[str, ...]
@@ -49,8 +50,10 @@ class OpenedNode:
     """The node's TLS certificate and key, or None if it does not use TLS."""
 
     def __post_init__(self) -> None:
+        node = self.node
+        if self.network is not None:
+            self.network.has_caught_up = lambda: node.has_caught_up
         if isinstance(self.store, SqliteStore):
-            node = self.node
             self.store.is_node_stopping = lambda: (node.closed or node.failure) is not None
 
     @property
@@ -62,11 +65,6 @@ class OpenedNode:
     def server(self) -> Server:
         """The current state of the Raft core, as an immutable value."""
         return self.node.server
-
-    @property
-    def address(self) -> str | None:
-        """The HOST:PORT that the node's socket is bound to, or None if it does not listen."""
-        return bound_address(self.listening) if self.listening is not None else None
 
     async def identify_newcomer(self, address: str) -> Welcome:
         """Connect to the node at *address*, and return its handshake.

@@ -157,6 +157,7 @@ class Service(Coordination):
         Raises IndexMissed if the node is already past *hash_index* or does not reach it soon, and
         ReadTimedOut if hashing takes longer than *timeout*.
         """
+        self._node.api.require_own_loop()
         return await build_status(self._opened, hash=hash, hash_index=hash_index, timeout=timeout)
 
     async def ready(
@@ -167,6 +168,7 @@ class Service(Coordination):
         If *noleader* is true, the node can be ready even if it knows no leader. If *max_staleness*
         is given, the node is ready only if its state is at most that many seconds old.
         """
+        self._node.api.require_own_loop()
         return await check_readiness(self._opened, noleader=noleader, max_staleness=max_staleness)
 
     def facts(self) -> Facts:

@@ -12,6 +12,7 @@ import anyio
 from anyio.abc import ByteStream
 
 from huffleraft.errors import HandshakeRefused
+from huffleraft.errors.cluster import WrongNode
 from huffleraft.tls.credentials import Credentials
 from huffleraft.tls.identity import Identity
 from huffleraft.tls.stream import TlsAttribute, TlsStream
@@ -52,9 +53,10 @@ async def secure_link(
             ) from None
         why = getattr(error, "verify_message", None) or error.reason
         raise HandshakeRefused(f"either its certificate or ours was rejected: {why}") from None
-    rejection = check_peer(secured, credentials, callee)
-    if rejection is not None:
+    if (rejection := check_peer(secured, credentials)) is not None:
         raise HandshakeRefused(rejection)
+    if (rejection := check_peer(secured, credentials, callee)) is not None:
+        raise WrongNode(rejection)
     return secured
 
 

@@ -26,7 +26,9 @@ from huffleraft.errors import (
     HuffleraftError,
     MemberRefused,
     MemberRemoved,
+    NoLeader,
     SeedsSilent,
+    TransferPending,
 )
 from huffleraft.naming import check_advertised
 from huffleraft.runtime.peers.network import PeerNetwork
@@ -46,9 +48,9 @@ _SEEDS_SECONDS: Final = 2.0
 """How many seconds a joining node tries a list of endpoints before it rebuilds the list."""
 
 _PENDING_TOLERATED: Final = 20
-"""How many ChangePending errors to ignore before logging a warning.
+"""How many temporary refusals to ignore before logging a warning.
 
-A few of these errors are normal after each election.
+A few are normal after each election, and until this node has connected to the leader.
 """
 
 
@@ -115,7 +117,7 @@ class Joining:
 
         Raises MemberRefused or MemberRemoved if the cluster rejects the node permanently.
         """
-        pending = 0
+        pending, is_member = 0, self._is_done()
         while not self._is_done():
             try:
                 await self._step()
@@ -125,7 +127,7 @@ class Joining:
                 if self._node.server.configuration.address_of(self._node.server.id) is None:
                     raise
                 self._warn(str(refusal))
-            except ChangePending as change:
+            except (ChangePending, NoLeader, TransferPending) as change:
                 pending += 1
                 if pending > _PENDING_TOLERATED:
                     self._warn(str(change))
@@ -133,6 +135,9 @@ class Joining:
                 self._warn(str(error))
             if not self._is_done():
                 await anyio.sleep(_PAUSE)
+        # A joint configuration also needs a majority of the former voters, so none may stop yet.
+        while not is_member and self._node.server.configuration.is_joint:  # noqa: ASYNC110
+            await anyio.sleep(_PAUSE / 10)
         self._joined.set()
 
     def _is_done(self) -> bool:

@@ -192,6 +192,7 @@ async def open_node(
         undo.pop_all()
     if rules is not None:
         rules.level = lambda: node.server.configuration.level
+        rules.has_caught_up = lambda: node.node.has_caught_up
     return node, rules
 
 
@@ -329,6 +330,7 @@ async def _assemble_node(
         network=network if isinstance(network, PeerNetwork) else None,
         hub=hub,
         listening=listening,
+        address=bound_address(listening) if listening is not None else None,
         cluster_id=recovered.cluster_id,
         advertised=start.address or None,
         seeds=seeds,

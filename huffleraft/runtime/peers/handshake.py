@@ -19,6 +19,7 @@ import msgspec
 from huffleraft.codec.fields import UNREADABLE, Number
 from huffleraft.codec.levels import NEWEST, OLDEST
 from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
+from huffleraft.errors.cluster import WrongNode
 from huffleraft.naming import ADDRESS_BYTES_MAX
 from huffleraft.runtime.peers.frames import MAGIC, framed
 
@@ -224,6 +225,8 @@ def validate_answer(
         refused = f"{callee or 'the other node'} refused the connection: {response.why}"
         if response.other_cluster:
             raise OtherClusterRefused(f"{refused}; two clusters cannot merge, so keep them apart")
+        if callee is not None and response.node_id not in ("", callee):
+            raise WrongNode(refused)
         raise HandshakeRefused(refused)
     if response.version not in VERSIONS:
         raise HandshakeRefused(
@@ -233,7 +236,7 @@ def validate_answer(
         )
     why = _reason_to_refuse(me, response.cluster_id, response.node_id)
     if why is None and callee is not None and response.node_id != callee:
-        why = (
+        raise WrongNode(
             f"{response.node_id} responded at the address of {callee}: "
             "give each node its own address, and configure it identically on every node"
         )

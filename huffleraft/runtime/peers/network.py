@@ -10,7 +10,7 @@ listener examines the first bytes of each connection, and passes peer connection
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup, TaskStatus
@@ -78,22 +78,25 @@ class PeerNetwork:
         self._settings = settings
         self._clock = clock
         self._dice = dice
+        self._nonce = random_identity()
         self.gate = Gate(
             Driver(DiskImage.new(me.node_id).next_boot(), clock.now()),  # until a node attaches
             storage=me.storage,
-            nonce=random_identity(),
+            nonce=self._nonce,
             # A refused process that is still running tries again within half of this time.
             report_seconds=2 * (settings.redial_max + settings.dial_timeout),
             now=clock.now,
         )
         self.gate.on_review = self._review
+        self.has_caught_up: Callable[[], bool] = lambda: True
+        """Returns whether the node has applied what was committed when it started."""
         self._addresses: Mapping[NodeId, str] = {}
         self._found: dict[NodeId, str] = {}
         self._callers: dict[NodeId, str] = {}
         self._links: dict[NodeId, OutgoingLink] = {}
         self._incoming: dict[NodeId, IncomingLink] = {}
         self._without_leases: set[NodeId] = set()
-        self._complaints: dict[str, None] = {}
+        self._complaints: dict[str, int] = {}
         self._inbox: Inbox | None = None
         self._tasks: TaskGroup | None = None
         self.sent = 0
@@ -199,7 +202,14 @@ class PeerNetwork:
             level=self._level,
             lost=self._link_lost,
             told_to_leave=self._told_to_leave,
+            may_have_left=self._may_have_left,
         )
+
+    def _may_have_left(self, peer: NodeId) -> bool:
+        """Return whether *peer* was removed, or the entries that we still lack may remove it."""
+        server = self.gate.server
+        is_replaying = server.leader not in (None, server.id, peer) and not self.has_caught_up()
+        return is_replaying or peer in dict(server.membership.leaving)
 
     async def _find_missing_peers(self) -> None:
         """Periodically search for unreachable peers.
@@ -338,7 +348,10 @@ class PeerNetwork:
             has_left=inbox.has_left,
         )
         if isinstance(reply, Refusal):
-            return await self._refuse(stream, hello.node_id, reply)
+            # A removed node warns by itself, and so does our own link if it has reached us.
+            is_own = passport_of(hello).nonce == self._nonce
+            level = logging.INFO if reply.removed or is_own else logging.WARNING
+            return await self._refuse(stream, hello.node_id, reply, level)
         # A caller that wanted another node learns from our response that it has the wrong address.
         is_misdirected = hello.introduction and hello.introduction.receiver != self._me.node_id
         stays = hello.boot != INQUIRY_BOOT and not is_misdirected
@@ -350,12 +363,12 @@ class PeerNetwork:
         return (hello if stays else None), reader
 
     async def _refuse(
-        self, stream: ByteStream, who: str, refusal: Refusal
+        self, stream: ByteStream, who: str, refusal: Refusal, level: int = logging.WARNING
     ) -> tuple[None, FrameReader]:
         why = refusal.why
         if refusal.other_cluster:
             why = self.gate.refuse_other_cluster(who, why)
-        self._log_once(f"refused {who}: {why}")
+        self._log_once(f"refused {who}: {why}", level)
         await stream.send(opening(refusal))
         return None, FrameReader()
 
@@ -439,9 +452,9 @@ class PeerNetwork:
                 # When the peer reconnects, the handshake will tell it that it has been removed.
                 incoming.close()
 
-    def _log_once(self, complaint: str) -> None:
-        if complaint not in self._complaints:
+    def _log_once(self, complaint: str, level: int = logging.WARNING) -> None:
+        if level > self._complaints.get(complaint, logging.NOTSET):
             if len(self._complaints) >= _COMPLAINTS_KEPT:
                 del self._complaints[next(iter(self._complaints))]
-            self._complaints[complaint] = None
-            _log.warning("%s", complaint)
+            self._complaints[complaint] = level
+            _log.log(level, "%s", complaint)

@@ -34,6 +34,7 @@ from huffleraft.core.messages import AppendEntriesRequest
 from huffleraft.core.types import NodeId
 from huffleraft.driver.gate import Gate
 from huffleraft.errors import FrameInvalid, HandshakeRefused, MemberRemoved
+from huffleraft.errors.cluster import WrongNode
 from huffleraft.ports import Clock, Dice
 from huffleraft.runtime.peers.dialling import LOST, dial
 from huffleraft.runtime.peers.frames import KEEPALIVE
@@ -92,6 +93,7 @@ class OutgoingLink:
         level: Callable[[], int],
         lost: Callable[[NodeId], None],
         told_to_leave: Callable[[], None],
+        may_have_left: Callable[[NodeId], bool],
     ) -> None:
         self.peer = peer
         self.address = address
@@ -104,9 +106,10 @@ class OutgoingLink:
         self._level = level
         self._lost = lost
         self._told_to_leave = told_to_leave
+        self._may_have_left = may_have_left
         self._scope = anyio.CancelScope()
         self._pause = anyio.CancelScope()
-        self._complaint = ""
+        self._complaint, self._failing_since, self._logged = "", 0.0, logging.NOTSET
         # The state of the current connection, if there is one.
         self.up = False
         self.version = 0  # the agreed version of the peer protocol
@@ -307,10 +310,20 @@ class OutgoingLink:
         connection.cancel()
 
     def _log_once(self, failure: Exception) -> None:
-        """Log why dialing failed, unless the previous attempt failed for the same reason."""
+        """Log why dialing failed, unless that has been logged for the previous attempt.
+
+        A removed member's address may be reused. Another node at the peer's address is therefore
+        worth a warning only once this node has had time to learn of such a removal.
+        """
         known = isinstance(failure, FrameInvalid | HandshakeRefused)
-        complaint = str(failure) if known else "it cannot be reached"
+        complaint, now = str(failure) if known else "it cannot be reached", self._clock.now()
         if complaint != self._complaint:
-            self._complaint = complaint
-            level = logging.WARNING if known else logging.INFO
+            self._complaint, self._failing_since, self._logged = complaint, now, logging.NOTSET
+        is_recent = now < self._failing_since + self._settings.election_min
+        is_excused = (isinstance(failure, WrongNode) and is_recent) or self._may_have_left(
+            self.peer
+        )
+        level = logging.WARNING if known and not is_excused else logging.INFO
+        if level > self._logged:
+            self._logged = level
             _log.log(level, "no link to %s at %s: %s", self.peer, self.address, complaint)

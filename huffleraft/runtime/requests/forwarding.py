@@ -80,6 +80,12 @@ class Forwarding:
         self._awaited: dict[int, tuple[NodeId, Request]] = {}
         self._leader: NodeId | None = None
         self._last_number = context.server.boot << _BOOT_BITS
+        self._has_led = False
+        self.expected_until = -math.inf
+        """Until when peers may forward requests here, because they know no later leader yet.
+
+        That is one heartbeat after the last such request, or after this node saw its successor.
+        """
 
     def forward(self, request: Request, leader: NodeId) -> None:
         """Forward *request* to *leader*, or fail it immediately if it cannot be sent."""
@@ -111,11 +117,11 @@ class Forwarding:
         def reply(answer: Forwarded) -> None:
             self._context.network.send(source, answer)
 
-        seconds = self._settings.request_timeout
+        now, seconds = self._context.clock.now(), self._settings.request_timeout
+        self.expected_until = now + self._settings.heartbeat
         if forward.timeout_ms is not None:
             seconds = forward.timeout_ms / 1000
-        deadline = self._context.clock.now() + seconds
-        return ForwardedRequest(forward, deadline=deadline, reply=reply, serve=serve)
+        return ForwardedRequest(forward, deadline=now + seconds, reply=reply, serve=serve)
 
     def answered(self, source: NodeId, answer: Forwarded) -> None:
         """Complete the pending request that *answer* refers to, if it was forwarded to *source*."""
@@ -150,6 +156,10 @@ class Forwarding:
         if leader == self._leader:
             return
         self._leader = leader
+        if self._has_led:
+            self.expected_until = self._context.clock.now() + self._settings.heartbeat
+        if leader is not None:
+            self._has_led = leader == self._context.server.id
         for number, (asked, request) in list(self._awaited.items()):
             if asked != leader and request.kind.is_read:
                 del self._awaited[number]

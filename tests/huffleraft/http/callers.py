@@ -55,6 +55,7 @@ class Callers:
             (400, "invalid-key"),
             (401, "unauthenticated"),
             (403, "forbidden"),
+            (503, "not-ready"),
         }
         assert (problem.status == 401) is ("WWW-Authenticate" in problem.headers)
         assert not any(token in problem.detail for token in self.tokens.values())

@@ -127,6 +127,12 @@ def test_who_has_a_prefix_gets_sessions_once_they_have_owners(
     assert callers.asks("writer", "PUT /v1/kv/app/a", session) == 200
 
 
+def test_a_node_that_is_catching_up_does_not_forbid_sessions(callers: Callers) -> None:
+    callers.access.level, callers.access.has_caught_up = lambda: 1, lambda: False
+
+    assert callers.asks("app", "POST /v1/sessions") == 503
+
+
 def test_a_token_is_whole_and_shown_once(callers: Callers) -> None:
     token = callers.tokens["reader"].encode()
     good = (b"Authorization", b"Bearer " + token)

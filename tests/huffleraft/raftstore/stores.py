@@ -214,6 +214,7 @@ async def stores(
     observe: Observe = _nobody,
     founded: Callable[[Path, dict[str, str]], Awaitable[None]] | None = None,
     patience: float = PATIENCE,
+    nodes_may_fail: bool = False,
 ) -> AsyncIterator[Stores]:
     """Run a cluster on SQLite and sockets under *root*, or in memory, and wait for its leader.
 
@@ -229,7 +230,13 @@ async def stores(
     with anyio.fail_after(patience):
         async with anyio.create_task_group() as tasks:
             cluster = Stores(
-                tasks, settings, bootstrap=bootstrap, root=root, hub=hub, observe=observe
+                tasks,
+                settings,
+                bootstrap=bootstrap,
+                root=root,
+                hub=hub,
+                observe=observe,
+                nodes_may_fail=nodes_may_fail,
             )
             try:
                 for node_id in ids:

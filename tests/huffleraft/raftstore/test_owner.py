@@ -123,7 +123,9 @@ async def test_a_halt_cancels_the_body_after_an_outer_node_has_closed():
 def test_a_blocking_node_that_halts_logs_why_and_gives_up_its_role(cause, caplog):
     with pytest.raises(type(cause)), RaftStore.open(disk := MemoryDisk(), node_id="n1") as store:
         store.set("k", b"v")
+        address = store.address
         halt_and_wait(store, disk, cause)
+        assert store.address == address
         status = store.status()
         assert (status["role"], status["leader"], status["ready"]) == ("follower", None, False)
         assert store.members().leader is store.server.leader is None
@@ -200,6 +202,30 @@ def test_another_event_loop_cannot_close_a_node():
         with pytest.raises(RuntimeError, match="event loop that opened it"):
             asyncio.run(block.__aexit__(None, None, None))
     assert not disk.locked
+
+
+@pytest.mark.parametrize("theirs", ["asyncio", "trio"])
+@pytest.mark.parametrize("ours", ["asyncio", "trio"])
+def test_a_call_from_another_event_loop_is_refused_and_not_applied(ours, theirs):
+    async def misuse(store):
+        for call in (
+            lambda: store.add("k"),
+            lambda: store.get("k", consistency="stale"),
+            lambda: store.lock("k").__aenter__(),
+            lambda: anext(store.watch("k", after=0)),
+            lambda: store.remove("n2"),
+            *(store.joined, store.ready, store.status, store.leader_known, store.take_snapshot),
+        ):
+            with anyio.fail_after(PATIENCE), pytest.raises(RuntimeError, match="that opened it"):
+                await call()
+
+    async def main():
+        async with RaftStore.open(MemoryDisk()) as store:
+            await store.add("k")
+            await anyio.to_thread.run_sync(lambda: anyio.run(misuse, store, backend=theirs))
+            assert await store.add("k") == 2
+
+    anyio.run(main, backend=ours)
 
 
 def test_the_body_may_cancel_and_await_all_other_asyncio_tasks():

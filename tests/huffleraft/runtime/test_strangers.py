@@ -78,7 +78,7 @@ async def test_who_does_not_belong_here_is_told_and_logged_once(
     async with living(peer):
         peer.network.connect({"n1": "127.0.0.1:1"})
         met, _ = await greeted(peer, Hello((1,), "c1", "n1", 2))
-        with caplog.at_level(logging.WARNING, "huffleraft.links"):
+        with caplog.at_level(logging.INFO, "huffleraft.links"):
             for _ in range(2):
                 stream, said = await greeted(peer, hello)
                 assert isinstance(said, Refusal)
@@ -87,7 +87,8 @@ async def test_who_does_not_belong_here_is_told_and_logged_once(
                 await stream.aclose()
         await met.aclose()
 
-    assert sum(why in record.getMessage() for record in caplog.records) == 1
+    levels = [record.levelname for record in caplog.records if why in record.getMessage()]
+    assert levels == ["INFO" if "removed" in why else "WARNING"]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,46 @@
+"""A node that joins has an old view of its cluster, which must mislead nobody."""
+
+import logging
+from dataclasses import replace
+
+import anyio
+import pytest
+
+from huffleraft import MemoryDisk, RaftStore, SessionStamp
+from huffleraft.errors import SessionUnknown
+from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
+
+pytestmark = pytest.mark.anyio
+
+
+async def test_sessions_have_owners_on_a_node_whose_log_is_still_empty():
+    async with growing_cluster() as cluster:
+        first = cluster.running["n1"]
+        new = await cluster.open("n2", join=first.address, learner=True)
+        registered = await new.local_api.patient.register_session(owner="ann", timeout=PATIENCE)
+        stamp = SessionStamp(registered.result.session, 1)
+        new = await cluster.open("n3", join=first.address, learner=True)
+
+        await new.local_api.patient.set("k", b"", session=stamp, owner="ann", timeout=PATIENCE)
+        with pytest.raises(SessionUnknown):
+            await first.local_api.set("k", b"", session=stamp, owner="bob")
+
+
+@pytest.mark.parametrize(
+    "other, warning", [(0, "two nodes share the id"), (1, "n2 responded at the address of n3")]
+)
+async def test_a_lasting_conflict_of_addresses_is_a_warning(other, warning, caplog):
+    addresses = free_addresses(2)
+    alias = addresses[other].replace("127.0.0.1", "localhost")
+    options = {
+        "bootstrap": {"n1": addresses[0], "n2": addresses[1], "n3": alias},
+        "settings": replace(SWIFT, heartbeat=0.02, election_min=0.1, founding_patience=0.01),
+    }
+    caplog.set_level(logging.WARNING, "huffleraft")
+    with anyio.fail_after(PATIENCE):
+        async with (
+            RaftStore.open(MemoryDisk(), node_id="n1", listen=addresses[0], **options),
+            RaftStore.open(MemoryDisk(), node_id="n2", listen=addresses[1], **options),
+        ):
+            while not any("no link" in one and warning in one for one in caplog.messages):  # noqa: ASYNC110
+                await anyio.sleep(0.01)

@@ -1,0 +1,180 @@
+"""What a leader does before it stops or is removed. `verification/maintenance` adds the load."""
+
+import anyio
+import pytest
+
+from huffleraft import MemoryHub
+from huffleraft.codec.levels import NEWEST
+from huffleraft.codec.peer_messages import Forward, Forwarded
+from huffleraft.core import AppendEntriesRequest, TimeoutNow
+from huffleraft.errors import MemberRemoved, NoSuchMember, QuorumAtRisk
+from huffleraft.raftstore.lifecycle import bootstrap
+from huffleraft.runtime.requests.change_requests import ChangeRequest
+from tests.huffleraft.raftstore.stores import SWIFT, stores
+from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
+
+pytestmark = pytest.mark.anyio
+
+
+class Hub(MemoryHub):
+    """Holds back the messages for which `holds(to, message)` is true."""
+
+    def __init__(self):
+        super().__init__()
+        self.holds, self.held = lambda *_: False, []
+
+    def deliver(self, source, to, message):
+        if self.holds(to, message):
+            self.held.append((source, to, message))
+            return True
+        return super().deliver(source, to, message)
+
+    async def release_after(self, seconds):
+        await anyio.sleep(seconds)
+        self.holds = lambda *_: False
+        for one in self.held:
+            self.deliver(*one)
+
+
+async def settled(cluster):
+    """Return the leader and then the followers, once all have the same log."""
+    await (await cluster.leader()).set("k", b"")
+    await anyio.sleep(SWIFT.heartbeat)
+    return [await cluster.leader(), *await cluster.followers()]
+
+
+@pytest.mark.parametrize("asked", [0, 1])
+@pytest.mark.parametrize("force, elections", [(False, 1), (True, 0)])
+async def test_a_successor_commits_the_leaders_removal_unless_it_is_forced(asked, force, elections):
+    async with stores(None, nodes_may_fail=True) as cluster:
+        nodes = await settled(cluster)
+        leader, term = nodes[0].node_id, nodes[0].server.current_term
+        as_over_http = nodes[asked].local_api.changing(forward=asked > 0)
+
+        assert (await as_over_http.remove(leader, force=force)).term == term + elections
+        assert isinstance(await cluster.ended(leader), MemberRemoved)
+
+
+async def test_the_successor_is_a_running_voter_that_stays():
+    async with stores(None, 5, nodes_may_fail=True) as cluster:
+        leader, leaving, stopped, other, _ = await settled(cluster)
+        term = leader.server.current_term
+        await cluster.close(stopped.node_id)
+
+        await other.change_members(remove=[leader.node_id, leaving.node_id])
+
+        assert (other.server.leader, other.server.current_term) == (other.node_id, term + 1)
+
+
+@pytest.mark.parametrize("error", [NoSuchMember, QuorumAtRisk])
+async def test_a_removal_that_is_refused_leaves_the_leader_in_place(error):
+    async with stores(None, hub=(hub := Hub())) as cluster:
+        leader, _, silent = await settled(cluster)
+        hub.holds = lambda to, _: to == silent.node_id  # only the core can notice this
+        await anyio.sleep(3 * SWIFT.election_max)
+        unknown = ["n9"] if error is NoSuchMember else []
+
+        with pytest.raises(error):
+            await leader.change_members(remove=[leader.node_id, *unknown])
+
+        await leader.local_api.set("k", b"")
+
+
+async def test_a_leader_commits_its_own_removal_if_nobody_takes_over():
+    async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
+        leader, *_ = await settled(cluster)
+        hub.holds = lambda _, message: isinstance(message, TimeoutNow)
+
+        await leader.remove(leader.node_id)
+
+        assert len(hub.held) == 1
+
+
+async def test_another_voter_takes_over_if_the_first_choice_turns_out_to_have_stopped():
+    hub = Hub()
+    async with stores(None, 4, hub=hub, nodes_may_fail=True) as cluster:
+        leader, stopping, other, _ = await settled(cluster)
+        hub.holds = lambda to, _: to == stopping.node_id
+
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(leader.remove, leader.node_id)
+            await cluster.until(lambda: leader.server.role.transfer)
+            await cluster.close(stopping.node_id)
+
+        assert leader.server.vote.voted_for == other.node_id
+
+
+async def test_a_node_that_removes_itself_needs_no_response_from_the_leader():
+    async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
+        leader, other, _ = await settled(cluster)
+        hub.holds = lambda _, message: isinstance(message, Forwarded)
+
+        await leader.remove(leader.node_id)
+
+        assert leader.node_id not in other.server.configuration.members
+
+
+async def test_a_leader_does_not_hand_over_to_a_node_that_has_just_stopped():
+    async with stores(None) as cluster:
+        leader, stopped, running = await settled(cluster)
+        await cluster.close(stopped.node_id)
+
+        assert await leader.transfer_leadership() == running.node_id
+
+
+async def test_a_leader_that_stops_before_its_first_commit_still_hands_over():
+    async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
+        _, new, _ = await settled(cluster)
+        hub.holds = lambda _, message: isinstance(message, AppendEntriesRequest)
+        tasks.start_soon(hub.release_after, SWIFT.heartbeat)
+        await new.transfer_leadership(new.node_id)
+
+        await cluster.close(new.node_id)
+
+        assert new.server.leader in cluster.running
+
+
+async def test_a_write_that_reaches_a_stopping_leader_after_its_handover_is_repeated():
+    async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
+        leader, _, other = await settled(cluster)
+        hub.holds = lambda _, message: isinstance(message, Forward)
+        tasks.start_soon(hub.release_after, SWIFT.heartbeat / 2)
+        tasks.start_soon(cluster.close, leader.node_id)
+
+        assert await other.add("count") == 1
+        assert hub.held[0][1] == leader.node_id
+
+
+async def test_a_response_counts_if_its_connection_closes_right_after_it():
+    def close_after_response(_, message):
+        if isinstance(message, Forwarded):
+            other._node.receive(leader.node_id, message)
+            other._node.link_lost(leader.node_id)
+
+    async with stores(None, hub=(hub := Hub())) as cluster:
+        leader, other, _ = await settled(cluster)
+        hub.holds = close_after_response
+
+        assert await other.add("count") == 1
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        lambda node: node.add("count"),
+        lambda node: node.renew(1),
+        lambda node: node.local_api.patient.watch_from(),
+        lambda node: node.local_api.patient.wait_for_lock("lock", 1, 0, 0.1),
+        lambda node: node.local_api.patient.set("k", b"", changed=()),
+    ],
+)
+async def test_a_follower_that_has_not_seen_an_upgrade_yet_does_not_ask_for_one(call, monkeypatch):
+    monkeypatch.setattr(bootstrap, "NEWEST", 1)
+    async with stores(None, hub=(hub := Hub())) as cluster, anyio.create_task_group() as tasks:
+        leader, late, _ = await settled(cluster)
+        hub.holds = lambda to, _: to == late.node_id
+        await leader._node.api.change_members(ChangeRequest(level=NEWEST))
+        tasks.start_soon(hub.release_after, SWIFT.heartbeat)
+        assert late.members().level == 1
+
+        await call(late)
