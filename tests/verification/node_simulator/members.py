@@ -131,10 +131,14 @@ class ChangingCluster(NodeCluster):
         )
         learners = self.committed.learners
         self._leaving.update(names)
+        # Only a forced change keeps a healthy leader from handing over before it is removed.
+        force = self.leader() in names and self._chance.random() < 0.5
         with suppress(Gone, HuffleraftError):
             await self.ask(
                 self.leader() or staying[0],
-                lambda store: store.change_members(remove=names, promote=learners, timeout=1.5),
+                lambda store: store.change_members(
+                    remove=names, promote=learners, force=force, timeout=1.5
+                ),
             )
 
     async def move(self) -> None:

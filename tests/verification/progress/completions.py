@@ -3,6 +3,7 @@
 from collections import Counter
 
 from huffleraft import core
+from jepsen_lite.targets.huffleraft.simulation.rare_events import commits_own_removal
 
 ELECTIONS = "completed: elections"
 WRITES = "completed: writes"
@@ -14,6 +15,7 @@ TRANSFERS = "completed: leadership transfers"
 RECOVERIES = "completed: recoveries from a disk"
 """A server restarted with its log, and then applied an entry that was not in it."""
 CHANGES = "completed: membership changes"
+OWN_REMOVALS = "completed: removals of the leader that commits them"
 IMPORTS = "completed: imports"
 """A cluster started from existing state and committed a write. The simulator counts this itself."""
 
@@ -49,6 +51,8 @@ class Completions:
             self._counts[ELECTIONS] += 1
             if (new.id, new.current_term) in self._asked_to_lead:
                 self._counts[TRANSFERS] += 1
+        if commits_own_removal(old, new):
+            self._counts[OWN_REMOVALS] += 1
         if new.commit_index > self._committed:
             self._note_commit(new)
         for effect in effects:

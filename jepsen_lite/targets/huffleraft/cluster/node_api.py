@@ -49,11 +49,15 @@ async def remove_member(cluster: _Cluster, node: str) -> int | None:
 
     The request is idempotent. Callers do not trust the response. They repeat the request until
     status polls confirm the removal.
+
+    The leader's own removal is forced. It would otherwise hand over first, and no run would test a
+    leader that commits its own removal.
     """
     leader = cluster.leader()
     if leader is None:
         return None
-    response = await _send(cluster, leader, HttpRequest("DELETE", f"/v1/members/{node}"))
+    query = "?force=true" if node == leader else ""
+    response = await _send(cluster, leader, HttpRequest("DELETE", f"/v1/members/{node}{query}"))
     return None if response is None else response.status
 
 

@@ -32,6 +32,8 @@ EXPIRED_TRANSFER: Final = "a transfer of leadership that expires"
 LEFT_BY_ANOTHER: Final = "a change of leader during a joint configuration"
 INTERRUPTED_INSTALL: Final = "a crash while a snapshot is installed"
 INSTALL_OVER_LOG: Final = "a snapshot that replaces a longer log"
+OWN_REMOVAL: Final = "a leader committing its own removal"
+"""Not in `EXPECTED_HOURS`, because the stored runs of earlier releases did not count it."""
 
 FORMER_WORDING: Final = {
     "an election that two took part in and nobody won": SPLIT_VOTE,
@@ -55,6 +57,16 @@ EXPECTED_HOURS: Final = {
 
 If an event has not occurred by then, something is probably preventing it.
 """
+
+
+def commits_own_removal(old: Server, new: Server) -> bool:
+    """Return whether a leader's step from *old* to *new* commits a configuration without it."""
+    return (
+        isinstance(old.role, Leader)
+        and old.current_term == new.current_term
+        and old.commit_index < new.membership.index <= new.commit_index
+        and new.id not in new.configuration.members
+    )
 
 
 class RareEvents:
@@ -84,6 +96,8 @@ class RareEvents:
             first = old.commit_index + 1
             if new.commit_index >= first and new.log[first].term < new.current_term:
                 self._seen[LATE_COMMIT] += 1
+        if commits_own_removal(old, new):
+            self._seen[OWN_REMOVAL] += 1
         if isinstance(event, TimerExpired):
             self._seen.update(self._timer_events(old, event.timer, new))
         for effect in effects:

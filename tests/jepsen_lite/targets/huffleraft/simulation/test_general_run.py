@@ -13,6 +13,8 @@ from jepsen_lite.plan import InvalidPlan
 from jepsen_lite.run.launch import new_run
 from jepsen_lite.targets.huffleraft.nemeses.kinds import HALVES, KILL_ALL
 from jepsen_lite.targets.huffleraft.nemeses.policy import RaftPolicy
+from jepsen_lite.targets.huffleraft.simulation.figures import Figures
+from jepsen_lite.targets.huffleraft.simulation.rare_events import OWN_REMOVAL
 
 SCHEDULE = """
 transfer-leader to=follower.2
@@ -57,6 +59,7 @@ def test_a_schedule_with_membership_changes_survives_a_round_trip(run, tmp_path)
         assert len(json.loads((folder / "results.json").read_text())["checks"]) == 12
         faults = read_faults(folder / "faults.jsonl")
         assert [fault.kind for fault in faults if fault.did_bite] == verbs
+        assert Figures.read(folder).rare_events[OWN_REMOVAL] == 1
 
 
 @pytest.mark.long
