@@ -142,6 +142,14 @@ class Crossing(Check):
 
 
 @dataclass(frozen=True)
+class Maintenance(Check):
+    """The search `changes` must fail the check *name*, with one of the first seeds of *row*."""
+
+    name: str
+    row: str
+
+
+@dataclass(frozen=True)
 class Processes(Check):
     """A test with real processes must report a failure of the check called *name*.
 

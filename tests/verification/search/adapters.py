@@ -97,6 +97,18 @@ def clients(check: str | None = None, logs: Path | None = None, **choices: objec
     )
 
 
+def maintenance(*, sequences: bool = True) -> Prepared:
+    from jepsen_lite.targets.huffleraft.simulation import system
+
+    clock = system.install()
+    system.reseed(0)  # some modules draw numbers when they are imported
+    from tests.verification.maintenance.plans import cell, sequence
+    from tests.verification.maintenance.run import REQUIRED, run
+
+    plan = sequence if sequences else cell
+    return Prepared(lambda seed, folder: run(plan(seed), clock, folder), REQUIRED)
+
+
 def progress(module: str, *, records: bool = False) -> Prepared:
     simulator = import_module(module)
 

@@ -37,6 +37,12 @@ _ROWS = (
         ("workload", "faults", "duration", "check", "logs"),
     ),
     Search(
+        "changes",
+        "each planned change under each kind of call",
+        partial(adapters.maintenance, sequences=False),
+    ),
+    Search("maintenance", "sequences of planned changes under load", adapters.maintenance),
+    Search(
         "progress-core",
         "a healed quorum of cores",
         partial(adapters.progress, "tests.verification.core_simulator.progress"),

@@ -74,11 +74,12 @@ def _serve(runner: Connection) -> None:
         while True:
             seed = runner.recv()
             with tempfile.TemporaryDirectory() as folder:
-                result = _run_in_fork(prepared, seed, Path(folder))
+                result = run_in_fork(prepared, seed, Path(folder))
             runner.send((result, sorted(prepared.required), sorted(prepared.completes)))
 
 
-def _run_in_fork(prepared: Prepared, seed: int, folder: Path) -> Result:
+def run_in_fork(prepared: Prepared, seed: int, folder: Path) -> Result:
+    """Run one seed in a child process, and add its CPU time to the result."""
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:
         try:

@@ -1,0 +1,40 @@
+"""Bugs that make a planned change fail a call or log a false warning."""
+
+from tests.bugs.known_bugs.bug import bug, patch
+from tests.bugs.known_bugs.checks import Maintenance
+
+LOOP, NODE, NETWORK = "runtime.main_loop", "runtime.node", "runtime.peers.network"
+
+# fmt: off
+BUGS = [
+    bug("leader-is-removed-without-a-handover",
+        Maintenance("no-error", "remove the leader"),
+        patch(LOOP, "self._succession.prepare_for(change)", "pass")),
+    bug("empty-log-means-version-1",
+        Maintenance("no-error", "add a voter"),
+        patch("service.levels", "timeout = await self.catch_up(timeout)", "pass")),
+    bug("stopped-node-is-the-successor",
+        Maintenance("change-succeeds", "transfer beside a stopped node"),
+        patch(LOOP, "disconnected_peers(self._context)", "()")),
+    bug("new-leader-stops-without-a-successor",
+        Maintenance("right-result", "restart a new leader"),
+        patch(NODE, "if self.now() >= retry_until:", "if True:")),
+    bug("former-leader-stops-at-once",
+        Maintenance("no-error", "restart the leader"),
+        patch(NODE, "await self._reject_late_requests()", "pass")),
+    bug("replacement-warns-of-its-own-id",
+        Maintenance("no-warning", "replace the leader"),
+        patch(NETWORK, "reply.removed or is_own", "reply.removed")),
+    bug("reused-address-is-a-conflict",
+        Maintenance("no-warning", "replace the leader"),
+        patch("runtime.peers.outgoing", "known and not is_excused", "known")),
+    bug("joining-node-warns-of-no-leader",
+        Maintenance("no-warning", "add a voter"),
+        patch("raftstore.lifecycle.joining", "ChangePending, NoLeader, ", "ChangePending, ")),
+    bug("watch-skips-an-entry",
+        Maintenance("right-result", "transfer"),
+        patch("raftstore.operations", "watch.position", "watch.position + 1")),
+    bug("renewal-only-reads-the-lease",
+        Maintenance("right-result", "transfer"),
+        patch("service.coordination", "(Renew(lease)", "(TimeLeft(lease)")),
+]
