@@ -161,12 +161,14 @@ class Credentials:
     def note_failed_handshake(self, host: str, error: BaseException) -> None:
         """Count a failed handshake from *host*. Each distinct reason is logged only once."""
         self.failed_handshakes += 1
-        reason = "the client disconnected or timed out"
+        # A healthy peer disconnects too, if it stops or its configuration changes while it dials.
+        level, reason = logging.INFO, "the client disconnected or timed out"
         if isinstance(error, ssl.SSLError):
-            reason = describe_error(error)
+            level, reason = logging.WARNING, describe_error(error)
         if reason not in self._reasons:
             self._reasons.add(reason)
-            _log.warning(
+            _log.log(
+                level,
                 "a TLS handshake with %s failed: %s; this reason will not be logged again",
                 host,
                 reason,

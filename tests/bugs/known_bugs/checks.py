@@ -143,10 +143,13 @@ class Crossing(Check):
 
 @dataclass(frozen=True)
 class Maintenance(Check):
-    """The search `changes` must fail the check *name*, with one of the first seeds of *row*."""
+    """The search `changes` must fail the check *name*, with one of the first seeds of *row*.
+
+    Without a row, the search `maintenance` must fail it.
+    """
 
     name: str
-    row: str
+    row: str | None = None
 
 
 @dataclass(frozen=True)

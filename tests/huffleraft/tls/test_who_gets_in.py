@@ -181,6 +181,7 @@ async def test_a_node_that_is_not_the_host_it_should_be_is_sent_nothing(tmp_path
 async def test_failed_handshakes_are_counted_and_each_reason_is_logged_once(
     store: RaftStore, caplog: pytest.LogCaptureFixture
 ) -> None:
+    caplog.set_level("INFO", "huffleraft.tls")
     distrusting = TlsFiles(certificates.authority_file(certificates.another_authority()))
 
     def ask(files: TlsFiles) -> None:
@@ -204,4 +205,6 @@ async def test_failed_handshakes_are_counted_and_each_reason_is_logged_once(
     told = [message for message in caplog.messages if "TLS handshake with 127.0.0.1" in message]
     reasons = ("certificate has expired", "self-signed certificate", "UNKNOWN_CA", "disconnected")
     assert len(told) == len(reasons)
+    for record in caplog.records:
+        assert record.levelname == ("INFO" if "disconnected" in record.message else "WARNING")
     assert all(reason in message for reason, message in zip(reasons, told, strict=True))

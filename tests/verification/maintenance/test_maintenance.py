@@ -31,8 +31,10 @@ def test_planned_changes_fail_no_call_and_log_no_warning(name, seed, count):
     "bug, check", first_in_ci(select(Maintenance), name=lambda bug, _: bug.name)
 )
 def test_a_planted_bug_is_caught(bug, check):
-    seeds = range(list(ROWS).index(check.row), 10 * len(ROWS), len(ROWS))
-    runs = (search("changes", f"--seed={seed}", "--count=1", f"--bug={bug.name}") for seed in seeds)
+    name, seeds = "maintenance", range(100)
+    if check.row:
+        name, seeds = "changes", range(list(ROWS).index(check.row), 10 * len(ROWS), len(ROWS))
+    runs = (search(name, f"--seed={seed}", "--count=1", f"--bug={bug.name}") for seed in seeds)
 
     assert any(f"\n{check.name}: " in ran.stdout for ran in runs)
 

@@ -29,7 +29,7 @@ BUGS = [
         Maintenance("no-warning", "replace the leader"),
         patch("runtime.peers.outgoing", "known and not is_excused", "known")),
     bug("joining-node-warns-of-no-leader",
-        Maintenance("no-warning", "add a voter"),
+        Maintenance("no-warning"),
         patch("raftstore.lifecycle.joining", "ChangePending, NoLeader, ", "ChangePending, ")),
     bug("watch-skips-an-entry",
         Maintenance("right-result", "transfer"),
