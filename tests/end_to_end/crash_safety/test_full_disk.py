@@ -3,16 +3,20 @@
 from contextlib import suppress
 from functools import partial
 from random import Random
+from unittest.mock import patch
 
 import pytest
 
-from huffleraft import SyncClient
 from huffleraft.cli import main
 from huffleraft.journal_file import JournalFile
+from huffleraft.ports import Row
+from huffleraft.store.memory import MemoryDisk
+from huffleraft.store.snapshots.memory import write_copy
 from tests.end_to_end.crash_safety import test_backup as backup
 from tests.end_to_end.crash_safety import test_journal as journal
 from tests.end_to_end.crash_safety import test_node_store as store
 from tests.huffleraft.client.test_both_clients import server
+from tests.huffleraft.http import single_node
 
 pytestmark = [pytest.mark.release, pytest.mark.timeout(1200)]
 
@@ -35,8 +39,9 @@ def apply_and_reopen_after_errors():
 
 
 def back_up_again_after_errors():
-    with server() as node, SyncClient(node.address) as client:
-        client.set("several pages", Random(0).randbytes(20_000))
+    rows = MemoryDisk(rows={"large": Row(Random(0).randbytes(20_000), 1, 1)}, last_applied=1)
+    snapshot = write_copy(rows.pages(), 1)
+    with patch.object(single_node, "write_copy", return_value=snapshot), server() as node:
         for _ in range(3):
             with pytest.raises(SystemExit) as exited:
                 main(["cluster", "backup", "backup", "--endpoints", node.address, "-o", "jsonl"])
