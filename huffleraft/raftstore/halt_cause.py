@@ -29,7 +29,7 @@ def exception_to_raise(cause: BaseException, error: BaseException | None) -> Bas
     return both
 
 
-def _also_halted(kind: type[HuffleraftError], args: tuple[object, ...]) -> Halted:
+def _also_halted(kind: type, args: tuple[object, ...]) -> Halted:
     subclass = _subclass(kind)
     return subclass.__new__(subclass, *args)
 
