@@ -7,7 +7,6 @@ import anyio
 import pytest
 
 from huffleraft import MemoryDisk, RaftStore, SessionStamp
-from huffleraft.errors import SessionUnknown
 from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
@@ -22,8 +21,7 @@ async def test_sessions_have_owners_on_a_node_whose_log_is_still_empty():
         new = await cluster.open("n3", join=first.address, learner=True)
 
         await new.local_api.patient.set("k", b"", session=stamp, owner="ann", timeout=PATIENCE)
-        with pytest.raises(SessionUnknown):
-            await first.local_api.set("k", b"", session=stamp, owner="bob")
+        assert (await first.local_api.set("k", b"", session=stamp, owner="ann")).result.replayed
 
 
 @pytest.mark.parametrize(

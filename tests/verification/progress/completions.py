@@ -3,7 +3,6 @@
 from collections import Counter
 
 from huffleraft import core
-from jepsen_lite.targets.huffleraft.simulation.rare_events import commits_own_removal
 
 ELECTIONS = "completed: elections"
 WRITES = "completed: writes"
@@ -51,9 +50,10 @@ class Completions:
             self._counts[ELECTIONS] += 1
             if (new.id, new.current_term) in self._asked_to_lead:
                 self._counts[TRANSFERS] += 1
-        if commits_own_removal(old, new):
-            self._counts[OWN_REMOVALS] += 1
         if new.commit_index > self._committed:
+            is_change = self._committed < new.membership.index <= new.commit_index
+            if is_change and old.leader == old.id and new.id not in new.configuration.members:
+                self._counts[OWN_REMOVALS] += 1
             self._note_commit(new)
         for effect in effects:
             if isinstance(effect, core.Restore):

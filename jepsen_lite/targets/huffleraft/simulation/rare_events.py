@@ -59,7 +59,7 @@ If an event has not occurred by then, something is probably preventing it.
 """
 
 
-def commits_own_removal(old: Server, new: Server) -> bool:
+def _commits_own_removal(old: Server, new: Server) -> bool:
     """Return whether a leader's step from *old* to *new* commits a configuration without it."""
     return (
         isinstance(old.role, Leader)
@@ -96,7 +96,7 @@ class RareEvents:
             first = old.commit_index + 1
             if new.commit_index >= first and new.log[first].term < new.current_term:
                 self._seen[LATE_COMMIT] += 1
-        if commits_own_removal(old, new):
+        if _commits_own_removal(old, new):
             self._seen[OWN_REMOVAL] += 1
         if isinstance(event, TimerExpired):
             self._seen.update(self._timer_events(old, event.timer, new))
