@@ -75,7 +75,12 @@ class Gate:
         since_ns, within = cluster.now(), self._expected.recovery_seconds
 
         async def wait(seconds: float) -> str:
-            written = await cluster.until(lambda: bool(activity.writers_since(since_ns)), seconds)
+            until_written = partial(cluster.until, lambda: bool(activity.writers_since(since_ns)))
+            await until_written(seconds / 6)
+            # Clients that give up and retry can keep a slow node from ever clearing its backlog.
+            with self._expected.extend_timeouts():
+                await until_written(seconds * 4 / 6)
+            written = await until_written(seconds / 6)
             return "" if written else f"no write succeeded in the {seconds:g} s"
 
         while activity.writes:

@@ -5,7 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterator
-from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    contextmanager,
+    nullcontext,
+)
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
@@ -62,6 +67,9 @@ class Expectations:
         default=nullcontext, kw_only=True
     )
     """Returns a block in which extra requests wait at the given nodes."""
+    extend_timeouts: Callable[[], AbstractContextManager[object]] = field(
+        default=nullcontext, kw_only=True
+    )
     suspect: Callable[[str], None] | None = field(default=None, kw_only=True)
     """Announces a second wait for a failover. Without it, there is only one."""
 

@@ -151,6 +151,7 @@ class TargetFaults(Chaos):
                 health=health,
                 pause_clients=lambda: self._load.stepper("lull").paused(),
                 crowd=nullcontext if sets(target, "clients_per_node") else extra_clients,
+                extend_timeouts=self._load.bound.extension.granted,
                 suspect=health.suspect if health.may_accuse else None,
             ),
         )

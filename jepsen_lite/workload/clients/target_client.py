@@ -51,16 +51,16 @@ class Extension:
     """Lets requests take up to *seconds* for a while, to tell a slow node from one that hangs."""
 
     seconds: float = 0
-    is_granted: bool = False
+    grants: int = 0
 
     @contextmanager
     def granted(self) -> Iterator[None]:
         """Extend the timeouts that expire during the block."""
-        self.is_granted = True
+        self.grants += 1
         try:
             yield
         finally:
-            self.is_granted = False
+            self.grants -= 1
 
 
 class TargetClient:
@@ -155,7 +155,7 @@ class TargetClient:
 
         def expire() -> None:
             nonlocal timer
-            if extension.is_granted and 0 < self._allowed < extension.seconds:
+            if extension.grants and 0 < self._allowed < extension.seconds:
                 self._allowed += self._timeout
                 timer = loop.call_later(self._timeout, expire)
             else:

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from tests.jepsen_lite.run.health.service import Service
+from tests.jepsen_lite.run.health.service import Service, outcome
 from tests.jepsen_lite.run.virtual import run_virtually
 
 
@@ -26,3 +26,16 @@ def test_extra_requests_queue_up_unless_the_target_sets_its_clients(tmp_path, se
     vars(target := Queueing()).update(settings)
     results = run_virtually(target, tmp_path, "outage-hang app>db for=3; wait 3")
     assert (results.valid.value, max(peaks), waiting.total()) == ("true", expected, 0)
+
+
+@pytest.mark.long
+def test_the_retries_of_the_clients_do_not_keep_a_slow_node_from_clearing_its_backlog(tmp_path):
+    free_at = {"n2": 12, "n3": 12}
+
+    def one_at_a_time(call):
+        free_at[call.node] = max(free_at[call.node], call.age) + 0.35
+        if (delay := free_at[call.node] - call.age) < 2:  # It has caught up.
+            free_at[call.node] = 0
+        return delay
+
+    assert outcome(tmp_path, one_at_a_time, recovery_seconds=30).word == "true"
