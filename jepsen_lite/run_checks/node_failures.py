@@ -40,7 +40,7 @@ def check_missing(ending: RunEnd) -> Check:
     if ending.stuck_workers == ending.missing or not ending.unexpected_ends:
         summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
     summary = shorten(summary, _PROBLEM_CHARACTERS)
-    message = f"{join_names(ending.missing, 'and')} never rejoined after the faults: {summary}"
+    message = f"{join_names(ending.missing, 'and')} never rejoined: {summary}"
     if (workers := ending.stuck_workers) == ending.missing:
         stuck = "are stuck workers" if len(workers) > 1 else "is a stuck worker"
         message = f"{join_names(workers, 'and')} {stuck}: {summary}"

@@ -11,6 +11,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.catching_up import LagWatch
 from jepsen_lite.run.components import Component, Live
 from jepsen_lite.run.features.recovery import WAITS, Recovery
+from jepsen_lite.run.health.cause import HALF_OPEN
 from jepsen_lite.run.health.samples import is_timeout
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.sweep.checkpoint import Unreadable
@@ -62,6 +63,9 @@ class FinalReads(Component):
         if self._may_suspect(live):
             await (self._read_again if self.unread_nodes else self._acquire_again)(live, within)
         self.responders = (await cluster.proxy.report()).responders_since(before)
+        is_stale = self.catch_up and self.catch_up.waited_seconds >= within
+        if is_stale and any(fault.bit.half_open for fault in live.journal.closed[-1:]):
+            self.recovery.cause = (HALF_OPEN,)  # A cache responds even if its listener hangs.
         if standbys:
             subject = f"the final state of {', '.join(standbys)}"
             self.gaps = (Gap(GapCode.NOT_APPLICABLE, subject, "requests were refused"),)

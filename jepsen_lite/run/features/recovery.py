@@ -16,7 +16,7 @@ from jepsen_lite.nemeses.gate import Gate, WritesStopped
 from jepsen_lite.nemeses.power_losses import NoRecoveryFromPowerLoss
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.components import Component, Live
-from jepsen_lite.run.health.cause import describe_cause, logged_error
+from jepsen_lite.run.health.cause import LATE, describe_cause, logged_error
 from jepsen_lite.run.health.samples import Sample, Share
 from jepsen_lite.run.health.writes import ATTEMPTS, REQUESTS, await_writes
 from jepsen_lite.run.stop import Stop, unless_stopped
@@ -49,6 +49,7 @@ class Recovery(Component):
     cause: tuple[str, ...] = ()
     is_hopeless: bool = False
     """Whether the nodes have failed to serve in both waits, so that no stage waits again."""
+    _was_late: bool = False
     _failing: dict[str, tuple[Share, list[Sample]]] = field(default_factory=dict)
 
     async def after_faults(self, live: Live, nemesis: Nemesis, stop: Stop | None) -> None:
@@ -119,6 +120,7 @@ class Recovery(Component):
         if faults and has_failed and not (self.no_recovery or live.cluster.unexpected_ends):
             blamed = *self.missing, *load.health.stuck, *load.health.idle, *load.bound.errors
             self.cause = tuple(describe_cause(live.cluster, faults, self._failing, blamed))
+            self.cause += (LATE,) * (self._was_late and not self.unready)
         if lost := next((one for one in faults if one.bit.failover_lost), None):
             others = [node for node in live.cluster.nodes if node not in lost.target]
             logged = logged_error(live.cluster, faults, others, [(lost.begin_ns, lost.end_ns or 0)])
@@ -171,7 +173,7 @@ class Recovery(Component):
                 self.suspect(Symptom.WORKER, self.unwritten)
         else:
             with self.load.bound.extension.granted():  # A system that is only slow then responds.
-                await self._await_writes()
+                self._was_late = not await self._await_writes()
         return self.unwritten
 
     async def _await_writes(self) -> str:
@@ -205,6 +207,7 @@ class Recovery(Component):
             return
         found, problem = self.load.health.shortfall
         self.unwritten = self.unwritten or problem
+        self._was_late = not (found.is_lasting or self.system.cluster.unexpected_ends)
         if found.is_lasting:
             self.load.health.failed_waits = WAITS
             if found.keys:

@@ -28,8 +28,10 @@ _SIGNS: Final = (
 )
 """The signs of a line that explains a failure. The message of an exception says the most."""
 
-_HALF_OPEN: Final = (
-    "The fault left connections half open, so a caller may still be waiting on one. Set a read "
+LATE: Final = "The system worked again in the second wait, so it may only be slow or overloaded."
+
+HALF_OPEN: Final = (
+    "The outage left connections half open. If a caller is still waiting on one, give it a read "
     "timeout, or TCP keepalive with a short idle time, interval and count."
 )
 
@@ -59,7 +61,7 @@ def describe_cause(
     yield from logged_error(cluster, faults, [*blamed, *failing] or cluster.nodes, periods)
     hangs = not now.failed or any(one.result in {Result.LATE, Result.HUNG} for one in samples)
     if fault.bit.half_open and hangs:
-        yield _HALF_OPEN
+        yield HALF_OPEN
 
 
 def logged_error(

@@ -8,8 +8,8 @@ from jepsen_lite.machine.cluster.timed_log import LogTimer
 from jepsen_lite.report.summary import report_run
 from jepsen_lite.run.health.cause import logged_error
 from tests.jepsen_lite.report.reading import fits_a_screen
-from tests.jepsen_lite.run.health.service import outcome
-from tests.jepsen_lite.run.virtual import now
+from tests.jepsen_lite.run.health.service import WAIT, Client, Service, outcome
+from tests.jepsen_lite.run.virtual import now, run_virtually
 
 TRACEBACK = """\
 Internal Server Error: /items/7
@@ -68,3 +68,24 @@ def test_the_summary_has_the_fault_the_share_and_the_logged_text_as_text(tmp_pat
 def test_keepalive_is_advised_only_if_requests_hang_after_an_outage(tmp_path, verb, result):
     outcome(tmp_path, lambda _: result, schedule=f"{verb} db for=1", rate=5)
     assert ("TCP keepalive" in report_run(tmp_path)) == ((verb, result) == ("outage", 1e6))
+
+
+@pytest.mark.long
+def test_keepalive_is_advised_if_a_cache_stays_stale_after_an_outage(tmp_path):
+    class Deaf(Client):
+        async def read(self, key):
+            value = await super().read(key)
+            return None if self.target.starts[1:] and self.node == "n2" else value
+
+    async def client(node):
+        return Deaf(target, node)
+
+    vars(target := Service()).update(client=client, workload="eventual-register")
+    assert run_virtually(target, tmp_path, "outage db for=1").findings
+    assert "TCP keepalive" in report_run(tmp_path)
+
+
+@pytest.mark.long
+def test_the_summary_says_if_the_system_recovered_in_the_second_wait(tmp_path):
+    outcome(tmp_path, lambda call: call.age < 1.5 * WAIT and OSError(), rate=5)
+    assert "worked again in the second wait" in report_run(tmp_path)
