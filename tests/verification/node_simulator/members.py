@@ -132,7 +132,7 @@ class ChangingCluster(NodeCluster):
         learners = self.committed.learners
         self._leaving.update(names)
         # Only a forced change keeps a healthy leader from handing over before it is removed.
-        force = self.leader() in names and self._chance.random() < 0.5
+        force = self.leader() in names and self.committed_at % 2 == 0
         with suppress(Gone, HuffleraftError):
             await self.ask(
                 self.leader() or staying[0],
