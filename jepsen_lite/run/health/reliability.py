@@ -20,7 +20,7 @@ from jepsen_lite.machine.proxy.links import CLIENTS
 from jepsen_lite.machine.proxy.network import BypassableNetwork
 from jepsen_lite.nemeses.journal import Journal
 from jepsen_lite.run.health.baseline import Baseline, since_first_success
-from jepsen_lite.run.health.samples import Result, Sample, Share, shape_of
+from jepsen_lite.run.health.samples import Result, Sample, Share, shape_of, without_rare_refusals
 from jepsen_lite.target import Target
 from jepsen_lite.workload.clients import Outcome, Request
 from jepsen_lite.workload.clients.target_client import Extension
@@ -225,7 +225,7 @@ class Reliability:
         before, samples = self._baselines[node].shares[node], self._since(node)
         if not (samples := since_first_success(samples)):
             return not self._samples[node]
-        seen = Share.of(samples[-2 * SERIES_MAX :])
+        seen = Share.of(without_rare_refusals(samples[-2 * SERIES_MAX :]))
         if (excess := seen.failed - seen.total * before.tolerance) <= 0:
             return True
         length = min(least + int(SERIES_PER_FAILURE * excess), SERIES_MAX)
@@ -237,7 +237,10 @@ class Reliability:
         return seen.total >= SERIES_MAX and not seen.exceeds(before, DOUBTFUL)
 
     def _is_proven(self, node: str, since_ns: int) -> bool:
-        baseline, samples = self._baselines[node], self._since(node, since_ns)
+        baseline, samples = (
+            self._baselines[node],
+            without_rare_refusals(self._since(node, since_ns)),
+        )
         stale = max(self._stale[node], POOL_SIZES[0])
         damage = Share(sum(map(baseline.shows_damage, samples)), len(samples))
         if _failing_keys(samples):  # A slow node would not single them out.

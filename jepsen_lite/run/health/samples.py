@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 from math import comb
 from typing import Final, NamedTuple, Self
@@ -29,6 +29,9 @@ _TIMEOUT: Final = re.compile(
 
 _PROMPT: Final = 0.1
 """An error within this share of a timeout is not due to slowness, whatever its name."""
+
+RARE_REFUSALS: Final = 0.1
+"""Up to this share, refusals are taken for contention, which varies with the machine's load."""
 
 
 class Result(Enum):
@@ -102,6 +105,12 @@ class Share(NamedTuple):
             for count in range(before.failed + 1)
         )
         return as_uneven / comb(total, before.total) < chance
+
+
+def without_rare_refusals(samples: Sequence[Sample]) -> Sequence[Sample]:
+    """Return *samples*, but leave out the refusals if there are few of them."""
+    others = [one for one in samples if one.result is not Result.REFUSED]
+    return others if len(others) >= (1 - RARE_REFUSALS) * len(samples) else samples
 
 
 def is_timeout(error: str) -> bool:

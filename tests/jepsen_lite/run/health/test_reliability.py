@@ -68,6 +68,7 @@ def test_a_node_that_stays_unreliable_has_not_rejoined(tmp_path, after, before, 
         case("errors that end", fails(lambda c: c.age < WAIT - 0.2 and c.number % 2), marks=()),
         case("as before", sometimes(0.3), sometimes(0.3)),
         case("aborts", sometimes(0.6, Refused, "could not serialize access")),
+        case("contention", fails(lambda call: call.number % 12 == 2, Refused, "busy"), rate=100),
         case("slow responses", lambda call: call.number % 3 == 0 and 2.5),
         case(
             "stale connections", fails(lambda c: c.number < 80 and c.number % 2), pool=40, rate=10
