@@ -193,7 +193,7 @@ class StandIn:
             wish = json.loads(body)
             return self.change({**self.members, wish["id"]: wish["address"]})
         if request.startswith(b"DELETE"):
-            gone = request.split()[1].rpartition(b"/")[2].decode()
+            gone = request.split()[1].partition(b"?")[0].rpartition(b"/")[2].decode()
             if gone not in self.members:
                 return 404, {}
             return self.change({one: at for one, at in self.members.items() if one != gone})
