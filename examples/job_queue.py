@@ -12,7 +12,7 @@ SECONDS = 0.2
 
 
 class Jobs:
-    """A queue of waiting jobs. It also tracks each job in progress and its deadline."""
+    """A queue of named jobs. Each is either waiting, or taken until a deadline, but never both."""
 
     waiting: list[str]
     taken: dict[str, float]
@@ -23,16 +23,19 @@ class Jobs:
 
     @command
     def put(self, job: str) -> None:
-        """Add *job* to the queue."""
-        self.waiting.append(job)
+        """Add *job* to the queue, unless it is already waiting or in progress."""
+        if job not in self.waiting and job not in self.taken:
+            self.waiting.append(job)
 
     @command
     def take(self, at: At = At.FILLED_IN) -> str | None:
         """Hand out the next job, or return None if there is none. Overdue jobs come first."""
-        self.waiting[:0] = [job for job, end in self.taken.items() if end <= at.time]
-        if not self.waiting:
+        if overdue := [(end, job) for job, end in self.taken.items() if end <= at.time]:
+            _, job = min(overdue)
+        elif self.waiting:
+            job = self.waiting.pop(0)
+        else:
             return None
-        job = self.waiting.pop(0)
         self.taken[job] = at.time + SECONDS
         return job
 
@@ -42,11 +45,17 @@ class Jobs:
         return self.taken.pop(job, None) is not None
 
 
-with RaftMachine.open(Jobs, MemoryDisk()) as jobs:
-    for job in ("sweep", "cook"):
-        jobs.call(Jobs.put, job)
-    print("worker 1 takes", jobs.call(Jobs.take), "and crashes")
-    print("worker 2 takes", jobs.call(Jobs.take), "and finishes:", jobs.call(Jobs.done, "cook"))
-    print("no other job is available:", jobs.call(Jobs.take))
-    time.sleep(2 * SECONDS)
-    print("after the timeout, the abandoned job is available again:", jobs.call(Jobs.take))
+def main() -> None:
+    """Let one worker abandon a job, and another finish one."""
+    with RaftMachine.open(Jobs, MemoryDisk()) as jobs:
+        for job in ("sweep", "cook"):
+            jobs.call(Jobs.put, job)
+        print("worker 1 takes", jobs.call(Jobs.take), "and crashes")
+        print("worker 2 takes", jobs.call(Jobs.take), "and finishes:", jobs.call(Jobs.done, "cook"))
+        print("no other job is available:", jobs.call(Jobs.take))
+        time.sleep(2 * SECONDS)
+        print("after the timeout, the abandoned job is available again:", jobs.call(Jobs.take))
+
+
+if __name__ == "__main__":
+    main()
