@@ -1,6 +1,6 @@
 """The progress check for the core: heal only a quorum, and leave every other fault in place.
 
-docs/verification/progress.md states the conditions and the bounds. Times are in milliseconds.
+docs/verification/progress-check.md states the bounds. Times are in milliseconds.
 """
 
 from __future__ import annotations
