@@ -2,6 +2,13 @@
 
 The runtime depends only on these protocols. The same code therefore runs on SQLite and sockets, in
 memory, and in a simulator with virtual time.
+
+No public call opens a node on an implementation of your own. To run Raft on your own storage,
+network or clock, use `huffleraft.driver.Replica`.
+
+Only the TCP network checks the members' identities. With another, a node id must always mean the
+same storage. A lease read makes the usual round trip, unless the network exchanges the nodes'
+promises through `PromisingInbox`, as `MemoryHub` does.
 """
 
 from __future__ import annotations

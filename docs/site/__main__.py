@@ -36,19 +36,17 @@ def build(console: Console) -> Path:
         status.update("Recording the playground's stories")
         bundle.write(source / "playground", pyodide.install(BUILD), book="../book/index.html")
         status.update("Rendering the pages")
-        _render(_configuration(list(copier.pages.values()), list(api)))
+        _render(_configuration(list(copier.pages.values()), api.navigation))
         (site / "404.html").unlink(missing_ok=True)  # its links assume the root of a host
         status.update("Checking the links")
-        public = [link for names in api.values() for link in names.values()]
-        if found := list(links.problems(site, public)):
+        if found := list(links.problems(site, api.urls)):
             raise SiteError("\n".join(found))
     return site
 
 
-def _configuration(names: list[str], modules: list[str]) -> dict[str, Any]:
+def _configuration(names: list[str], api: list[object]) -> dict[str, Any]:
     """Return Zensical's configuration. Each ``FOLDER/*`` in the navigation lists its pages."""
     text = (HERE / "zensical.yml").read_text("utf-8")
-    names = [*names, "api/index.md", *(f"api/{module}.md" for module in modules)]
 
     def expand(entry: Any) -> Any:
         if isinstance(entry, dict):
@@ -64,7 +62,7 @@ def _configuration(names: list[str], modules: list[str]) -> dict[str, Any]:
         return expanded
 
     configuration: dict[str, Any] = yaml.safe_load(text)
-    configuration["nav"] = expand(configuration["nav"])
+    configuration["nav"] = [*expand(configuration["nav"]), {"API": api}]
     listed = json.dumps(configuration["nav"])
     if missing := [name for name in names if f'"{name}"' not in listed]:
         raise SiteError(f"add {', '.join(missing)} to the navigation in docs/site/zensical.yml")

@@ -1,60 +1,111 @@
-"""Writes the API reference: a page for each module that has an `__all__`."""
+"""Writes the API reference: a page for each module of docs/public-api.md, in that page's groups."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from importlib import import_module
+from itertools import groupby
 from pathlib import Path
 
 import griffe
 
 from docs.site.paths import SiteError
+from docs.site.public_api import KEPT, Row, read_rows
 from jepsen_lite.support.former_paths import public_path
 
 _PACKAGES = ("huffleraft", "jepsen_lite")
+_AVOID = (
+    "> **Avoid these names in new programs.** They keep working because a release exported them. "
+    "See [the public API](../public-api.md#kept-for-compatibility)."
+)
 
 
-def write(root: Path, folder: Path) -> dict[str, dict[str, str]]:
-    """Write the pages under *folder*. Return each module's public names, with their URLs."""
+@dataclass(frozen=True, slots=True)
+class Reference:
+    """The reference's part of the site's navigation, and the URL of every name."""
+
+    navigation: list[object]
+    urls: list[str]
+
+
+class _Page:
+    """The page of one module. It is in the group of the module's first row."""
+
+    def __init__(self, module: griffe.Module, rows: list[Row]) -> None:
+        self.name, self.group = rows[0].module, rows[0].group
+        self._docstring = module.docstring.value if module.docstring else ""
+        self._main = [name for row in rows if row.group != KEPT for name in row.names]
+        self._kept = [name for row in rows if row.group == KEPT for name in row.names]
+        names = {*map(str, module.exports or ()), *self._main, *self._kept}
+        self._others = sorted(
+            names.difference(self._main, self._kept),
+            key=lambda name: (name.startswith("_"), name.lower(), name),
+        )
+        self.paths = {name: _definition(module, name).path for name in sorted(names)}
+        """The dotted path at which each name is defined."""
+
+    def claim(self, name: str) -> tuple[bool, bool, int]:
+        """Rank this page among those that offer *name*. The highest one describes it."""
+        return self.group != KEPT, name in self._main, self.name.count(".")
+
+    def render(self, homes: Mapping[str, str]) -> str:
+        """Return the Markdown. *homes* has the module whose page describes each definition."""
+        if self.group == KEPT:
+            blocks = [f"# {self.name}", _AVOID, self._docstring]
+            sections = {"Names": self._kept + self._others}
+        else:
+            blocks = [f"# {self.name}", self._docstring]
+            sections = {"Main names": self._main, "Other names": self._others, KEPT: self._kept}
+        for title, names in sections.items():
+            if names:
+                blocks += [f"## {title}", _AVOID if title == KEPT else ""]
+                blocks += [self._entry(name, homes[self.paths[name]]) for name in names]
+        return "\n\n".join(blocks)
+
+    def _entry(self, name: str, home: str) -> str:
+        path = self.paths[name]
+        if home != self.name:
+            return f"### `{name}`\n\nSee [`{home}.{name}`]({home}.md#{path})."
+        return f"::: {path}\n    options: {{heading: {name}, toc_label: {name}, heading_level: 3}}"
+
+
+def write(root: Path, folder: Path) -> Reference:
+    """Write the pages under *folder*."""
     loader = griffe.GriffeLoader(search_paths=[root], allow_inspection=False)
-    packages = [loader.load(name) for name in _PACKAGES]
-    modules = [one for package in packages for one in _public_modules(package)]
-    modules.sort(key=lambda module: public_path(module.path))
-    # A name that several modules export is described on the page of the innermost one.
-    homes = {
-        _definition(module, name).path: public_path(module.path)
-        for module in sorted(modules, key=lambda module: public_path(module.path).count("."))
-        for name in _names(module)
+    modules = {
+        public_path(module.path): module
+        for package in _PACKAGES
+        for module in _modules(loader.load(package))
     }
+    rows = read_rows(root)
+    pages = {
+        name: _Page(modules[name], [row for row in rows if row.module == name])
+        for name in dict.fromkeys(row.module for row in rows)
+    }
+    claims = sorted(
+        (page.claim(name), path, page.name)
+        for page in pages.values()
+        for name, path in page.paths.items()
+    )
+    homes = {path: home for _, path, home in claims}
     (folder / "api").mkdir()
-    urls: dict[str, dict[str, str]] = {}
-    for module in modules:
-        public = public_path(module.path)
-        names = urls[public] = {}
-        blocks = [f"# {public}", module.docstring.value if module.docstring else ""]
-        for name in _names(module):
-            path = _definition(module, name).path
-            names[name] = f"api/{homes[path]}.html#{path}"
-            if homes[path] == public:
-                blocks.append(f"::: {path}\n    options: {{heading: {name}, toc_label: {name}}}")
-            else:
-                link = f"[`{homes[path]}.{name}`]({homes[path]}.md#{path})"
-                blocks.append(f"## `{name}`\n\nSee {link}.")
-        (folder / "api" / f"{public}.md").write_text("\n\n".join(blocks), encoding="utf-8")
-    (folder / "api" / "index.md").write_text(_index(modules), encoding="utf-8")
-    return urls
+    for page in pages.values():
+        (folder / "api" / f"{page.name}.md").write_text(page.render(homes), encoding="utf-8")
+    (folder / "api" / "index.md").write_text(_index(rows, pages, homes), encoding="utf-8")
+    groups = [
+        {group: [f"api/{page.name}.md" for page in members]}
+        for group, members in groupby(pages.values(), key=lambda page: page.group)
+    ]
+    urls = [f"api/{home}.html#{path}" for path, home in homes.items()]
+    return Reference(["api/index.md", *groups], urls)
 
 
-def _public_modules(module: griffe.Object | griffe.Alias) -> Iterator[griffe.Module]:
+def _modules(module: griffe.Object | griffe.Alias) -> Iterator[griffe.Module]:
     if isinstance(module, griffe.Module):
-        if module.exports:
-            yield module
-        for _, member in sorted(module.members.items()):
-            yield from _public_modules(member)
-
-
-def _names(module: griffe.Module) -> list[str]:
-    return sorted(map(str, module.exports or ()), key=str.lower)
+        yield module
+        for member in module.members.values():
+            yield from _modules(member)
 
 
 def _definition(module: griffe.Module, name: str) -> griffe.Object:
@@ -77,11 +128,18 @@ def _moved_definition(module: griffe.Module, name: str) -> griffe.Object:
     return _definition(module.modules_collection[home], current)
 
 
-def _index(modules: list[griffe.Module]) -> str:
-    rows = []
-    for module in modules:
-        public = public_path(module.path)
-        summary = module.docstring.lines[0] if module.docstring else ""
-        rows.append(f"| [`{public}`]({public}.md) | {summary} |")
-    head = "# API reference\n\nThese modules and the names on their pages are public.\n"
-    return "\n".join([head, "| Module | Summary |", "|--|--|", *rows, ""])
+def _index(rows: list[Row], pages: Mapping[str, _Page], homes: Mapping[str, str]) -> str:
+    lines = ["# API reference", "", "[The public API](../public-api.md) says what you may rely on."]
+    for group, members in groupby(rows, key=lambda row: row.group):
+        lines += ["", f"## {group}", "", _AVOID if group == KEPT else "", ""]
+        lines += ["| Module | Contents |", "|--|--|"]
+        lines += [_index_row(row, pages[row.module], homes) for row in members]
+    return "\n".join(lines)
+
+
+def _index_row(row: Row, page: _Page, homes: Mapping[str, str]) -> str:
+    text = row.text
+    for name in set(row.names):
+        path = page.paths[name]
+        text = text.replace(f"`{name}`", f"[`{name}`]({homes[path]}.md#{path})")
+    return f"| [`{row.module}`]({row.module}.md) | {text} |"

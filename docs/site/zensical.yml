@@ -37,7 +37,7 @@ nav:
       - benchmarks.md
       - detection-benchmark.md
       - contributing.md
-  - API: [api/index.md, api/*]
+  # The build adds the API reference here, in the groups of docs/public-api.md.
 
 theme:
   name: material

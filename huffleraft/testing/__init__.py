@@ -1,15 +1,17 @@
-"""Conformance checks for your own storage, state machine, network or replicated class.
+"""Conformance checks for a replicated class, and for the parts of a node.
 
 The checks generate examples with Hypothesis (`pip install huffleraft[testing]`) and run them on
 anyio. A check that fails raises `NotConforming`, with the shortest example that breaks a
 requirement. You can call them from any test runner, but not inside a running event loop:
 
-    from huffleraft.testing import check_storage
+    from huffleraft.testing import check_machine
 
-    def test_my_storage():
-        check_storage(MyDisk)  # each call of MyDisk() returns a new, empty disk
+    def test_my_class():
+        check_machine(Counter)
 
-The requirements are documented in `huffleraft.ports`.
+The other checks test implementations of the protocols in `huffleraft.ports`. They are kept for
+compatibility, but no public call opens a node on such an implementation. They cannot simulate a
+power failure: a storage that never syncs survives `kill -9`, so it passes them.
 """
 
 from huffleraft.testing.kills import check_kills

@@ -1,12 +1,17 @@
 """docs/public-api.md lists the whole public API, and nothing else."""
 
+import ast
 import re
 from importlib import import_module
 
-from tests.project.public_api.signatures import ROOT, exporting_modules, read_record
+from docs.site.public_api import KEPT, read_rows
+from tests.project.public_api.signatures import PACKAGES, ROOT, exporting_modules, read_record
 
 PAGE = (ROOT / "docs" / "public-api.md").read_text("utf-8")
 ROWS = re.findall(r"^\| `((?:huffleraft|jepsen_lite)[\w.]*)` \|(.*)$", PAGE, re.MULTILINE)
+
+UNRECORDED = {"jepsen_lite.targets.postgres.Postgres", "jepsen_lite.targets.redis.Redis"}
+"""Importing these needs a database's client library. The build of the site finds them."""
 
 
 def test_every_module_that_exports_names_has_a_row():
@@ -14,7 +19,7 @@ def test_every_module_that_exports_names_has_a_row():
 
 
 def test_every_row_is_about_a_module_whose_signatures_are_recorded():
-    recorded = {name.rpartition(".")[0] for name in read_record()}
+    recorded = {name.rpartition(".")[0] for name in (*read_record(), *UNRECORDED)}
 
     assert {module for module, _ in ROWS} - recorded == set()
 
@@ -31,7 +36,7 @@ def test_every_public_name_outside_an_all_is_in_a_row_of_its_module():
 
 
 def test_every_name_in_a_row_is_public():
-    recorded = read_record()
+    recorded = {*read_record(), *UNRECORDED}
 
     unknown = [
         f"{module}.{name}"
@@ -41,3 +46,15 @@ def test_every_name_in_a_row_is_public():
     ]
 
     assert unknown == []
+
+
+def test_the_examples_import_only_from_modules_that_new_programs_may_use():
+    imported = {
+        node.module
+        for file in ROOT.glob("examples/**/*.py")
+        for node in ast.parse(file.read_bytes()).body
+        if isinstance(node, ast.ImportFrom) and (node.module or "").startswith(PACKAGES)
+    }
+
+    assert "jepsen_lite.targets.postgres" in imported
+    assert imported - {row.module for row in read_rows(ROOT) if row.group != KEPT} == set()
