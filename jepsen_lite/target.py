@@ -192,9 +192,11 @@ class Target:
         return ()
 
     def own_run(self, plan: RunPlan) -> Any:
-        """Return a `jepsen_lite.run.Run` for *plan*, or None to use the usual one.
+        """Return the run that carries out *plan*, or None to use the usual one.
 
-        Only a system whose nodes are not plain commands needs this.
+        The targets for huffleraft and Maelstrom override this, and return a `PlannedRun`. A
+        subclass of `jepsen_lite.run.Run` works too. Neither class is in the public API, so do not
+        override this method in a new target.
         """
         return None
 
