@@ -16,7 +16,7 @@ from jepsen_lite.support.former_paths import public_path
 
 _PACKAGES = ("huffleraft", "jepsen_lite")
 _AVOID = (
-    "> **Avoid these names in new programs.** They keep working because a release exported them. "
+    "> **Avoid these imports in new programs.** They still work because a release exported them. "
     "See [the public API](../public-api.md#kept-for-compatibility)."
 )
 
