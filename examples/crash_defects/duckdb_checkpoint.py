@@ -1,4 +1,13 @@
-"""DuckDB: a power loss during a checkpoint can leave a database that does not open."""
+"""DuckDB: a power loss during a checkpoint can leave a database that does not open.
+
+DuckDB promises that commits survive a power loss. A checkpoint overwrites the 256 KiB metadata
+block that the current header points to, and that block has one checksum. If only a part of the
+write reaches the disk, opening fails with `Corrupt database file`. None or all of it is harmless,
+so the window is short, and on real ext4 we had to force the partial writeback.
+
+The promise is in:
+https://github.com/duckdb/duckdb-web/blob/main/_posts/2024-09-25-changing-data-with-confidence-and-acid.md
+"""
 
 import duckdb
 

@@ -1,4 +1,9 @@
-"""git: a power loss can undo the creation of a ref, even with `core.fsync=all`."""
+"""git: a power loss can undo the creation of a ref, even with `core.fsync=all`.
+
+This is a weak case, because the release is old and the promise is unclear. The manual says that
+`core.fsync=all` hardens refs, and that what is not hardened may be lost in an unclean shutdown. git
+syncs a new ref's file, but not its directory after the rename. The repository stays intact.
+"""
 
 from jepsen_lite import crash_test
 

@@ -1,4 +1,8 @@
-"""Jujutsu: after a power loss, the repository can refer to a damaged Git object. It needs `jj`."""
+"""Jujutsu: after a power loss, the repository can refer to a damaged Git object. It needs `jj`.
+
+`jj describe` does not sync the Git object of its new commit. After a power loss, `jj log` can fail
+with `Error when reading object`.
+"""
 
 from jepsen_lite import crash_test
 

@@ -1,4 +1,15 @@
-"""Ladybug: after a power loss during a checkpoint, the database can open with wrong rows."""
+"""Ladybug: after a power loss during a checkpoint, the database can open with wrong rows.
+
+Ladybug promises that a commit persists in full after a crash. It syncs the record of a checkpoint
+before the data pages that the checkpoint has added. If those are lost, the database opens, and the
+rows 1 and 2 read as 1 and 1.
+
+The reproduction sets `throw_on_wal_replay_failure=False`. By default Ladybug also refuses a torn
+log, which is documented, so we do not count it.
+
+The promise is in:
+https://docs.ladybugdb.com/cypher/transaction
+"""
 
 import ladybug
 

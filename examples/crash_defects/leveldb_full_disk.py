@@ -1,6 +1,10 @@
 """LevelDB: after a put has failed on a full disk, later synced puts are lost at the next start.
 
 Install the shared library, as with `apt install libleveldb1d`, or put its path into LEVELDB.
+
+A put that fails on a full disk can leave a part of its record in the log. LevelDB reports the
+error, but appends later puts after that part, and they succeed. With the default options, the next
+start drops them without an error, unless they have reached a table by then. No crash is needed.
 """
 
 import os

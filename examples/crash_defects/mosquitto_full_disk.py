@@ -1,6 +1,10 @@
 """Mosquitto 2.0: on a full disk, an empty file replaces the database.
 
 Put `mosquitto`, `mosquitto_pub` and `mosquitto_sub` on the PATH.
+
+Mosquitto saves its database to `mosquitto.db.new`, ignores the results of `fflush` and `fsync`, and
+renames that file over the good one. Retained messages that were saved earlier are then lost. The
+source of 2.1.0 checks both results.
 """
 
 import subprocess

@@ -1,4 +1,10 @@
-"""rocksdict: a power loss while a database is being opened can keep it from opening again."""
+"""rocksdict: a power loss while a database is being opened can keep it from opening again.
+
+The docstring of `WriteOptions.sync` promises that a write leaves the operating system's cache
+before it completes. The data does survive, and RocksDB is not at fault. But opening a database for
+writing truncates and rewrites `rocksdict-config.json`. If that is interrupted, `Rdict(path)` fails
+with an error about the comparator, until you restore the file.
+"""
 
 import rocksdict
 

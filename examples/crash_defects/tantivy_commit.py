@@ -1,4 +1,10 @@
-"""tantivy: a power loss can undo a commit that has returned."""
+"""tantivy: a power loss can undo a commit that has returned.
+
+The docstring of `IndexWriter.commit` promises that the documents are persisted when it returns,
+even if the hardware then fails. tantivy syncs the directory before it renames `meta.json` into
+place, but not afterwards. The index stays intact, at the previous commit. On ext4, the window
+closes with the next commit of the journal, within about 5 seconds.
+"""
 
 import tantivy
 

@@ -1,6 +1,10 @@
 """write-file-atomic: on a nearly full disk, a part of the new file replaces the old one.
 
 Install it with npm, and put that `node_modules` into NODE_PATH.
+
+write-file-atomic writes its temporary file with one call, and ignores the count. If the disk fills
+up during that call, it syncs the part that did fit, renames it over the good file, and reports
+success.
 """
 
 from pathlib import Path

@@ -1,4 +1,16 @@
-"""ZODB: a power loss after `pack()` can leave an empty database."""
+"""ZODB: a power loss after `pack()` can leave an empty database.
+
+ZODB promises ACID transactions. `pack()` can lose all of them in two ways:
+
+- It renames the packed file to `Data.fs` without syncing it, so the file can be empty or damaged.
+- It first renames `Data.fs` to `Data.fs.old`. After a crash between the two renames, ZODB creates
+  an empty database.
+
+In both cases the data is still in `Data.fs.old`.
+
+The promise is in:
+https://github.com/zopefoundation/ZODB
+"""
 
 import ZODB.FileStorage
 

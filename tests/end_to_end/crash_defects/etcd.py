@@ -1,4 +1,8 @@
-"""A single etcd server. Release 3.4.16 replies before it syncs its log, and 3.4.23 does not."""
+"""A single etcd server. Release 3.4.16 replies before it syncs its log, and 3.4.23 does not.
+
+Slow syncs reveal that. The test installs the old release from conda-forge, and takes the other
+`etcd` from `build/programs` or the `PATH`.
+"""
 
 import json
 import shutil

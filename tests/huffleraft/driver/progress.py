@@ -2,6 +2,25 @@
 
 Once the quorum has recovered, each stage in this module puts it through one more event.
 docs/verification/progress-check.md states the bounds.
+
+These are the events after the recovery, each with what it requires:
+
+- A distant follower's ReadIndex request is lost, at ten times the usual rate of writes. The read
+  succeeds in time.
+- A member restarts with an older disk. It halts again after an automatic restart, or catches up, by
+  the deadline.
+- A member restarts with an empty disk. It halts twice within 3 s, and catches up once it has its
+  own disk again.
+- A copy of a member runs beside it. The leader stays, and requests succeed in time.
+- The leader restarts or hands over while a voter is restoring. The cluster recovers without waiting
+  for the restore.
+- An idle leader loses the snapshot file that a member needs. The member catches up by the deadline.
+- With the default limits, a member lacks 20 s of data on a link of 125 or 250 kB/s. It catches up
+  within 40 s, without an election.
+- A member's journal needs 70 s to store the leader's snapshot. It catches up from that snapshot.
+- Snapshot files take 6 s to write. The leader stays, and requests succeed in time.
+- Snapshots inside the journal take as long. The leader stays, and serves its own requests within 7
+  s.
 """
 
 from collections import Counter

@@ -1,6 +1,17 @@
 """The progress check for the core: heal only a quorum, and leave every other fault in place.
 
 docs/verification/progress-check.md states the bounds. Times are in milliseconds.
+
+These are the events after the recovery, each with what it requires:
+
+- One write of the leader takes 750 ms, or 1.95 s with one or two voters. The leader stays.
+- The leader's heartbeats arrive, but its entries are lost. Another member leads and commits by the
+  deadline.
+- A distant follower's ReadIndex request is lost, at ten times the usual rate of writes. The read
+  succeeds in time.
+- A member restarts with an empty disk. It halts with the reason within 300 ms. No other server ever
+  halts.
+- The leader is asked to hand over to a healed member. The cluster recovers.
 """
 
 from __future__ import annotations

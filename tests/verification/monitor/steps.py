@@ -3,6 +3,22 @@
 The actions are chosen by what the step changed, not by the event that caused it. Where an action
 needs a quorum, the monitor offers every server that could count. If the protocol refuses that
 quorum, it would refuse any other.
+
+This module, `monitor`, `reads` and `promises` map what the core does to these actions:
+
+- It changes its term or its vote, or wins: `update_term`, `campaign`, `grant_vote`,
+  `become_leader`.
+- It changes its log or its commit index: `append` and `commit` on a leader, `accept` and
+  `learn_commit` on a follower.
+- It applies entries or restores a snapshot: `apply`.
+- A write becomes durable, or the server starts: `persist`, `restart`.
+- A vote, a vote request or an acknowledgement may be sent (O3): `send_vote`, `acknowledge`.
+- It handles a ReadIndex read: `begin_read`, `start_round`, `respond`, `confirm_round`,
+  `serve_read`.
+- It responds to its leader with leases enabled, or its stickiness or election timer expires:
+  `promise`, `wait`.
+- It sends TimeoutNow, or votes after an earlier election: `hand_over`, `learn_of_leader`.
+- It accepts a lease read without heartbeats, and serves it: `use_lease`, `confirm_by_lease`.
 """
 
 from collections.abc import Sequence

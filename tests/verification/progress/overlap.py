@@ -3,6 +3,13 @@
 A policy that waits for 16 quorum checks can be wrong only if a leader lasts longer than that. So
 these runs are long, and most of them keep a quorum connected to the leader. Times are in quorum
 checks.
+
+Besides crashes, cuts and leadership transfers, the simulators have these events:
+
+- Core: hung and slow disks, distant members, lost read requests.
+- Hosts: hung disks, wiped members, distant members, slow restores, lost snapshot files, a new
+  learner.
+- Nodes: full and slow disks, pauses, reset connections.
 """
 
 from abc import ABC, abstractmethod

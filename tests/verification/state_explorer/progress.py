@@ -3,6 +3,11 @@
 The quorum runs alone, on one fair schedule. The messages in flight are lost, its disks finish their
 writes, and new messages arrive in order. Timers expire one at a time, when nothing else is left to
 do. Most runs soon reach a state from which an earlier run succeeded, and stop there.
+
+The check takes each smallest set of servers that is a quorum of the last committed configuration,
+and of every later one in its own logs. The servers take turns. A leader sends heartbeats, gets a
+command and checks its quorum. Another server campaigns, but only if the set has no leader. The
+check fails if nothing is committed after five turns each.
 """
 
 from __future__ import annotations
