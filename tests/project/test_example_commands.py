@@ -75,7 +75,7 @@ STAGES_OF_CI = {"make test", "make chaos"}
 INSTALL = "pip install path/to/huffleraft"
 IN_A_CHECKOUT = {
     "pip install -e '.[test,spec,proof]'": "Successfully installed",
-    "pytest tests/verification/properties/test_any_schedule.py": " passed",
+    'pytest -x -m "" tests/verification/properties/test_any_schedule.py': " passed",
     "huffleraft spec check figure8": "holds",
     "python -m spec.proof": "Proved for any number of servers",
 }

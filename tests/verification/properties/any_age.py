@@ -143,7 +143,7 @@ class AnyAge(AnySchedule):
 
 
 class AnyOldRequests(AnyAge):
-    """A cluster in which a leader gets fresh responses to requests that it sent in past terms."""
+    """A cluster in which a leader gets fresh responses to its old requests, of any term."""
 
     @rule(pick=NODE, reads=st.integers(0, 2))
     def lead_again(self, pick: int, reads: int) -> None:
@@ -177,6 +177,17 @@ class AnyOldRequests(AnyAge):
         if read:
             self.read(pick)
         self.pass_on(set(self.cluster.running), AppendEntriesResponse)
+
+    @rule(pick=NODE, count=st.integers(2, 3), late=SOME)
+    def repeat_an_overtaken_append(self, pick: int, count: int, late: int) -> None:
+        """A leader's appends arrive, and one of them arrives again before any is committed."""
+        if self.some_leader(pick) is None:
+            self.lead_again(pick, reads=0)
+        for _ in range(count):
+            self.propose(pick, crash=None)
+        self.pass_on(set(self.cluster.running), AppendEntriesRequest)
+        if recent := self.past(AppendEntriesRequest, earlier=False)[-2 * count :]:
+            self.cluster.repeat(recent[late % len(recent)])
 
 
 class AnyReturn(AnySnapshots):

@@ -239,6 +239,11 @@ class AnySchedule(RuleBasedStateMachine):
         finally:
             if (broken := sys.exception()) is not None and current_build_context().is_final:
                 note(describe(self.cluster, broken))
+            elif isinstance(broken, AssertionError):
+                self.on_violation(broken)
+
+    def on_violation(self, violation: AssertionError) -> None:
+        """Do nothing. A test can replace this to learn of a failure before it has been shrunk."""
 
     def finish(self) -> None:
         """Remove all faults, and check that the cluster makes progress.

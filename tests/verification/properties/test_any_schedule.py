@@ -2,13 +2,20 @@
 
 The profiles `quick` and `ci` generate their schedules from a fixed seed. `make schedules` uses a
 new seed, which it prints, and runs many more with PROFILE=long. The tests marked `deep` run only in
-`make schedules` and `make properties`.
+`make schedules`, `make properties` and the README's command.
+
+Even with a fixed seed, an edit to any imported module can change the schedules, because Hypothesis
+draws constants from the source. So the README's command must not rely on a lucky schedule. The
+first three machines run several times as many as they usually need to catch the worst known bugs,
+which `tests/bugs/test_readme_command.py` plants.
 """
 
 from __future__ import annotations
 
+import sys
+
 import pytest
-from hypothesis import settings
+from hypothesis import Phase, settings
 
 from tests.verification.properties.any_age import AnyAge, AnyOldRequests, AnyReturn
 from tests.verification.properties.any_bad_luck import AnyBadLuck, AnyBadLuckOfBatches
@@ -22,32 +29,52 @@ from tests.verification.properties.any_transfers import AnyTransfers
 ASKED_FOR = settings().max_examples
 """The profile's number of examples: 50 in `ci`, and 100 in `fresh`."""
 
-# These tests are CPU-bound, and share the machine with others.
-pytestmark = pytest.mark.timeout(300 if ASKED_FOR <= 100 else 0)
+# These tests are CPU-bound, and share the machine with others. Shrinking can take another 300 s.
+pytestmark = pytest.mark.timeout(900 if ASKED_FOR <= 100 else 0)
 
 
-def schedules(count: int, *, steps: int = 40) -> settings:
+def schedules(count: int, *, steps: int = 40, at_least: int = 1) -> settings:
     """Return Hypothesis settings for *count* examples, scaled for the active profile."""
     asked = count if ASKED_FOR == 100 else ASKED_FOR
     if settings().derandomize:
-        asked = max(1, count * ASKED_FOR // 500)
-    return settings(max_examples=asked, stateful_step_count=steps, deadline=None)
+        asked = count * ASKED_FOR // 500
+    return settings(
+        max_examples=max(asked, at_least),
+        stateful_step_count=steps,
+        deadline=None,
+        # Explaining a failure and looking for further ones would delay the report by minutes.
+        phases=set(settings().phases) - {Phase.explain},
+        report_multiple_bugs=False,
+    )
 
+
+@pytest.fixture(autouse=True)
+def print_the_first_violation(monkeypatch, capsys):
+    """Print the violated invariant at once, because shrinking its schedule can take minutes."""
+
+    def print_once(_, violation):
+        monkeypatch.undo()
+        with capsys.disabled():
+            print(f"\n{type(violation).__name__}: {violation}", file=sys.stderr)
+            print("Shrinking the schedule can take five minutes. Ctrl-C stops it.", file=sys.stderr)
+
+    monkeypatch.setattr(AnySchedule, "on_violation", print_once)
+
+
+TestAnyOldRequests = pytest.mark.deep(AnyOldRequests.TestCase)
+TestAnyOldRequests.settings = schedules(60, at_least=50)
+
+TestAnyAge = pytest.mark.deep(AnyAge.TestCase)
+TestAnyAge.settings = schedules(60, at_least=40)
+
+TestAnyReturn = pytest.mark.deep(AnyReturn.TestCase)
+TestAnyReturn.settings = schedules(100, at_least=100)
 
 TestAnySchedule = AnySchedule.TestCase
 TestAnySchedule.settings = schedules(300)
 
 TestAnyScheduleOfBatches = pytest.mark.deep(AnyScheduleOfBatches.TestCase)
 TestAnyScheduleOfBatches.settings = schedules(150)
-
-TestAnyAge = pytest.mark.deep(AnyAge.TestCase)
-TestAnyAge.settings = schedules(60)
-
-TestAnyOldRequests = pytest.mark.deep(AnyOldRequests.TestCase)
-TestAnyOldRequests.settings = schedules(60)
-
-TestAnyReturn = pytest.mark.deep(AnyReturn.TestCase)
-TestAnyReturn.settings = schedules(60)
 
 TestAnyBadLuck = AnyBadLuck.TestCase
 TestAnyBadLuck.settings = schedules(100)
