@@ -35,8 +35,8 @@ _HEAD = """\
 # The kill matrix
 
 This page shows which layer of tests caught which bug. Each bug is a small patch from
-`tests/bugs/known_bugs/catalogue`, planted on its own. A *control* is a harmless change that no
-invariant may flag.
+`tests/bugs/known_bugs/catalogue`, planted on its own. A *control* is a harmless change, which
+shows whether a check is stricter than safety requires.
 
 `make mutants` repeats the measurements that are missing or out of date, and writes this page.
 `make mutants BUG=E01` runs one bug. For every cell, `tests/bugs/known_bugs/results.jsonl` records
@@ -71,6 +71,13 @@ _CORE = """\
 All layers except `rules` check general invariants, without knowing the core's code. Every safety
 bug must be killed by one of these layers, and the worst bugs, shown in bold, by two.
 Every liveness bug must be killed by `schedules` or `simulation`."""
+
+_HOLES = """\
+## Holes
+
+A hole is a bug that was missed, or a control that was flagged unexpectedly. `rules` may flag any
+control. `check_step` and `simulation` may flag {strict}, because the invariants of single steps
+demand more than safety does. The monitor's exceptions are [below](#the-monitor-on-its-own)."""
 
 _MONITOR = """\
 ### The monitor on its own
@@ -110,9 +117,9 @@ def page(results: Results) -> str:
     parts = [
         _HEAD,
         _MEASURED.format(around=len(TIER_1_AROUND), limit=limit, commits=commits),
-        "## Holes\n\nA hole is a bug that was missed, or a control that was flagged.",
+        _HOLES.format(strict=", ".join(row for row, one in MATRIX.items() if one.steps_may_flag)),
         _bullets(holes(MATRIX, results))
-        or "There were none at these commits. Whether later code has any is unknown.",
+        or "There were no holes at these commits. Whether later code has any is unknown.",
         _CORE,
         _describe(OF_CORE, CORE_ROWS, results),
         table("Safety bugs", CORE_ROWS, Breaks.SAFETY, OF_CORE),
