@@ -46,7 +46,6 @@ def test_one_snapshot_is_enough_for_a_slow_disk(storing):
     assert (len(cluster.follower.restores), leader.outrun_peers) == (1, {})
 
 
-@pytest.mark.long
 def test_a_hung_disk_releases_the_log_and_is_reported(storing):
     cluster, finish = storing
     for _ in range(2):  # it needs no disk to ask for the next snapshot, which restarts the wait
@@ -60,7 +59,6 @@ def test_a_hung_disk_releases_the_log_and_is_reported(storing):
     assert cluster.leader.replica.outrun_peers == {}
 
 
-@pytest.mark.long
 def test_a_follower_that_dies_releases_the_log(storing):
     cluster, _ = storing
     cluster.follower.crash()

@@ -118,7 +118,6 @@ def test_an_only_voter_that_lost_an_unsynced_change_keeps_running():
     assert_serves(cluster, "ab")
 
 
-@pytest.mark.long
 def test_a_witness_that_had_a_leader_still_protects_its_entries_after_a_restart():
     cluster, older = grown("abc", "abcde")
     split(led_by(cluster, "d"), "ab")
@@ -153,7 +152,6 @@ def test_a_witness_halts_once_its_side_cannot_have_a_quorum():
     assert decode_journal(cluster.journals["c"]).dispute is None
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("leader, compacts", list(product("ab", BOTH)))
 def test_a_witness_keeps_the_last_copy_after_every_process_has_forgotten(leader, compacts):
     cluster = witness_of_one()
@@ -184,7 +182,6 @@ def test_a_lagging_witness_takes_a_snapshot_from_its_own_side():
     assert_serves(cluster, "bc")
 
 
-@pytest.mark.long
 def test_the_right_journals_end_a_dispute():
     cluster, older = grown("abc", "abcde")
     right = dict(cluster.journals)

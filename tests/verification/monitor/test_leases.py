@@ -72,7 +72,6 @@ def plant(name, monkeypatch):
         monkeypatch.setattr(function, "__code__", code)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("name", SCENES)
 def test_the_monitor_refuses_a_scene_only_with_the_bug(name, monkeypatch):
     rule, commands = SCENES[name]

@@ -12,8 +12,6 @@ from tests.huffleraft.driver.world import promises
 from tests.verification.monitor.test_leases import plant
 from tests.verification.monitor.violation import ProtocolViolation
 
-pytestmark = pytest.mark.long
-
 
 class Leased(Scene):
     """The followers b, c and so on have the given *timings*. The last one is cut off early."""
