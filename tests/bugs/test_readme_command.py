@@ -68,7 +68,7 @@ def test_the_readme_shows_one_of_the_planted_bugs():
 def test_the_violated_invariant_is_printed_before_shrinking(checkout, bug):
     with run_with_bug(checkout, bug) as process:
         for line in process.stdout:
-            print(line, end="")
+            sys.stdout.write(line)
             if line.startswith(("InvariantViolation: ", "ProtocolViolation: ")):
                 break
         else:

@@ -55,8 +55,8 @@ def print_the_first_violation(monkeypatch, capsys):
     def print_once(_, violation):
         monkeypatch.undo()
         with capsys.disabled():
-            print(f"\n{type(violation).__name__}: {violation}", file=sys.stderr)
-            print("Shrinking the schedule can take five minutes. Ctrl-C stops it.", file=sys.stderr)
+            sys.stderr.write(f"\n{type(violation).__name__}: {violation}\n")
+            sys.stderr.write("Shrinking the schedule can take five minutes. Ctrl-C stops it.\n")
 
     monkeypatch.setattr(AnySchedule, "on_violation", print_once)
 
