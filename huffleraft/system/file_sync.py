@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
-from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 if sys.platform != "win32":
     import fcntl
+
+_UNSUPPORTED: Final = frozenset({errno.EINVAL, errno.ENOTSUP, errno.ENOTTY, errno.EOPNOTSUPP})
 
 
 def sync(path: Path) -> None:
@@ -25,10 +28,14 @@ def sync_file(fd: int) -> None:
 
     On macOS, `fsync` leaves the data in the drive's cache, according to Apple's manual. This
     function therefore uses `F_FULLFSYNC`, which flushes that cache too. It falls back to `fsync` on
-    file systems that do not support `F_FULLFSYNC`.
+    file systems that do not support `F_FULLFSYNC`. Any other error is raised, because a second sync
+    can succeed although the data is lost.
     """
     if sys.platform != "win32" and (full := getattr(fcntl, "F_FULLFSYNC", None)) is not None:
-        with suppress(OSError):
+        try:
             fcntl.fcntl(fd, full)
             return
+        except OSError as error:
+            if error.errno not in _UNSUPPORTED:
+                raise
     os.fsync(fd)
