@@ -17,7 +17,7 @@ app.conf.broker_transport_options = {
     "unacked_mutex_expire": 3,
     "socket_keepalive": True,
     "socket_keepalive_options": {
-        socket.TCP_KEEPIDLE: 5,
+        getattr(socket, "TCP_KEEPIDLE", None) or socket.TCP_KEEPALIVE: 5,  # the latter on macOS
         socket.TCP_KEEPINTVL: 2,
         socket.TCP_KEEPCNT: 3,
     },

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from typing import Final
 
@@ -30,7 +31,7 @@ def beyond_the_machine(
         reason = "this machine cannot mount a FUSE disk"
         for kind in kinds:
             if kind.needs_disks and (kind not in named or why_no_disks([kind])):
-                remedy = "" if kind.needs_fuse or kind in named else _NAME_IT
+                remedy = _NAME_IT if _is_traceable(kind) and kind not in named else ""
                 gaps.append(Gap(GapCode.MACHINE_CANNOT, kind.name, reason, remedy))
     if changes_clocks(wanted):
         try:
@@ -45,7 +46,7 @@ def beyond_the_machine(
 def why_no_disks(kinds: Sequence[Kind]) -> str | None:
     """Return in full why neither FUSE nor the tracer gives *kinds* their disks, or None."""
     why = why_unavailable()
-    if why is None or any(kind.needs_fuse for kind in kinds):
+    if why is None or not all(map(_is_traceable, kinds)):
         return why
     untraceable = why_untraceable()
     return untraceable and f"{untraceable} FUSE does not work either: {why}"
@@ -63,3 +64,7 @@ def why_refused(kind: Kind) -> str:
         if kind.needs_disks
         else ""
     )
+
+
+def _is_traceable(kind: Kind) -> bool:
+    return sys.platform == "linux" and not kind.needs_fuse

@@ -1,0 +1,1 @@
+"""An imitation of macOS on Linux. docs/platforms.md describes what it can show."""
