@@ -116,7 +116,7 @@ def missing() -> str | None:
     if not _program("initdb"):
         return "PostgreSQL is missing; install it (Debian: apt install postgresql)"
     if not find_spec("patroni"):
-        return "Patroni is missing; install it: pip install 'huffleraft[patroni]'"
+        return "Patroni is missing; `huffleraft examples patroni` prints how to install it"
     if USER and not _can_run(USER):
         return f"PostgreSQL does not run as root, and user {USER} cannot run {sys.executable}"
     return None

@@ -15,6 +15,7 @@ from huffleraft import naming
 from huffleraft.cli.common import exits, options
 from huffleraft.cli.common.output import Output, OutputOption, print_fields, print_json
 from huffleraft.errors import ConfigurationInvalid
+from huffleraft.system.installing import install_command
 from huffleraft.system.standard_streams import exit_codes_text
 from huffleraft.tls.identity import Kind
 
@@ -184,5 +185,5 @@ def _require_cryptography() -> None:
         exits.fail(
             1,
             "this command needs the cryptography package, which is not installed; "
-            "install it with: pip install 'huffleraft[tls]'",
+            f"install it with: {install_command('cryptography')}",
         )

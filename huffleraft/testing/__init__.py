@@ -1,6 +1,6 @@
 """Conformance checks for a replicated class, and for the parts of a node.
 
-The checks generate examples with Hypothesis (`pip install huffleraft[testing]`) and run them on
+The checks generate examples with Hypothesis (`pip install hypothesis`) and run them on
 anyio. A check that fails raises `NotConforming`, with the shortest example that breaks a
 requirement. You can call them from any test runner, but not inside a running event loop:
 

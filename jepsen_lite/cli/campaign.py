@@ -22,6 +22,7 @@ import typer
 from jepsen_lite.cli import run_options
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import INTERNAL, INTERRUPTED, TARGET, UNKNOWN, USAGE, UsageError
+from jepsen_lite.support.installing import install_command
 from jepsen_lite.support.values import printable_lines
 
 if TYPE_CHECKING:
@@ -308,7 +309,7 @@ def _check_options(**options: str | None) -> None:
 def _connect(address: str, seconds: float, jobs_max: int | None) -> "DaskCluster":
     """Connect to the scheduler at *address*, for a campaign of *seconds*."""
     if find_spec("distributed") is None:
-        raise UsageError("--scheduler needs Dask: pip install 'huffleraft[dask]'")
+        raise UsageError(f"--scheduler needs Dask: {install_command('distributed')}")
     from jepsen_lite.campaign import CampaignStopped  # noqa: PLC0415
     from jepsen_lite.campaign.dask_cluster import DaskCluster  # noqa: PLC0415
 

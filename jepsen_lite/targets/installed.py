@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from jepsen_lite import TargetError
+from jepsen_lite.support.installing import install_command
 
 
 def find_program(
@@ -40,4 +41,4 @@ def version_of(program: str) -> str:
 
 def missing_library(package: str) -> TargetError:
     """Return the error for a *package* from PyPI that is not installed."""
-    return TargetError(f"a library is missing; install it: pip install '{package}'")
+    return TargetError(f"a library is missing; install it: {install_command(package)}")

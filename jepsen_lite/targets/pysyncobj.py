@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from jepsen_lite import Node, Refused, Target, TargetError
+from jepsen_lite.support.installing import install_command
 from jepsen_lite.targets.installed import missing_library
 
 PROGRAM = Path(__file__).with_name("pysyncobj_node.py")
@@ -70,7 +71,7 @@ class PySyncObj(Target):
             raise missing_library("pysyncobj")
         raise TargetError(
             f"PySyncObj is not in {self._folder}; install it: "
-            f"pip install --target {self._folder} pysyncobj==VERSION"
+            + install_command("--target", str(self._folder), "pysyncobj==VERSION")
         )
 
     def environment(self, me: Node) -> dict[str, str]:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
+from huffleraft.system.installing import install_command
 from spec.proof.axioms import AXIOMS
 from spec.proof.counterexamples import COUNTEREXAMPLES
 from spec.proof.logic import HiddenBranchError
@@ -40,7 +41,7 @@ def main(argv: list[str] | None = None) -> int:
         parser.error(f"there is no rule '{options.without}'; {hint}")
     if importlib.util.find_spec("z3") is None:
         print(
-            "The proof needs the Z3 solver. Install it with: pip install -e '.[proof]'",
+            f"The proof needs the Z3 solver. Install it with: {install_command('z3-solver')}",
             file=sys.stderr,
         )
         return 2

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from huffleraft.shipped import page_path
+from huffleraft.system.installing import install_command
 from huffleraft.system.standard_streams import exit_codes_text
 
 app = typer.Typer(rich_markup_mode=None)
@@ -50,7 +51,8 @@ def examples(
         raise typer.BadParameter(f"cannot write {path!r}: {error.strerror}") from None
     print(f"Copied {destination}." if written else f"{destination} is already here.")
     if example.install:
-        print("To install what it needs:", *example.install, sep="\n    ")
+        lines = (line.replace("pip install", install_command()) for line in example.install)
+        print("To install what it needs:", *lines, sep="\n    ")
     else:
         print("It needs nothing else.")
     print(f"Guide: {page_path(example.guide)}")

@@ -13,6 +13,7 @@ from huffleraft.core import Limits
 from huffleraft.errors import ConfigurationInvalid, DataDirEmpty, HuffleraftError, IdentityMismatch
 from huffleraft.settings import NodeSettings
 from huffleraft.store.inspection import find_identity
+from huffleraft.system.installing import install_command
 from huffleraft.tls.files import TlsFiles
 
 if TYPE_CHECKING:
@@ -75,7 +76,7 @@ def build_tls_files(options: ServeOptions) -> TlsFiles | None:
 def _check_backend(options: ServeOptions) -> None:
     if options.backend == "trio" and find_spec("trio") is None:
         raise ConfigurationInvalid(
-            "trio is not installed; install huffleraft[trio], or run on asyncio"
+            f"trio is not installed; run on asyncio, or install it: {install_command('trio')}"
         )
 
 

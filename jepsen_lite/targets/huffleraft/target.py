@@ -22,6 +22,7 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.target_run import target_run
+from jepsen_lite.support.installing import install_command
 from jepsen_lite.target import Node, Target
 from jepsen_lite.targets.huffleraft.clients.catalogue import CatalogueClient
 from jepsen_lite.targets.huffleraft.cluster.config import NODES_MAX, ClusterConfig, founding
@@ -54,7 +55,9 @@ class Huffleraft(Target):
             known = ", ".join(PLANTED_BUGS)
             raise InvalidPlan(f"{plant!a} is not a planted bug; choose from {known}")
         if tls and find_spec("cryptography") is None:
-            raise InvalidPlan("--tls needs the cryptography package: pip install 'huffleraft[tls]'")
+            raise InvalidPlan(
+                f"--tls needs the cryptography package: {install_command('cryptography')}"
+            )
         if machine is not None:
             _check_class(machine)
         self._plant, self._machine, self._trace, self._tls = plant, machine, trace, tls
@@ -186,7 +189,7 @@ def _check_class(name: str) -> None:
     It must be possible to replicate the class and to generate arguments for its methods.
     """
     if find_spec("hypothesis") is None:
-        raise InvalidPlan("--machine needs Hypothesis: pip install 'huffleraft[testing]'")
+        raise InvalidPlan(f"--machine needs Hypothesis: {install_command('hypothesis')}")
     from unittest.mock import patch  # noqa: PLC0415
 
     from hypothesis.errors import HypothesisException  # noqa: PLC0415

@@ -13,6 +13,7 @@ from huffleraft.classes.loading import class_named
 from huffleraft.cli.examples.commands import app
 from huffleraft.cli.examples.files import copy_example, read_index, source_files
 from huffleraft.lab.files import load_server
+from huffleraft.system.installing import install_command
 from jepsen_lite.support import manual
 from jepsen_lite.targets.maelstrom.mistakes import find_program
 from jepsen_lite.user_code.loading import function_named
@@ -46,7 +47,8 @@ def test_the_listed_names_copy_every_example():
 
 
 def test_it_prints_what_to_install():
-    assert "\n    pip install fastapi uvicorn\n" in examples("examples/fastapi_counter.py")
+    command = install_command("fastapi", "uvicorn")
+    assert f"\n    {command}\n" in examples("examples/fastapi_counter.py")
 
 
 @pytest.mark.parametrize("name", ["nothing", "", "..", "../docs", "index"])

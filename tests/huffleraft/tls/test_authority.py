@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from huffleraft.cli import main
+from huffleraft.system.installing import install_command
 from huffleraft.tls.authority import certify, create_authority
 from tests.huffleraft.cli.test_command_line import sentence_of
 from tests.huffleraft.tls import certificates
@@ -257,12 +258,12 @@ def test_a_place_that_cannot_be_is_told(
 
 
 @pytest.mark.parametrize("args", ["init", "issue --client alice", "show ca.crt"])
-def test_without_the_library_the_extra_is_named(
+def test_without_the_library_its_package_is_named(
     args: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "cryptography", None)  # as if it were not installed
 
-    assert "pip install 'huffleraft[tls]'" in sentence_of(capsys, 1, "tls", *args.split())
+    assert install_command("cryptography") in sentence_of(capsys, 1, "tls", *args.split())
 
 
 def test_a_new_certificate_outlasts_a_power_cut(

@@ -86,5 +86,5 @@ def test_the_version_covers_the_source_and_the_replicated_class(tmp_path, monkey
 def test_a_scheduler_needs_the_extra(monkeypatch):
     monkeypatch.setitem(sys.modules, "distributed", None)
 
-    with pytest.raises(UsageError, match=r"pip install 'huffleraft\[dask\]'"):
+    with pytest.raises(UsageError, match=r"install .*distributed$"):
         _connect("tcp://127.0.0.1:1", 1, None)

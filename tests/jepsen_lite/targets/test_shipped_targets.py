@@ -31,7 +31,7 @@ def test_a_missing_server_is_reported_with_its_package(name, package, monkeypatc
 def test_a_missing_library_is_reported_with_its_package(name, library, monkeypatch):
     monkeypatch.setitem(sys.modules, library, None)
     monkeypatch.delitem(sys.modules, f"jepsen_lite.targets.{name}", raising=False)
-    with pytest.raises(TargetError, match=f"pip install '{library}"):
+    with pytest.raises(TargetError, match=f"install it: .*pip .* '?{library}"):
         load_target(name, {})
 
 
@@ -82,7 +82,7 @@ def test_an_unknown_durability_setting_is_refused(name, option):
 
 def test_pysyncobj_comes_from_the_given_folder_or_not_at_all(tmp_path):
     target = load_target("pysyncobj", {"folder": str(tmp_path)})[1]
-    with pytest.raises(TargetError, match=f"pip install --target {tmp_path}"):
+    with pytest.raises(TargetError, match=f"install .*--target {tmp_path}"):
         target.version()
     (tmp_path / "pysyncobj-0.1.dist-info").mkdir()
     (tmp_path / "pysyncobj-0.1.dist-info/METADATA").write_text("Name: pysyncobj\nVersion: 0.1\n")

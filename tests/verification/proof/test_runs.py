@@ -126,12 +126,12 @@ def test_branches_share_only_their_prefix():
 
 
 @pytest.mark.long
-def test_without_the_solver_the_command_names_the_extra():
+def test_without_the_solver_the_command_names_its_package():
     # -S hides all installed packages.
     command = [sys.executable, "-S", "-m", "spec.proof"]
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert result.returncode == 2
-    assert "pip install -e '.[proof]'" in result.stderr
+    assert result.stderr.endswith(" z3-solver\n")
 
 
 def test_the_page_counts_the_actions_and_the_rules():
