@@ -79,7 +79,7 @@ def test_the_violated_invariant_is_printed_before_shrinking(checkout, bug):
 
 @pytest.mark.release
 def test_the_command_then_fails_and_saves_the_schedule(checkout):
-    with run_with_bug(checkout, "C07") as process:  # This bug needs almost no shrinking.
+    with run_with_bug(checkout, SHOWN_BUG) as process:
         output, _ = process.communicate()
 
     assert process.returncode == pytest.ExitCode.TESTS_FAILED, output
