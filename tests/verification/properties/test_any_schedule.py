@@ -6,7 +6,7 @@ new seed, which it prints, and runs many more with PROFILE=long. The tests marke
 
 Even with a fixed seed, an edit to any imported module can change the schedules, because Hypothesis
 draws constants from the source. So the README's command must not rely on a lucky schedule. The
-first three machines run several times as many as they usually need to catch the worst known bugs,
+machines run several times as many schedules as they usually need to catch the worst known bugs,
 which `tests/bugs/test_readme_command.py` plants.
 """
 
