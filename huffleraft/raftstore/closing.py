@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import sys
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from concurrent.futures import CancelledError
+from contextlib import contextmanager, suppress
+from inspect import isawaitable
+from queue import SimpleQueue
+from threading import get_ident
 from typing import Any, TypeVar, overload
 
 import anyio
-from anyio.from_thread import BlockingPortal
 
 from huffleraft.errors import HuffleraftError, Stopping
 from huffleraft.runtime.node import Node
@@ -78,11 +83,51 @@ class Closing:
             self.require_open()
 
 
-class Portal:
-    """Passes calls from any thread to a node's event loop, for as long as that loop is running."""
+class _Call:
+    """A function that a thread has passed to a `Portal`, and its outcome."""
 
-    def __init__(self, portal: BlockingPortal) -> None:
-        self._portal = portal
+    def __init__(self, function: Callable[..., Any], args: tuple[Any, ...]) -> None:
+        self._function = function
+        self._args = args
+        self.scope: anyio.CancelScope | None = None
+        """The scope of the call's task, or None if the call has not started."""
+        self.outcome: SimpleQueue[tuple[Any, BaseException | None]] = SimpleQueue()
+
+    def start(self) -> asyncio.Task[tuple[Any, BaseException | None]]:
+        # This runs in a copy of the caller's context, which may say that the caller uses trio.
+        if sniffio := sys.modules.get("sniffio"):
+            sniffio.current_async_library_cvar.set("asyncio")
+        self.scope = anyio.CancelScope()  # `Task.cancel` would pass through shields
+        return asyncio.create_task(self._run(self.scope))
+
+    def cancel(self) -> None:
+        if self.scope is not None:
+            self.scope.cancel()
+
+    async def _run(self, scope: anyio.CancelScope) -> tuple[Any, BaseException | None]:
+        with scope:
+            try:
+                result = self._function(*self._args)
+                return (await result if isawaitable(result) else result), None
+            except asyncio.CancelledError:
+                raise
+            except BaseException as error:  # noqa: BLE001  # the calling thread raises it
+                return None, error
+        raise asyncio.CancelledError
+
+
+class Portal:
+    """Passes calls from any thread to the asyncio loop that creates it, until `close` is called.
+
+    Switching threads costs more than most requests do. A caller is therefore woken only for its
+    result, whereas anyio's `BlockingPortal` also wakes it when its task has started.
+    """
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._thread = get_ident()
+        self._awaited: set[_Call] = set()
+        self._running: dict[asyncio.Task[Any], _Call] = {}
         self._error: type[RuntimeError] | None = None
         protect_from_forks(self)
 
@@ -93,18 +138,66 @@ class Portal:
     def call(self, function: Callable[..., T], *args: Any) -> T: ...
 
     def call(self, function: Callable[..., Any], *args: Any) -> Any:
-        """Call *function* in the event loop, and wait for its result."""
-        if self._error is not None:
-            raise self._error
-        return self._portal.call(function, *args)
+        """Call *function* in the event loop with the caller's context, and wait for its result.
 
-    def close(self) -> None:
-        """Make all further calls raise Stopping."""
+        If an exception such as KeyboardInterrupt interrupts the wait, the call is cancelled. It may
+        already have finished by then.
+        """
+        call = _Call(function, args)
+        try:
+            self._awaited.add(call)  # before the check, so that `close` cannot miss this call
+            if self._error is not None:
+                raise self._error
+            if get_ident() == self._thread:
+                raise RuntimeError("a blocking call cannot be made from the event loop thread")
+            result, error = self._start_and_wait(call)
+        finally:
+            self._awaited.discard(call)
+        if error is None:
+            return result
+        try:
+            raise error
+        finally:
+            del error  # its traceback refers to this frame
+
+    def _start_and_wait(self, call: _Call) -> tuple[Any, BaseException | None]:
+        try:
+            try:
+                self._loop.call_soon_threadsafe(self._start, call)
+            except RuntimeError:
+                if not self._loop.is_closed():  # otherwise `close` has refused the call
+                    raise
+            return call.outcome.get()
+        except BaseException:
+            with suppress(RuntimeError):
+                self._loop.call_soon_threadsafe(call.cancel)
+            raise
+
+    def _start(self, call: _Call) -> None:
+        if self._error is None:
+            task = call.start()
+            self._running[task] = call
+            task.add_done_callback(self._finish)  # the task may be cancelled before it runs
+
+    def _finish(self, task: asyncio.Task[Any]) -> None:
+        outcome = (None, CancelledError()) if task.cancelled() else task.result()
+        self._running.pop(task).outcome.put(outcome)
+
+    async def close(self, *, cancel: bool) -> None:
+        """Make every call that has not started raise Stopping, and wait for the others.
+
+        If *cancel* is true, cancel those others first.
+        """
         self._error = _ClosedError
+        for call in self._awaited.copy():
+            if call.scope is None:
+                call.outcome.put((None, _ClosedError()))
+        if cancel:
+            for call in self._running.values():
+                call.cancel()
+        if self._running:
+            await asyncio.wait(self._running)
 
     def after_fork_in_child(self) -> None:
         """Make all further calls fail, because a forked child has no event loop thread."""
         self._error = _ForkedError
-        # anyio's context managers also call the portal when they exit. Make those calls fail too,
-        # or they would hang the child.
-        self._portal.call = self.call  # type: ignore[method-assign, assignment]

@@ -342,7 +342,7 @@ class BlockingProgram(Program):
         while True:
             top = sys._current_frames()[threading.main_thread().ident]
             names = [frame.f_code.co_name for frame, _ in traceback.walk_stack(top)]
-            if names[0] == "wait" and function in names:
+            if names[0] in {"wait", "_start_and_wait"} and function in names:
                 return
             os.sched_yield()
 
