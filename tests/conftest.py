@@ -1,9 +1,12 @@
 """Shared fixtures: async backends and reproducible seeds."""
 
+import fcntl
 import gc
 import os
+import resource
 import secrets
 import signal
+from contextlib import suppress
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
@@ -34,6 +37,14 @@ _PROFILE = os.environ.get("HYPOTHESIS_PROFILE", "quick")
 # which `dev` and `tests.support.nodes` start to look for ports.
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 os.environ["HUFFLERAFT_FIRST_PORT"] = str(7201 + _WORKER % 8 * 1300 + os.getpid() % 13 * 100)
+
+# Tests observe and fail syncs by replacing `os.fsync`, which the store would bypass on macOS.
+vars(fcntl).pop("F_FULLFSYNC", None)
+
+# With the 256 descriptors that macOS allows by default, a node accepts only 16 clients.
+_SOFT, _HARD = resource.getrlimit(resource.RLIMIT_NOFILE)
+with suppress(ValueError):  # The hard limit can be lower.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(_SOFT, 1024), _HARD))
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -39,6 +39,21 @@ jobs:
           retention-days: 14
           path: reports.tar.gz
 
+  # macOS has only been imitated so far, so this job may find real differences.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: make test PYTHON=python
+      - if: ${{ !cancelled() }}
+        run: make chaos PYTHON=python
+
   # .ci/run installs Debian packages and creates network namespaces, so it runs as root in a
   # privileged container.
   group:

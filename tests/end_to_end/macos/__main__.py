@@ -13,6 +13,7 @@ def main():
         sys.exit(__doc__)
     resource.setrlimit(resource.RLIMIT_NOFILE, (256, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+        Path(folder).chmod(0o755)  # As root, some tests switch to another user.
         # A Mac's temporary directory has a path of 49 characters, which includes a symbolic link.
         Path(folder, "private/var").mkdir(parents=True)
         Path(folder, "var").symlink_to("private/var")

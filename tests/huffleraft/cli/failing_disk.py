@@ -14,13 +14,15 @@ from pathlib import Path
 from huffleraft.cli import main
 from huffleraft.store.directory import WAL
 from tests.huffleraft.store.system_calls import hooked
+from tests.support.descriptors import refers_to
 
 if __name__ == "__main__":
     writes, *args = sys.argv[1:]
+    wal = Path(args[args.index("--data-dir") + 1], WAL)
     done = count()
 
     def fail(name: str, descriptor: int) -> None:
-        if "write" not in name or Path(f"/proc/self/fd/{descriptor}").readlink().name != WAL:
+        if "write" not in name or not refers_to(descriptor, wal):
             return
         if next(done) >= int(writes):
             raise OSError(errno.EIO, os.strerror(errno.EIO))

@@ -11,6 +11,7 @@ import pytest
 from huffleraft.cli import main
 from huffleraft.http.access_file import Role, create_token, parse, read_text, revoke
 from tests.huffleraft.cli.test_command_line import sentence_of
+from tests.support.descriptors import path_of
 
 OURS = """\
 # Who may do what.
@@ -80,7 +81,7 @@ def test_what_was_changed_outlasts_a_power_cut(file: Path, monkeypatch: pytest.M
     synced = []
 
     def fsync(opened: int) -> None:
-        synced.append((Path(f"/proc/self/fd/{opened}").readlink(), file.exists()))
+        synced.append((path_of(opened, file.parent), file.exists()))
 
     monkeypatch.setattr("os.fsync", fsync)
     create_token(file, "app", Role.READ, "")

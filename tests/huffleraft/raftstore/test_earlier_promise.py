@@ -4,13 +4,17 @@ import anyio
 import pytest
 
 from huffleraft import MemoryDisk, MemoryHub, NodeSettings, RaftStore
+from huffleraft.runtime.clock import BoottimeClock
 
 MEMBERS = {node: f"{node}.invalid:1" for node in ("n1", "n2", "n3")}
 
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("earlier, is_reported", [(600, True), (0.7, False)])
-async def test_a_wait_beyond_the_election_timeout_is_logged(earlier, is_reported, caplog):
+async def test_a_wait_beyond_the_election_timeout_is_logged(
+    earlier, is_reported, caplog, monkeypatch
+):
+    monkeypatch.setattr(BoottimeClock, "runs_in_sleep", True)  # or macOS would refuse lease reads
     disk = MemoryDisk()
     for timeout in (earlier, 0.6):
         settings = NodeSettings(

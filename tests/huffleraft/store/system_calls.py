@@ -23,6 +23,8 @@ from typing import Any
 
 import pytest
 
+from tests.support.descriptors import refers_to
+
 Hook = Callable[[str, int], None]
 """Told the call's name and, if it has one, its descriptor (else -1), before the call is made.
 
@@ -152,11 +154,11 @@ def hooked(hook: Hook) -> Iterator[None]:
         set_call(vfs, None, None)
 
 
-def refusing(error: int, file: str) -> AbstractContextManager[None]:
+def refusing(error: int, file: Path) -> AbstractContextManager[None]:
     """Have SQLite's writes to *file* answered by *error*, while the block runs."""
 
     def refuse(name: str, descriptor: int) -> None:
-        if "write" in name and Path(f"/proc/self/fd/{descriptor}").readlink().name == file:
+        if "write" in name and refers_to(descriptor, file):
             raise OSError(error, os.strerror(error))
 
     return hooked(refuse)

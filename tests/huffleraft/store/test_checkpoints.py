@@ -112,7 +112,7 @@ async def test_a_checkpoint_that_fails_stops_the_store_and_loses_nothing(
     store, _ = await open_sqlite(tmp_path)
     store._database._frames = CHECKPOINT_FRAMES
     last = Entry(1, 12, b"this commit is in the log")
-    with refusing(errno.EIO, DATABASE):
+    with refusing(errno.EIO, tmp_path / DATABASE):
         await store.write((Persist(1, entries=(last,)),))
         with pytest.raises(StorageFailed, match="SQLITE_IOERR"):
             await store.write((Persist(2, entries=(Entry(1, 13, b"never"),)),))
@@ -145,7 +145,10 @@ async def test_an_opening_whose_boot_does_not_reach_the_file_is_refused(tmp_path
     for index in range(2, 12):
         await store.write((Persist(index, entries=(Entry(1, index, bytes(200_000)),)),))
     await store.close()
-    with refusing(errno.EIO, DATABASE), pytest.raises(StorageFailed, match="SQLITE_IOERR"):
+    with (
+        refusing(errno.EIO, tmp_path / DATABASE),
+        pytest.raises(StorageFailed, match="SQLITE_IOERR"),
+    ):
         await open_sqlite(tmp_path)
     store, recovered = await open_sqlite(tmp_path)
     await store.close()

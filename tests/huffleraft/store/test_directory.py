@@ -22,6 +22,7 @@ from huffleraft.store.directory import (
     DataDirectory,
 )
 from huffleraft.store.identity import Identity, read_identity, write_identity
+from tests.support.descriptors import path_of
 
 NOBODY = 65534
 
@@ -172,7 +173,7 @@ def test_every_directory_that_is_made_has_a_name_that_lasts(
     synced = []
 
     def fsync(opened: int) -> None:
-        synced.append(Path(f"/proc/self/fd/{opened}").readlink())
+        synced.append(path_of(opened, tmp_path))
 
     monkeypatch.setattr("os.fsync", fsync)
     monkeypatch.chdir(tmp_path)

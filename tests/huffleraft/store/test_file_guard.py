@@ -308,7 +308,7 @@ async def test_a_log_that_is_truncated_to_make_room_on_a_full_disk_is_noticed(
 ) -> None:
     monkeypatch.setattr(file_guard, "_THOROUGH_EVERY", 0)
     store = await started(node)
-    with refusing(errno.ENOSPC, WAL), pytest.raises(StorageFull):
+    with refusing(errno.ENOSPC, node / WAL), pytest.raises(StorageFull):
         await append(store, 6)
     os.truncate(node / WAL, 0)
     with pytest.raises(StorageFailed, match="was truncated"):

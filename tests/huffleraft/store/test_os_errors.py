@@ -52,7 +52,7 @@ async def test_a_write_without_room_is_late_and_can_be_made_again(
 
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
     write = Persist(1, entries=(Entry(1, 2, bytes(20_000)),))
-    with monkeypatch.context() as system, refusing(error, WAL):
+    with monkeypatch.context() as system, refusing(error, tmp_path / WAL):
         system.setattr("os.pwrite", no_room)
         for _ in range(2):
             with pytest.raises(StorageFull, match="writes will"):
@@ -112,6 +112,9 @@ async def test_a_process_without_descriptors_waits_for_one(tmp_path: Path) -> No
 
 async def test_a_broken_disk_is_no_full_one(tmp_path: Path) -> None:
     store, _ = await open_sqlite(tmp_path, found=FOUNDING)
-    with refusing(errno.EIO, WAL), pytest.raises(StorageFailed, match="SQLITE_IOERR_WRITE"):
+    with (
+        refusing(errno.EIO, tmp_path / WAL),
+        pytest.raises(StorageFailed, match="SQLITE_IOERR_WRITE"),
+    ):
         await store.write((Persist(1, entries=commands(2, 1)),))
     await store.close()

@@ -18,6 +18,7 @@ from huffleraft.tls.authority import certify, create_authority
 from tests.huffleraft.cli.test_command_line import sentence_of
 from tests.huffleraft.tls import certificates
 from tests.huffleraft.tls.certificates import Files
+from tests.support.descriptors import path_of
 
 PROJECT = Path(__file__).parents[3]
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
@@ -272,7 +273,7 @@ def test_a_new_certificate_outlasts_a_power_cut(
     synced = []
 
     def fsync(opened: int) -> None:
-        path = Path(f"/proc/self/fd/{opened}").readlink()
+        path = path_of(opened, tmp_path)
         synced.append((path, {one.name for one in tmp_path.glob("*.*")}))
 
     monkeypatch.setattr("os.fsync", fsync)

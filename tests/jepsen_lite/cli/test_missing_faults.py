@@ -10,9 +10,10 @@ from jepsen_lite.nemeses import machine
 from jepsen_lite.run.launch import new_run, run_target
 from jepsen_lite.targets.maelstrom import Maelstrom
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+on_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 
 
+@on_linux
 @pytest.mark.parametrize(
     "fault, variable, missing",
     [
@@ -88,6 +89,7 @@ def test_the_error_for_an_unavailable_fault_suggests_the_available_ones(
 
 
 @pytest.mark.long
+@on_linux
 def test_the_tracer_serves_only_power_losses_that_were_named(no_disks, monkeypatch, tmp_path):
     monkeypatch.setattr(machine, "why_untraceable", lambda: None)
 

@@ -23,7 +23,7 @@ from jepsen_lite.target import Role, Target
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, Forking, eventually, pids, states
 from tests.jepsen_lite.nemeses.fakes import FakeNetwork
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")
+needs_tags = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")
 
 
 @pytest.fixture
@@ -58,6 +58,7 @@ async def become_ready(cluster):
 
 
 @pytest.mark.long
+@needs_tags
 def test_pause_and_kill_reach_every_process_of_one_node(run):
     async def scenario(cluster):
         await cluster.ready(60)
@@ -78,6 +79,7 @@ def test_pause_and_kill_reach_every_process_of_one_node(run):
 
 
 @pytest.mark.long
+@needs_tags
 def test_a_node_that_exits_is_recorded_and_restarted_by_the_healing(run, tmp_path):
     async def scenario(cluster):
         await cluster.ready(60)
@@ -142,6 +144,7 @@ def test_a_node_that_exits_at_once_is_reported_with_its_output(run, end, code):
         ({"leader": lambda _: 0}, "must return a node, its name or None, not 0"),
     ],
 )
+@needs_tags
 def test_a_mistake_in_the_target_is_reported_and_leaves_no_process(run, overrides, message):
     limit = resource.getrlimit(10)
 
@@ -228,6 +231,7 @@ os.wait()
     ],
     ids=["pool", "behind a shell", "deaf"],
 )
+@needs_tags
 def test_sigterm_goes_only_to_the_server_and_sigkill_follows(run, command, grace, code, files):
     async def scenario(cluster):
         folder = cluster.members["n1"].dir

@@ -14,9 +14,9 @@ from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import clean_all
 from jepsen_lite.machine.cluster.logs import describe_log
 from jepsen_lite.machine.cluster.short_paths import data_directories
-from tests.jepsen_lite.machine.cluster.test_commands import Sleeping, become_ready, pytestmark, run
+from tests.jepsen_lite.machine.cluster.test_commands import Sleeping, become_ready, run
 
-__all__ = ["pytestmark", "run"]
+__all__ = ["run"]
 
 
 def refuse(_):

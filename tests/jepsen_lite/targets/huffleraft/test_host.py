@@ -23,7 +23,7 @@ from tests.jepsen_lite.targets.huffleraft.settings import write_plan
 pytestmark = pytest.mark.anyio
 
 QUICK = Host(start_seconds=3.0, late_seconds=0.005, sync_seconds=0.002, answers_a_second=500)
-USUAL = ClusterConfig()
+USUAL = ClusterConfig(lease_reads=True)  # the default on Linux
 
 
 def test_a_quick_machine_changes_nothing() -> None:
