@@ -14,7 +14,7 @@ from jepsen_lite.machine.cluster import clean, clean_all, left_behind, read_proc
 from jepsen_lite.machine.cluster.family import TAG_FILE, Family
 from tests.jepsen_lite.machine.cluster.forking import PROCESSES, eventually, pids, states
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")
+needs_tags = pytest.mark.skipif(sys.platform != "linux", reason="tags need Linux")
 
 
 @contextmanager
@@ -36,6 +36,7 @@ def harness(folder, moment):
 
 @pytest.mark.deep
 @pytest.mark.parametrize("moment", ["paused", "unrecorded", "prepare"])
+@needs_tags
 def test_no_process_of_a_killed_harness_survives_clean(tmp_path, moment):
     with harness(tmp_path, moment) as (process, started):
         process.kill()
@@ -51,6 +52,7 @@ def test_no_process_of_a_killed_harness_survives_clean(tmp_path, moment):
 
 
 @pytest.mark.deep
+@needs_tags
 def test_ctrl_c_leaves_nothing_behind_even_while_a_node_is_paused(tmp_path):
     with harness(tmp_path, "paused") as (process, started):
         process.send_signal(signal.SIGINT)
@@ -61,6 +63,7 @@ def test_ctrl_c_leaves_nothing_behind_even_while_a_node_is_paused(tmp_path):
 
 
 @pytest.mark.deep
+@needs_tags
 def test_the_command_spares_a_live_run_and_a_bystander(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("jepsen_lite.support.folders.temporary_folders", list)
     dead, live = tmp_path / "20260101T000000Z-1", tmp_path / "20260101T000000Z-2"
@@ -87,6 +90,7 @@ def test_a_reused_pid_is_not_killed(tmp_path):
     "content, is_killed", [("{} {}", True), ("{} 1", False), ("{}", False), ("", False)]
 )
 @pytest.mark.long
+@needs_tags
 def test_a_tag_counts_only_if_it_is_whole_and_from_this_pid_namespace(tmp_path, content, is_killed):
     folder = tmp_path / "nodes/n1"
     folder.mkdir(parents=True)

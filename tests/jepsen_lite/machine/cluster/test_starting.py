@@ -14,7 +14,7 @@ from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster import clean_all
 from jepsen_lite.machine.cluster.logs import describe_log
 from jepsen_lite.machine.cluster.short_paths import data_directories
-from tests.jepsen_lite.machine.cluster.test_commands import Sleeping, become_ready, run
+from tests.jepsen_lite.machine.cluster.test_commands import Sleeping, become_ready, needs_tags, run
 
 __all__ = ["run"]
 
@@ -63,6 +63,7 @@ def test_form_cluster_has_start_seconds_to_succeed(run, hook, why):
     ],
 )
 @pytest.mark.long
+@needs_tags
 def test_an_exit_stops_form_cluster_and_a_fork_gets_a_hint(run, script, expected):
     target = Sleeping(form_cluster=hang, commands=lambda *_: [["sh", "-c", script]])
 
