@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import CancelledError
 from contextlib import contextmanager, suppress
+from contextvars import copy_context
 from inspect import isawaitable
 from queue import SimpleQueue
 from threading import get_ident
@@ -89,20 +91,20 @@ class _Call:
     def __init__(self, function: Callable[..., Any], args: tuple[Any, ...]) -> None:
         self._function = function
         self._args = args
-        self.scope: anyio.CancelScope | None = None
-        """The scope of the call's task, or None if the call has not started."""
+        self._scope: anyio.CancelScope | None = None
+        self.context = copy_context()
         self.outcome: SimpleQueue[tuple[Any, BaseException | None]] = SimpleQueue()
 
     def start(self) -> asyncio.Task[tuple[Any, BaseException | None]]:
-        # This runs in a copy of the caller's context, which may say that the caller uses trio.
+        # This runs in `context`, which may say that the caller uses trio.
         if sniffio := sys.modules.get("sniffio"):
             sniffio.current_async_library_cvar.set("asyncio")
-        self.scope = anyio.CancelScope()  # `Task.cancel` would pass through shields
-        return asyncio.create_task(self._run(self.scope))
+        self._scope = anyio.CancelScope()  # `Task.cancel` would pass through shields
+        return asyncio.create_task(self._run(self._scope))
 
     def cancel(self) -> None:
-        if self.scope is not None:
-            self.scope.cancel()
+        if self._scope is not None:
+            self._scope.cancel()
 
     async def _run(self, scope: anyio.CancelScope) -> tuple[Any, BaseException | None]:
         with scope:
@@ -120,13 +122,16 @@ class Portal:
     """Passes calls from any thread to the asyncio loop that creates it, until `close` is called.
 
     Switching threads costs more than most requests do. A caller is therefore woken only for its
-    result, whereas anyio's `BlockingPortal` also wakes it when its task has started.
+    result, whereas anyio's `BlockingPortal` also wakes it when its task has started. The loop is
+    woken once for all the calls that arrive while it is busy.
     """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._thread = get_ident()
-        self._awaited: set[_Call] = set()
+        self._queued: deque[_Call] = deque()
+        self._next_batch = 1
+        self._scheduled_batch = 0
         self._running: dict[asyncio.Task[Any], _Call] = {}
         self._error: type[RuntimeError] | None = None
         protect_from_forks(self)
@@ -143,16 +148,11 @@ class Portal:
         If an exception such as KeyboardInterrupt interrupts the wait, the call is cancelled. It may
         already have finished by then.
         """
-        call = _Call(function, args)
-        try:
-            self._awaited.add(call)  # before the check, so that `close` cannot miss this call
-            if self._error is not None:
-                raise self._error
-            if get_ident() == self._thread:
-                raise RuntimeError("a blocking call cannot be made from the event loop thread")
-            result, error = self._start_and_wait(call)
-        finally:
-            self._awaited.discard(call)
+        if self._error is not None:
+            raise self._error
+        if get_ident() == self._thread:
+            raise RuntimeError("a blocking call cannot be made from the event loop thread")
+        result, error = self._start_and_wait(_Call(function, args))
         if error is None:
             return result
         try:
@@ -162,22 +162,37 @@ class Portal:
 
     def _start_and_wait(self, call: _Call) -> tuple[Any, BaseException | None]:
         try:
-            try:
-                self._loop.call_soon_threadsafe(self._start, call)
-            except RuntimeError:
-                if not self._loop.is_closed():  # otherwise `close` has refused the call
-                    raise
+            self._queued.append(call)
+            if self._error is not None:  # `close` may have missed this call
+                self._refuse_queued()
+            elif (batch := self._next_batch) != self._scheduled_batch:
+                self._schedule(self._start_queued)
+                self._scheduled_batch = batch  # last, so that Ctrl-C cannot strand other callers
             return call.outcome.get()
         except BaseException:
-            with suppress(RuntimeError):
-                self._loop.call_soon_threadsafe(call.cancel)
+            self._schedule(self._start_queued)
+            self._schedule(call.cancel)
             raise
 
-    def _start(self, call: _Call) -> None:
-        if self._error is None:
-            task = call.start()
+    def _schedule(self, callback: Callable[[], None]) -> None:
+        try:
+            self._loop.call_soon_threadsafe(callback)
+        except RuntimeError:
+            if not self._loop.is_closed():  # otherwise `close` has dealt with every call
+                raise
+
+    def _start_queued(self) -> None:
+        self._next_batch += 1
+        while self._queued and self._error is None:
+            call = self._queued.popleft()
+            task = call.context.run(call.start)
             self._running[task] = call
             task.add_done_callback(self._finish)  # the task may be cancelled before it runs
+
+    def _refuse_queued(self) -> None:
+        with suppress(IndexError):  # several threads may be emptying the queue
+            while True:
+                self._queued.popleft().outcome.put((None, _ClosedError()))
 
     def _finish(self, task: asyncio.Task[Any]) -> None:
         outcome = (None, CancelledError()) if task.cancelled() else task.result()
@@ -189,9 +204,7 @@ class Portal:
         If *cancel* is true, cancel those others first.
         """
         self._error = _ClosedError
-        for call in self._awaited.copy():
-            if call.scope is None:
-                call.outcome.put((None, _ClosedError()))
+        self._refuse_queued()
         if cancel:
             for call in self._running.values():
                 call.cancel()

@@ -134,3 +134,11 @@ def test_a_caller_is_woken_if_its_task_is_cancelled_before_it_runs():
         return outcome
 
     assert isinstance(asyncio.run(main()).result(TIMEOUT), CancelledError)
+
+
+def test_a_call_is_refused_if_the_loop_closes_just_before_it_is_queued(monkeypatch):
+    thread = LoopThread(lambda owner: owner.serve("node"))
+    _, portal = thread.start()
+    monkeypatch.setattr("huffleraft.raftstore.closing.copy_context", lambda: thread.stop(None))
+    with pytest.raises(Stopping):
+        portal.call(int)
