@@ -15,7 +15,7 @@ nav:
       - Using the store: [store/clients.md, store/transactions-and-leases.md, store/watches.md, store/locks.md, store/etcd-api.md, store/patroni.md]
       - Running a cluster:
           [operate/deploy.md, operate/cluster.md, operate/recovery.md, operate/upgrading.md, operate/tls.md, operate/access-control.md, operate/monitoring.md, operate/data-directory.md, operate/limits.md, operate/performance.md]
-      - Embedding: [embed/index.md, embed/node.md, embed/replicated-class.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/journal.md, embed/snapshots.md, embed/identities.md, embed/existing-data.md, embed/core-reference.md, embed/conformance.md]
+      - Embedding: [embed/index.md, embed/node.md, embed/replicated-class.md, embed/leading.md, embed/changing-a-class.md, embed/memory-cluster.md, embed/core.md, embed/journal.md, embed/snapshots.md, embed/identities.md, embed/existing-data.md, embed/core-reference.md, embed/conformance.md]
       - Learning: [learn/playground.md, learn/scripts.md, learn/test-your-library.md]
       - public-api.md
       - limitations.md

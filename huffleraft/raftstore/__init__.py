@@ -40,6 +40,7 @@ from huffleraft.kv.transactions import (
     Put,
     Transaction,
 )
+from huffleraft.raftstore.leadership import Leadership, SyncLeadership
 from huffleraft.raftstore.machine import RaftMachine
 from huffleraft.raftstore.memory_cluster import MemoryCluster, SyncMemoryCluster
 from huffleraft.raftstore.store import RaftStore
@@ -64,6 +65,7 @@ __all__ = [
     "Grant",
     "Joined",
     "KeyValue",
+    "Leadership",
     "Listed",
     "Lock",
     "Member",
@@ -79,6 +81,7 @@ __all__ = [
     "Removed",
     "Roster",
     "Staleness",
+    "SyncLeadership",
     "SyncLock",
     "SyncMemoryCluster",
     "SyncRaftMachine",

@@ -17,6 +17,9 @@ T = TypeVar("T")
 PAUSE: Final = 0.05
 """The pause between two attempts at an operation, in seconds."""
 
+READ_FAILURES: Final = (errors.NoLeader, errors.Overloaded, errors.ReadTimedOut, errors.DiskFull)
+"""The errors of a read that do not end a call which may wait forever."""
+
 _TEMPORARY = (
     errors.NotLeader,
     errors.NoLeader,

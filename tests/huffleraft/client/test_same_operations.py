@@ -59,7 +59,7 @@ def test_the_classes_differ_only_where_a_reason_is_given():
     assert operations(SyncRaftMachine) == machine
     assert remote.keys() - store.keys() == ONLY_CLIENTS.keys()
     assert store.keys() - remote.keys() == ONLY_NODES.keys()
-    assert machine.keys() - store.keys() == {"call", "call_once"}  # a client always calls once
+    assert machine.keys() - store.keys() == {"call", "call_once", "leadership", "read", "wait_for"}
     for name, parameters in (store | machine).items():
         if name in remote:
             extra = NODE_ARGUMENTS.keys() - {one[0] for one in remote[name]}
