@@ -332,6 +332,7 @@ def test_the_types_of_the_snippets_and_of_the_examples_are_right(tmp_path: Path)
 
     folders = ("examples", "examples/embedding", "examples/maelstrom")
     examples = [path for folder in folders for path in ROOT.glob(f"{folder}/*.py")]
+    examples.append(ROOT / "examples/scheduler/scheduler.py")
 
     run = subprocess.run(
         [sys.executable, "-m", "mypy", *tmp_path.glob("*.py"), *examples],

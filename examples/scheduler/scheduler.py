@@ -1,0 +1,141 @@
+"""Three processes, in which the leader schedules a job for each tick and every node runs jobs.
+
+Run each line in its own terminal. Then kill or pause any process, and watch the others.
+
+python examples/scheduler/scheduler.py n1
+python examples/scheduler/scheduler.py n2
+python examples/scheduler/scheduler.py n3
+
+Each tick is scheduled once. Its job runs at least once, because a worker that is only slow cannot
+be told from one that has died.
+"""
+
+import argparse
+import itertools
+from contextlib import suppress
+from dataclasses import dataclass
+
+import anyio
+
+from huffleraft import At, RaftMachine, command, query
+from huffleraft.errors import LeadershipLost, NoLeader, OutcomeUnknown, Overloaded, ReadTimedOut
+
+MEMBERS = ("n1=127.0.0.1:7301", "n2=127.0.0.1:7302", "n3=127.0.0.1:7303")
+TEMPORARY_ERRORS = (LeadershipLost, NoLeader, OutcomeUnknown, Overloaded, ReadTimedOut)
+TICK_SECONDS = 0.2
+JOB_SECONDS = 2.0
+"""How long a worker has to finish a job before the job is given to another worker."""
+
+
+@dataclass
+class Job:
+    """An unfinished job. A worker may take it once the cluster's time reaches `available_at`."""
+
+    id: int
+    name: str
+    available_at: float
+
+
+class Jobs:
+    """The replicated state: the last tick, and the unfinished jobs by id."""
+
+    tick: int = 0
+    jobs: dict[int, Job]
+
+    def __init__(self) -> None:
+        self.jobs = {}
+
+    @command
+    def put(self, name: str, at: At = At.FILLED_IN) -> Job:
+        """Add a job. Any node or client may call this."""
+        self.jobs[at.index] = Job(at.index, name, at.time)
+        return self.jobs[at.index]
+
+    @command
+    def put_tick(self, tick: int, at: At = At.FILLED_IN) -> Job:
+        """Add the job for *tick*. A second call with the same tick would add a second job."""
+        self.tick = tick
+        return self.put(f"tick {tick}", at)
+
+    @command
+    def next_tick(self) -> int:
+        """Return the next tick. Unlike a query, this runs after any tick that is in flight."""
+        return self.tick + 1
+
+    @command
+    def take(self, at: At = At.FILLED_IN) -> Job | None:
+        """Hand out the job that has been available the longest, if there is one."""
+        if not self.has_work(at):
+            return None
+        job = min(self.jobs.values(), key=lambda job: (job.available_at, job.id))
+        job.available_at = at.time + JOB_SECONDS
+        return job
+
+    @command
+    def done(self, job_id: int) -> None:
+        """Remove a finished job, unless another worker has finished it first."""
+        self.jobs.pop(job_id, None)
+
+    @query
+    def has_work(self, at: At = At.FILLED_IN) -> bool:
+        """Return whether a job is new or overdue."""
+        return any(job.available_at <= at.time for job in self.jobs.values())
+
+    @query
+    def unfinished(self) -> list[str]:
+        """Return the names of the jobs that are waiting or running."""
+        return [job.name for job in self.jobs.values()]
+
+
+async def schedule(machine: RaftMachine[Jobs]) -> None:
+    """Schedule the ticks whenever this node leads."""
+    while True:
+        # After an error, the last tick may or may not be scheduled, so start over and ask.
+        with suppress(*TEMPORARY_ERRORS):
+            async with machine.leadership() as lead:
+                for tick in itertools.count(await lead.call(Jobs.next_tick)):
+                    await anyio.sleep(TICK_SECONDS)
+                    # `machine.call` could forward this tick to a new leader that already has it.
+                    job = await lead.call(Jobs.put_tick, tick)
+                    print(f"job {job.id} ({job.name}) is scheduled", flush=True)
+
+
+async def work(machine: RaftMachine[Jobs]) -> None:
+    """Run one job at a time."""
+    while True:
+        with suppress(*TEMPORARY_ERRORS):
+            # A query's time advances only with commands, so an overdue job may wake nobody.
+            with suppress(TimeoutError):
+                await machine.wait_for(Jobs.has_work, timeout=JOB_SECONDS)
+            if job := await machine.call(Jobs.take):
+                await anyio.sleep(0.25)  # Do your own work here.
+                print(f"job {job.id} ({job.name}) is finished", flush=True)
+                await machine.call(Jobs.done, job.id)
+
+
+async def main() -> None:
+    """Run one node, with its scheduler and its worker."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("node")
+    parser.add_argument("--members", nargs="+", default=MEMBERS, metavar="NODE=HOST:PORT")
+    parser.add_argument("--listen", help="by default, the node's address among the members")
+    args = parser.parse_args()
+    members = dict(member.split("=") for member in args.members)
+    if args.node not in members:
+        parser.error(f"the node must be one of {', '.join(members)}")
+    node = RaftMachine.open(
+        Jobs,
+        f"data/scheduler/{args.node}",
+        node_id=args.node,
+        listen=args.listen or members[args.node],
+        advertise=members[args.node],
+        bootstrap=members,
+    )
+    async with node as machine, anyio.create_task_group() as tasks:
+        tasks.start_soon(schedule, machine)
+        tasks.start_soon(work, machine)
+
+
+if __name__ == "__main__":
+    with suppress(KeyboardInterrupt):
+        anyio.run(main)
