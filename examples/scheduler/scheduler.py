@@ -57,9 +57,9 @@ class Jobs:
         self.tick = tick
         return self.put(f"tick {tick}", at)
 
-    @command
+    @query
     def next_tick(self) -> int:
-        """Return the next tick. Unlike a query, this runs after any tick that is in flight."""
+        """Return the first tick that has no job yet."""
         return self.tick + 1
 
     @command

@@ -109,6 +109,7 @@ QUICK = (
     Guide("embed/core.md", "halted", containing="examples/"),
     Guide("embed/existing-data.md"),
     Guide("embed/journal.md"),
+    Guide("embed/leading.md"),
     Guide("embed/memory-cluster.md", "1 passed", saves="test_cluster.py"),
     Guide("embed/node.md"),
     Guide("embed/replicated-class.md"),

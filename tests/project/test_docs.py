@@ -138,6 +138,7 @@ def test_a_node_is_embedded_as_the_page_says(reader: Reader) -> None:
     reader.reads(
         "docs/embed/node.md",
         "docs/embed/replicated-class.md",
+        "docs/embed/leading.md",
         "docs/embed/core.md",
         "docs/embed/journal.md",
         "docs/embed/existing-data.md",
@@ -222,6 +223,7 @@ def test_each_page_with_commands_is_read_above() -> None:
         "embed/journal.md",
         "embed/node.md",
         "embed/replicated-class.md",
+        "embed/leading.md",
         "embed/snapshots.md",
         "store/etcd-api.md",
         "jepsen-lite/extending.md",

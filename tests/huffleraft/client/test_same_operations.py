@@ -260,6 +260,8 @@ class Seats:
     def hold(self, seat: int, at: At = At.FILLED_IN) -> float: return at.time
     @query
     def free(self) -> list[int]: return []
+    @query
+    def price(self, seat: int, at: At = At.FILLED_IN) -> int: return 0
 """
 
 # In strict mode, mypy reports a `type: ignore` that has no error to suppress.
@@ -275,6 +277,18 @@ async def use_{number}(target: {cls}) -> None:
     {wait}target.call(Seats.free, 1)  # type: ignore[call-overload]
 """
 
+TYPED_MACHINE = """
+async def use_RaftMachine(node: RaftMachine[Seats]) -> None:
+    assert_type(await node.read(Seats.price, 1, consistency="stale"), int)
+    assert_type(await node.wait_for(Seats.free), list[int])
+    assert_type(await node.wait_for(Seats.price, 1, until=lambda price: price > 1), int)
+    await node.read(Seats.price, "one")  # type: ignore[arg-type]
+    await node.wait_for(Seats.price, 1, until=str.isdigit)  # type: ignore[arg-type]
+    async with node.leadership() as lead:
+        assert_type(await lead.call(Seats.reserve, 1, name="ann"), bool)
+        await lead.call(Seats.reserve, "one")  # type: ignore[call-overload]
+"""
+
 
 @pytest.mark.deep
 def test_mypy_checks_a_call_against_the_signature_of_the_method(tmp_path):
@@ -284,7 +298,8 @@ def test_mypy_checks_a_call_against_the_signature_of_the_method(tmp_path):
         for number, cls in enumerate(classes)
     )
     file = tmp_path / "program.py"
-    file.write_text(program)
+    blocking = TYPED_MACHINE.replace("async ", "").replace("await ", "").replace("Raft", "SyncRaft")
+    file.write_text(program + TYPED_MACHINE + blocking)
     ran = subprocess.run(
         [sys.executable, "-m", "mypy", file],  # an option would discard the cache of `make types`
         cwd=Path(__file__).parents[3],

@@ -9,6 +9,7 @@ import pytest
 from huffleraft import MemoryHub, SessionStamp
 from huffleraft.core import AppendEntriesRequest
 from huffleraft.errors import Halted, LeadershipLost, Stopping, StorageFailed
+from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.runtime.requests.queue import RequestQueue
 from tests.huffleraft.raftstore.notebooks import SETTINGS, Notebook, running
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
@@ -171,3 +172,14 @@ async def test_the_block_outlasts_the_removal_of_all_followers():
             await leader.remove(node.node_id)
             await anyio.sleep(2)
         assert lead.is_held
+
+
+@pytest.mark.parametrize("size", [1, 3])
+async def test_a_pause_ends_the_block_at_once_unless_no_other_node_can_lead(size, monkeypatch):
+    pause = 0
+    monkeypatch.setattr(BoottimeClock, "now", staticmethod(lambda: anyio.current_time() + pause))
+    async with running(size=size) as (_, leader, _):
+        with suppress(LeadershipLost):
+            async with leader.leadership() as lead:
+                pause = 0.8
+                assert lead.is_held == (size == 1)
