@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from dataclasses import replace
 
-from huffleraft.core import ORIGIN, EntryId, NodeId
+from huffleraft.core import ORIGIN, EntryId, Log, NodeId
 from huffleraft.core.identities import ClusterIdentity
 from huffleraft.driver.gate import Gate, Refused
 from huffleraft.driver.identity import NO_PASSPORT, Mismatch, Passport, check_passport
+from huffleraft.driver.witness import checksum_of
 from huffleraft.runtime.peers.handshake import Hello, Introduction, Refusal, Welcome
 
 
@@ -17,6 +19,9 @@ def introduce(gate: Gate, peer: NodeId, theirs: Passport | None = None) -> Intro
     if ours.receiver_storage and peer not in gate.server.configuration.members:
         # A removed member should exit for that reason, whatever storage it has.
         ours = replace(ours, receiver_storage=0, reminder=ORIGIN)
+    if theirs is not None:
+        entry = _entry_to_compare(gate.server.log, ours.applied, theirs)
+        ours = replace(ours, applied=entry, checksum=checksum_of(gate.server.log, entry))
     cluster, last = ours.cluster, ours.last or ORIGIN
     return Introduction(
         (cluster.number, cluster.term, cluster.is_final) if cluster else None,
@@ -31,6 +36,20 @@ def introduce(gate: Gate, peer: NodeId, theirs: Passport | None = None) -> Intro
         receiver=peer,
         checksum=ours.checksum,
     )
+
+
+def _entry_to_compare(log: Log, applied: EntryId, theirs: Passport) -> EntryId:
+    """Return the committed entry that is most likely to show a split to the sender of *theirs*.
+
+    All entries without a command have the same checksum, so two of them look alike if both sides
+    have used the same term. But that term begins earlier on the side that has lost writes.
+    """
+    shown, last = theirs.applied, theirs.last
+    is_ahead = last is not None and last.index < applied.index and last.term <= applied.term
+    if not is_ahead or not log.agrees_with(shown) or log.bytes_between(shown.index, shown.index):
+        return applied
+    first = bisect_left(range(shown.index), shown.term, key=lambda index: log.term_at(index) or 0)
+    return EntryId(shown.term, first)
 
 
 def passport_of(frame: Hello | Welcome | Refusal | Introduction) -> Passport:

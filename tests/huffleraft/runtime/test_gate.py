@@ -24,6 +24,7 @@ from tests.huffleraft.runtime.peers import Peer, a_message, deliver, greeted, li
 
 OURS, THEIRS = (5, 2, True), (6, 2, True)
 MEMBERS = Configuration.of({"n1": "a:1", "n2": "a:2"}, level=7)
+CHANGE = replace(MEMBERS, identities=Identities(ClusterIdentity(*OURS)))
 
 
 def give_log(gate, node, cluster, storages=()):
@@ -139,6 +140,24 @@ def test_a_removed_member_learns_of_a_split_that_the_cluster_has_long_passed(ter
     reply = introduce(member, "n9", removed.passport_for("n7"))
     assert accept_removal(removed, Refusal("", True, "n7", reply))
     assert (removed.loss and removed.loss.held) == (EntryId(2, 3) if halts else None)
+
+
+@pytest.mark.parametrize(
+    "entries, halts",
+    [
+        ([Entry(2, 3, b"lost"), Entry(3, 4, None)], True),
+        ([Entry(3, 3, None), Entry(3, 4, b"lost")], True),
+        ([Entry(3, 3, None), Entry(3, 4, CHANGE)], False),
+        ([Entry(3, 3, None)], False),
+    ],
+)
+def test_a_removed_member_learns_of_a_split_although_its_term_was_used_again(entries, halts):
+    removed, member = a_gate(), a_gate()
+    commit(removed, *entries)
+    commit(member, Entry(3, 3, None), Entry(3, 4, CHANGE), Entry(3, 5, CHANGE))
+    reply = introduce(member, "n9", removed.passport_for("n7"))
+    assert accept_removal(removed, Refusal("", True, "n7", reply))
+    assert (removed.loss is not None) == halts
 
 
 @pytest.mark.anyio
