@@ -283,7 +283,7 @@ async def use_RaftMachine(node: RaftMachine[Seats]) -> None:
     assert_type(await node.wait_for(Seats.free), list[int])
     assert_type(await node.wait_for(Seats.price, 1, until=lambda price: price > 1), int)
     await node.read(Seats.price, "one")  # type: ignore[arg-type]
-    await node.wait_for(Seats.price, 1, until=str.isdigit)  # type: ignore[arg-type]
+    await node.wait_for(Seats.price, 1, until=str.isdigit)  # type: ignore[misc]
     async with node.leadership() as lead:
         assert_type(await lead.call(Seats.reserve, 1, name="ann"), bool)
         await lead.call(Seats.reserve, "one")  # type: ignore[call-overload]
