@@ -141,6 +141,10 @@ def test_the_writes_of_a_contradicted_node_can_be_restored(cluster, tmp_path, is
     assert majority[0].key("GET") == (200, b"1")
     if is_removed:
         run_for_text("cluster", "remove", witness.name, "--endpoints", majority[0].address)
+    else:
+        # Without a write, their log may be a prefix of the witness's log, and contradict nothing.
+        assert majority[0].key("PUT", b"3")[0] == 200
+        assert [node.key("GET") for node in majority] == [(200, b"3")] * 2
     assert witness.start().running.end() == 26
     for node in majority:
         node.kill()
