@@ -12,7 +12,10 @@ from tests.verification.maintenance.world import Counters
 TTL = 3
 WRITES, READS = ("set", "cas", "add", "transact", "delete"), ("get", "page", "lock")
 HELD = ("watch", "lease", "held_lock")
-CALLS = (*WRITES, *READS, *HELD, "command", "query")
+METHODS = ("command", "query")
+NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait")
+"""The uses of `read` and `wait_for`, which a client does not have."""
+CALLS = (*WRITES, *READS, *HELD, *METHODS, *NODE_METHODS)
 
 
 class Load:
@@ -21,6 +24,8 @@ class Load:
         self._keys = (f"k/{number}/" for number in count())
         self._begun, self._acknowledged = {}, {}
         """For each key, the number of writes."""
+        self._seen = {}
+        """For each node and key, the most writes that the node's own copy has shown."""
         self._loops, self._holders = [], []
         self._paused_until = 0.0
         self._is_ending, self._released = False, asyncio.Event()
@@ -30,13 +35,13 @@ class Load:
         """Call *process* from now on. A node need not have joined yet."""
         world, plan = self._world, self._world.plan
         if plan.has_class:
-            kinds = ["command", "query"]
+            kinds = METHODS if process is world.client else [*METHODS, *NODE_METHODS]
         elif plan.has_all_calls:
             kinds = [*WRITES, *READS, *HELD]
         else:
             kinds = [world.rng.choice(WRITES), world.rng.choice([*READS, *HELD])]
         for kind in kinds:
-            if kind in HELD:
+            if kind in (*HELD, "long_wait"):
                 self._holders.append(world.spawn(process, kind, getattr(self, f"_{kind}")(process)))
             else:
                 self._loops.append(world.spawn(process, kind, self._repeat(process, kind)))
@@ -51,12 +56,14 @@ class Load:
         if self._holders:
             await asyncio.sleep(TTL + 0.5)
         self._released.set()
+        if self._world.plan.has_class:
+            await self._world.client.api.call(Counters.add, "last")
         await asyncio.gather(*self._holders)
         read = self._query if self._world.plan.has_class else self._get
         await asyncio.gather(
             *(
                 self._world.spawn(
-                    one.process, "a last read", self._read(read, one.process.api, key)
+                    one.process, "a last read", self._check_read(read, one.process.api, key)
                 )
                 for one in self._world.running
                 for key in self._begun
@@ -68,8 +75,10 @@ class Load:
         while process.stays and not self._is_ending:
             if kind in ("delete", "lock"):
                 await call(process.api, f"other/{key}")
-            elif kind in (*READS, "query"):
-                await self._read(call, process.api, world.rng.choice([key, *self._begun]))
+            elif kind == "stale_read":
+                await call(process.api, world.rng.choice([key, *self._begun]))
+            elif kind in (*READS, "query", "read", "met_wait"):
+                await self._check_read(call, process.api, world.rng.choice([key, *self._begun]))
             else:
                 number = self._begun[key] = self._begun.get(key, 0) + 1
                 result = await call(process.api, key, number)
@@ -80,7 +89,7 @@ class Load:
             while world.clock.seconds < self._paused_until:  # noqa: ASYNC110
                 await asyncio.sleep(0.1)
 
-    async def _read(self, call, api, key):
+    async def _check_read(self, call, api, key):
         least = self._acknowledged.get(key, 0)
         found, most = await call(api, key), self._begun.get(key, 0)
         assert least <= found <= most, f"{key} is {found}, and not from {least} to {most}"
@@ -104,6 +113,12 @@ class Load:
     async def _command(self, api, key, _):
         return await api.call(Counters.add, key)
 
+    async def _short_wait(self, api, key, number):
+        waiting = api.wait_for(Counters.read, key, until=lambda found: found >= number)
+        found, _ = await asyncio.gather(waiting, api.call(Counters.add, key))
+        self._seen[api, key] = found
+        return found
+
     async def _get(self, api, key):
         consistency = "lease" if self._world.plan.lease_reads else "linearizable"
         found = await api.get(key, consistency=consistency)
@@ -115,7 +130,26 @@ class Load:
     async def _query(self, api, key):
         return await api.call(Counters.read, key)
 
+    async def _read(self, api, key):
+        consistency = "lease" if self._world.plan.lease_reads else "linearizable"
+        return await api.read(Counters.read, key, consistency=consistency)
+
+    async def _met_wait(self, api, key):
+        return await api.wait_for(Counters.read, key, until=lambda _: True)
+
     # The other calls check their own results.
+
+    async def _stale_read(self, api, key):
+        least = self._seen.get((api, key), 0)
+        found = self._seen[api, key] = await api.read(Counters.read, key, consistency="stale")
+        most = self._begun.get(key, 0)
+        assert least <= found <= most, f"{key} is {found}, and not from {least} to {most}"
+
+    async def _long_wait(self, process):
+        """Wait for the last write of the run. No later entry can make up for a missed wake-up."""
+        found = await process.api.wait_for(Counters.read, "last")
+        assert found == 1, f"the wait for the last write returned {found}"
+        self._world.counts["call: long_wait"] += 1
 
     async def _delete(self, api, key):
         await api.transact(Put(key, b""), Put(f"{key}more", b""))
