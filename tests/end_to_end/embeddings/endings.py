@@ -3,7 +3,8 @@
     python -m tests.end_to_end.embeddings.endings FOLDER API MOMENT...
 
 Each case is a forked child, which goes through the interpreter's real exit. One line is printed
-for each case.
+for each case. Once the node is open, other tasks or threads wait in `wait_for` and `leadership`.
+The leadership is held, except on the learner that restores a snapshot.
 """
 
 # ruff: noqa: E402, T201
@@ -21,7 +22,7 @@ import signal
 import sys
 import threading
 import traceback
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar, copy_context
 from functools import partial
 from pathlib import Path
@@ -31,7 +32,7 @@ import trio
 
 from huffleraft import MemoryDisk, MemoryHub, NodeSettings, RaftMachine, command, query
 from huffleraft.core import Limits
-from huffleraft.errors import DataDirLocked, HuffleraftError
+from huffleraft.errors import DataDirLocked, Halted, HuffleraftError, Stopping
 from huffleraft.store.directory import DataDirectory
 from huffleraft.store.writer import Writer
 
@@ -112,6 +113,12 @@ class Tally:
         self.finished = saved[1]
 
 
+def is_torn(begun, state):
+    """A condition that is never met, unless a query sees the middle of a method."""
+    begun.set()
+    return state[0] != state[1]
+
+
 class Program:
     """One case. It leaves its observations as files in *folder*."""
 
@@ -120,6 +127,8 @@ class Program:
         self.is_armed = True
         self.is_learner = moment.startswith("restoring")
         self.reached, self.delivered = threading.Event(), threading.Event()
+        self.waits = []
+        """For each wait, an event that is set when it has ended."""
         self.raises = RAISES.get(ending, "")
         if (api, ending) == ("trio", "sys.exit") and moment.endswith("disk"):
             self.raises = "TrioInternalError"  # the handler runs in trio's own code
@@ -147,6 +156,22 @@ class Program:
             DataDirectory.claim(self.folder / "data").release()
         except DataDirLocked:
             self.note("locked")
+
+    @contextmanager
+    def checked_wait(self, name, begun, ended):
+        """Check that only the end of the node, or a cancellation, ends the block."""
+        self.waits.append(ended)
+        try:
+            yield
+        except (Stopping, Halted):
+            pass
+        except Exception as error:  # noqa: BLE001
+            self.note(f"wrong-{name}", f"{name} raised {error!r}")
+        else:
+            self.note(f"wrong-{name}", f"{name} returned")
+        finally:
+            begun.set()
+            ended.set()
 
     def run(self, leader_disk):
         signal.alarm(TIMEOUT)
@@ -185,6 +210,7 @@ class Program:
             yield "the moment never came"
         if (self.folder / "locked").exists() and not self.is_abandoned:
             yield "the directory stayed locked"
+        yield from (path.read_text() for path in self.folder.glob("wrong-*"))
         with ExitStack() as stack, self.opening(leader_disk, stack) as node:
             *state, thread = node.call(Tally.read)
             assert thread == node._portal.call(threading.get_ident), "it read its own state"
@@ -218,17 +244,38 @@ class AsyncProgram(Program):
             with anyio.CancelScope() as self.scope:
                 await self.use()
             await anyio.lowlevel.checkpoint()
+            for ended in self.waits:
+                await ended.wait()
             return
-        if self.api == "trio":
-            trio.lowlevel.spawn_system_task(self.use, context=copy_context())
-        else:
-            self.task = asyncio.create_task(self.use())
+        self.task = self.spawn(self.use)
         await self.may_return.wait()
+
+    def spawn(self, function, *arguments):
+        if self.api == "trio":
+            return trio.lowlevel.spawn_system_task(function, *arguments, context=copy_context())
+        return asyncio.create_task(function(*arguments))
+
+    async def wait_for(self, node, begun):
+        with self.checked_wait("wait_for", begun, anyio.Event()):
+            await node.wait_for(Tally.read, until=partial(is_torn, begun))
+
+    async def lead(self, node, begun):
+        with self.checked_wait("leadership", begun, anyio.Event()):
+            async with node.leadership():
+                begun.set()
+                await anyio.sleep_forever()
 
     async def use(self):
         try:
             async with self.block as node:
+                waits, leads = anyio.Event(), anyio.Event()
+                self.others = (
+                    self.spawn(self.wait_for, node, waits),
+                    self.spawn(self.lead, node, leads),
+                )
                 if not self.is_learner:
+                    await waits.wait()
+                    await leads.wait()
                     with suppress(HuffleraftError):
                         await node.call(Tally.count)
                         self.note("acknowledged")
@@ -279,6 +326,8 @@ class BlockingProgram(Program):
     written = threading.Event()
 
     def main(self):
+        if not self.is_abandoned:
+            LAST_HANDLERS.append(lambda: [ended.wait() for ended in self.waits])
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, partial(self.handle, signal.getsignal(number)))
         if self.ending == "interpreter-exit":
@@ -307,8 +356,21 @@ class BlockingProgram(Program):
         if "closing" in self.moment:
             LEFT_OPEN.close()
 
+    def wait_for(self, node, begun):
+        with self.checked_wait("wait_for", begun, threading.Event()):
+            node.wait_for(Tally.read, until=partial(is_torn, begun))
+
+    def lead(self, node, begun):
+        with self.checked_wait("leadership", begun, threading.Event()), node.leadership():
+            node.wait_for(Tally.read, until=partial(is_torn, begun))
+
     def write(self, node):
+        waits, leads = threading.Event(), threading.Event()
+        threading.Thread(target=self.wait_for, args=[node, waits], daemon=True).start()
+        threading.Thread(target=self.lead, args=[node, leads], daemon=True).start()
         if not self.is_learner:
+            waits.wait()
+            leads.wait()
             with suppress(Exception):
                 node.call(Tally.count)
                 self.note("acknowledged")
