@@ -71,7 +71,7 @@ LONG = {
     ),
 }
 
-STAGES_OF_CI = {"make test", "make chaos"}
+STAGES_OF_CI = {"make test", "make chaos", "make site"}
 INSTALL = "pip install path/to/huffleraft"
 IN_A_CHECKOUT = {
     "pip install -e '.[test,spec,proof]'": "Successfully installed",
