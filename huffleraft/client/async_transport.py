@@ -15,7 +15,7 @@ import ssl
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Callable
-from contextlib import closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
 from typing import Final, TypeVar
 
 import anyio
@@ -149,8 +149,9 @@ class _Pool:
             yield
         finally:
             self.is_closed = True
-            for connection in self._idle.take_all():
-                await connection.aclose()
+            async with AsyncExitStack() as stack:  # `Task.cancel` ignores anyio's shields
+                for connection in self._idle.take_all():
+                    stack.push_async_callback(connection.aclose)
 
     async def ask(self, send: Send) -> Response:
         """Send the request, and return its response."""

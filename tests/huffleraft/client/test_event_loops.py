@@ -59,6 +59,27 @@ def test_loops_one_after_another_leave_no_connections(client):
         assert pool._idle.take_all() == []
 
 
+@pytest.mark.parametrize("steps", [1, 2, 3])
+def test_a_cancelled_close_still_closes_every_connection(client, steps):
+    async def main():
+        endpoint = (await client.get("key")).attempts[0].endpoint
+        (pool,) = client._http._pools.values()
+        connections = [await pool._connection(endpoint) for _ in range(3)]
+        for connection in connections:
+            pool._idle.add(endpoint, connection)
+
+        closing = asyncio.create_task(client.aclose())
+        for _ in range(steps):
+            await anyio.lowlevel.checkpoint()
+        closing.cancel()
+
+        with pytest.raises(asyncio.CancelledError):
+            await closing
+        assert [connection.is_open for connection in connections] == [False] * 3
+
+    asyncio.run(main())
+
+
 @pytest.mark.long
 def test_loops_in_several_threads_at_once(client):
     def run(number):
