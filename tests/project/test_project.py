@@ -129,6 +129,9 @@ def test_the_core_needs_nothing_installed() -> None:
         "import huffleraft.core, huffleraft.core.invariants, huffleraft.driver\n"
         "import huffleraft.conformance, huffleraft.journal_file, huffleraft.snapshot_files\n"
         "own = {n.partition('.')[0] for n in sys.modules} - {'huffleraft'}\n"
+        # `stdlib_module_names` omits the modules that Python's own build generates.
+        "import os, pkgutil\n"
+        "own -= {one.name for one in pkgutil.iter_modules([os.path.dirname(os.__file__)])}\n"
         "print(sorted(own - set(sys.stdlib_module_names) - set(sys.builtin_module_names)))"
     )
 
