@@ -122,12 +122,13 @@ def test_the_public_names_are_there() -> None:
         assert getattr(huffleraft, name) is not None
 
 
-def test_the_core_needs_nothing_installed() -> None:
+def test_the_core_and_the_playground_need_nothing_installed() -> None:
     program = (
         "import sys\n"
         f"sys.path[:] = [{str(ROOT)!r}] + [p for p in sys.path if 'site-packages' not in p]\n"
         "import huffleraft.core, huffleraft.core.invariants, huffleraft.driver\n"
         "import huffleraft.conformance, huffleraft.journal_file, huffleraft.snapshot_files\n"
+        "import huffleraft.playground.api, huffleraft.playground.links\n"
         "own = {n.partition('.')[0] for n in sys.modules} - {'huffleraft'}\n"
         # `stdlib_module_names` omits the modules that Python's own build generates.
         "import os, pkgutil\n"

@@ -2,8 +2,6 @@
 
 import json
 import random
-import subprocess
-import sys
 import zlib
 from base64 import urlsafe_b64decode
 from pathlib import Path
@@ -11,7 +9,7 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from huffleraft.playground import api, limits, links, run, stories, text
+from huffleraft.playground import api, limits, links, run, text
 from huffleraft.scripts import run_script
 from huffleraft.version import __version__
 from tests.huffleraft.playground.walks import call, frames_of, last, lines, walk
@@ -241,14 +239,3 @@ def test_the_terminal_view_prints_sentences_damage_and_errors(tmp_path, capsys):
     out, err = capsys.readouterr()
     assert "n1 crashes" in out
     assert err.startswith("error: `crash n1`: n1 is down")
-
-
-@pytest.mark.deep
-def test_the_engine_imports_only_the_standard_library():
-    code = (
-        f"import sys; sys.path.insert(0, {str(stories.FOLDER.parents[2])!r});"
-        "import huffleraft.playground.api, huffleraft.playground.links;"
-        "print(*{name.partition('.')[0] for name in sys.modules} - sys.stdlib_module_names)"
-    )
-    found = subprocess.check_output([sys.executable, "-I", "-S", "-c", code], text=True)
-    assert set(found.split()) == {"__main__", "huffleraft"}
