@@ -708,6 +708,7 @@ def test_identities_remember_a_removed_member_and_keep_its_id_out() -> None:
     server, _ = acked(durable(server), 4, "n2", "n3")
 
     assert [server.configuration.identities.storage_of(node) for node in ("n1", "n2")] == [11, 0]
+    assert server.configuration.identities.storage_of("unlisted") == 0
     assert refusals(take(server, ask_for(3, "n1 n2 n3", "n4"))[1]) == [Reason.CONFIGURATION_INVALID]
     assert refusals(take(server, ask_for(3, "n1 n2 n3", "n5"))[1]) == []
 
