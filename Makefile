@@ -42,7 +42,7 @@ EVERYDAY_TESTS = $(BIN)/python -m pytest --stage=test --split-files
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets crash-defects detection embeddings site playground labs wheel guides newest lowest repeats examples release-check windows planted bench clean
+.PHONY: help venv constraints format lint types contracts pytest quick test long realtime chaos campaign dask canaries kills powerloss ext4 checker properties coverage mutation schedules search simulation progress worlds spec spec-deep proof traces core-traces node-traces mutants clientbugs hostile namespaces container arm64 patroni targets correct-services crash-defects detection embeddings site playground labs wheel guides newest lowest repeats examples release-check windows planted bench clean
 
 help: ## list the main targets
 	@for target in test chaos quick format site release-check; do grep "^$$target:" Makefile; done | \
@@ -207,6 +207,9 @@ patroni: with-patroni ## check that PostgreSQL under Patroni loses no commit whe
 
 targets: with-targets ## check that the chaos suite finds the known anomalies of etcd, Redis, PySyncObj and PostgreSQL and our own missing syncs, and no others (SEED=, QUICK=1, ARGS='--only NAME')
 	$(BIN)/python -m tests.end_to_end.targets $(if $(QUICK),--quick) $(if $(SEED),--seed $(SEED)) $(ARGS)
+
+correct-services: with-test ## check that small correct services get the best verdict that any release has given them (SEED=, ARGS=SERVICE)
+	$(BIN)/python -m tests.end_to_end.correct_services $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 crash-defects: with-test ## check that crash tests find the defects of ten other stores, and pass five sound ones; not part of CI (ARGS=CASE)
 	$(BIN)/uv venv --quiet --allow-existing --python $(BIN)/python build/crash-defects
