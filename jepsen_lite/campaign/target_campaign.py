@@ -44,7 +44,7 @@ class TargetCampaign(BaseCampaign[TargetPlan]):
     def _prepare(self, plan: TargetPlan) -> None:
         """Refuse to resume another test, because the counts would describe neither."""
         for run in self.runs:
-            if run.real is None or run.command != self._make_plan(run.seed).command:
+            if run.real is None or not self._make_plan(run.seed).continues(run.command):
                 raise ValueError(f"it holds runs with other options, such as: {run.command}")
             if run.real.files != plan.files:
                 changed = min(name for name, _ in run.real.files.items() ^ plan.files.items())

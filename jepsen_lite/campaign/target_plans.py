@@ -19,6 +19,8 @@ from jepsen_lite.run.planned import PlannedRun
 HANG_SECONDS: Final = 1800.0
 """A run is stopped if it takes this much longer than its faults may last."""
 
+FAIL_ON_GAPS: Final = "--fail-on-gaps"
+
 _OWN_PACKAGES: Final = frozenset({"jepsen_lite", "huffleraft"})
 
 
@@ -42,6 +44,12 @@ class TargetPlan(msgspec.Struct, frozen=True, kw_only=True):
     def command(self) -> str:
         """The command line of the run."""
         return shlex.join(("jepsen-lite", "run", *self.words))
+
+    def continues(self, command: str) -> bool:
+        """Return whether *command* ran the same test, which it may have judged differently."""
+        return command.replace(f" {FAIL_ON_GAPS}", "") == self.command.replace(
+            f" {FAIL_ON_GAPS}", ""
+        )
 
     def difference(self) -> str:
         """Describe the first of `files` that is missing or differs here, or return ""."""

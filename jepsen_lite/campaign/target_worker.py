@@ -22,7 +22,7 @@ from jepsen_lite.campaign.results import (
 )
 from jepsen_lite.campaign.supervision import SupervisedRun, own_program
 from jepsen_lite.campaign.supervisor import OUTPUT, TIMED_OUT
-from jepsen_lite.campaign.target_plans import TargetPlan
+from jepsen_lite.campaign.target_plans import FAIL_ON_GAPS, TargetPlan
 from jepsen_lite.machine.cluster.leftovers import clean, is_harness_alive
 from jepsen_lite.nemeses import read_faults
 from jepsen_lite.nemeses.journal import FaultRecord
@@ -95,7 +95,9 @@ def read_result(plan: TargetPlan, code: int, folder: Path, output: str) -> Finis
     names.sort(key=lambda name: results["gaps"][0] not in checks[name].get("gaps", ()))
     unknown = {name: checks[name]["message"] for name in names} or voiding_reasons(gaps)
     faults = _faults_in(folder)
-    has_verdict = failed or (checks and code == (Verdict.UNKNOWN.exit_code if unknown else 0))
+    # A run that only has gaps has passed, because another run may close them.
+    passed = Verdict.TRUE.with_gaps(gaps, fail_on_gaps=FAIL_ON_GAPS in plan.arguments)
+    has_verdict = failed or (checks and code == (Verdict.UNKNOWN if unknown else passed).exit_code)
     return FinishedRun(
         seed=plan.seed,
         command=plan.command,

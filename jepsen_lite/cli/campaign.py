@@ -151,6 +151,7 @@ def campaign(
         raise UsageError("--values requires --simulated: real nodes must serialize messages")
     arguments["keep_going"] = keep_going or None
     arguments["time_limit"] = time_limit if is_given("time_limit") else None
+    arguments["fail_on_gaps"] = fail_on_gaps or None  # Each run then tries harder to close them.
     return _run_target(series, folder if is_given("folder") else None, target, options, arguments)
 
 

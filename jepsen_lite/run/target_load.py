@@ -51,7 +51,7 @@ class TargetLoad(Load):
         self.writers = 0
         """How many nodes accepted writes before the faults."""
         self.may_pause = False
-        """Whether the faults include pauses."""
+        """Whether a node may be paused to find out if it is a relay."""
         self._placed: list[PlacedProcess] = []
         self._gaps: list[Gap] = []
 

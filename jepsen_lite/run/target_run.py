@@ -50,7 +50,8 @@ def with_features(
     """Return a run with the features that *faults* need. *again* plans one on a new cluster."""
     plan, target = system.plan, system.target
     system.crash_model = crash_model_of(plan, target, faults.kinds)
-    load.may_pause = faults.includes_pauses
+    # Only a node with a gap is paused, and that gap would fail a strict run anyway.
+    load.may_pause = faults.includes_pauses or plan.fail_on_gaps
     sweep = Sweeping(system, load, faults) if faults.sweeps else None
     is_checked = sweep.is_active if sweep else lambda: False
     recovery = Recovery(system, load)

@@ -72,7 +72,7 @@ class Background:
     has_ready: bool
     needs_workers: bool
     may_pause: bool
-    """Whether the faults include pauses. Otherwise, no node is paused to find the relays."""
+    """Whether nodes may be paused to find the relays."""
     gaps: dict[str, Gap] = field(default_factory=dict)
     stuck: tuple[str, ...] = ()
     """The workers that stopped although jobs were waiting, if the latest wait failed for that."""

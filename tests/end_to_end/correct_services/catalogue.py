@@ -23,11 +23,14 @@ RISING_REFUSALS = {"plain": Verdict.PASS_IN_PART}
 With --fail-on-gaps, a control cluster without faults settles that gap.
 """
 
+WITHOUT_PAUSES = {"plain": Verdict.PASS_IN_PART}
+"""0.7.0 recognized a relay by a pause that the user had not asked for, which broke other tests."""
+
 SERVICES = (
     Service("shop", "sold out", sufficient=RISING_REFUSALS),
     Service("quota", "used up", sufficient=RISING_REFUSALS),
     Service("slow_worker", "loading libraries"),
-    Service("relay", "passing jobs on"),
+    Service("relay", "passing jobs on", sufficient=WITHOUT_PAUSES),
     Service("backlog", "jobs are waiting"),
     Service("backoff", "next attempt in 1.6 s"),
     Service("breaker", "the circuit is open"),

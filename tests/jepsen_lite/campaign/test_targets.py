@@ -8,6 +8,7 @@ import sys
 import zlib
 from collections import Counter
 from concurrent.futures import BrokenExecutor
+from importlib import import_module
 from random import Random
 
 import pytest
@@ -158,6 +159,36 @@ def test_a_target_that_breaks_later_stops_the_campaign(run, folder):
         run("pass", *["error"] * 9, "pass", *["error"] * 20)
 
     assert len((folder / coordinator.FILE).read_text().splitlines()) == 21
+
+
+def strict_plan(seed):
+    return plan(seed, ("--target", "etcd", "--fail-on-gaps"))
+
+
+def test_the_runs_of_a_campaign_get_fail_on_gaps(monkeypatch):
+    given = {}
+    monkeypatch.setattr(
+        import_module("jepsen_lite.cli.campaign"),
+        "_run_target",
+        lambda *all_: given.update(all_[-1]),
+    )
+    with pytest.raises(SystemExit):
+        main(["campaign", "--target", "huffleraft", "--fail-on-gaps"])
+
+    assert "--fail-on-gaps" in plans_for("huffleraft", {}, given)(1).arguments
+
+
+def test_a_run_that_fails_only_on_a_gap_counts_as_passed(result, tmp_path):
+    lenient = result(1, "pass", gaps=(Gap(GapCode.NOT_REACHED, "crash"),))
+    strict = read_result(strict_plan(1), 2, tmp_path, "")
+
+    assert (strict.outcome, strict.gaps) == (lenient.outcome, lenient.gaps)
+
+
+def test_a_campaign_can_be_resumed_with_fail_on_gaps(run):
+    run("lost")
+
+    assert "failed in 1 of 2 runs: set/lost" in run("pass", "pass", make_plan=strict_plan).lines
 
 
 def test_a_campaign_resumes_only_the_same_test(run, folder):

@@ -1,4 +1,4 @@
-"""A run sends its nodes only the signals that its faults ask for."""
+"""A run sends its nodes only the signals that its options ask for."""
 
 import pytest
 
@@ -24,6 +24,7 @@ class WithScheduler(Virtual):
     [
         ({"faults": "none"}, set()),
         ({"faults": "nudge"}, set()),
+        ({"faults": "nudge", "fail_on_gaps": True}, {"SIGSTOP", "SIGCONT"}),
         ({"faults": "kill-one"}, {"SIGKILL"}),
         ({"schedule": "kill app"}, {"SIGKILL"}),
         ({"schedule": "pause app for=1"}, {"SIGSTOP", "SIGCONT"}),
@@ -31,7 +32,7 @@ class WithScheduler(Virtual):
         ({"faults": "nudge", "usual_kinds": frozenset({"pause-one"})}, {"SIGSTOP", "SIGCONT"}),
     ],
 )
-def test_a_node_is_paused_only_if_the_faults_include_pauses(tmp_path, monkeypatch, given, expected):
+def test_a_node_is_paused_only_with_pauses_or_fail_on_gaps(tmp_path, monkeypatch, given, expected):
     sent, send = set(), Process._signal
 
     def record(process, number):
