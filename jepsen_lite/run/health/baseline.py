@@ -36,8 +36,6 @@ class Baseline:
 
     def shows_damage(self, sample: Sample) -> bool:
         """Return whether *sample* failed in a way that neither slowness nor the design explains."""
-        if sample.result is Result.REFUSED:
-            return shape_of(sample.error) not in self.errors
         return sample.result in {Result.ERROR, Result.HUNG}
 
 

@@ -244,7 +244,7 @@ class Reliability:
         stale = max(self._stale[node], POOL_SIZES[0])
         damage = Share(sum(map(baseline.shows_damage, samples)), len(samples))
         if _failing_keys(samples):  # A slow node would not single them out.
-            damage = Share.of(samples)
+            damage = Share.of(one for one in samples if one.result is not Result.REFUSED)
         return (
             damage.failed >= FAILURES_MIN
             and Share.of(self._samples[node]).failed >= stale + FAILURES_MIN

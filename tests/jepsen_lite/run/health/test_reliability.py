@@ -42,7 +42,6 @@ ORM = "HTTP 500: cannot reconnect until the invalid transaction is rolled back"
         case("at a low rate", HALF, rate=5, recovery_seconds=30),
         case("one node", fails(lambda call: call.node == "n3" and call.number % 2)),
         case("one node's writes", fails(lambda call: call.node == "n3" and call.f == "write")),
-        case("new refusals", sometimes(0.5, Refused, "the pool is empty")),
         case("words like an abort", sometimes(0.5, OSError, ORM)),
         case("more than before", sometimes(0.6), sometimes(0.05)),
         case("hanging threads", lambda call: call.number % 2 and 1e6, recovery_seconds=30),
@@ -88,6 +87,7 @@ def test_a_node_that_is_as_reliable_as_before_passes(tmp_path, after, before, se
 @pytest.mark.parametrize(
     "after, before, settings",
     [
+        case("new refusals", sometimes(0.5, Refused, "the pool is empty")),
         case("more of a refusal", sometimes(0.6, Refused), sometimes(0.1, Refused)),
         case("the client's timeout", times_out(1), recovery_seconds=30),
         case("a huge pool", HALF, pool=100, rate=10),
