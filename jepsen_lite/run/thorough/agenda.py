@@ -17,7 +17,7 @@ from jepsen_lite.plan import SweepShare, TriedClocks, fault_names
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.stages import AnyRun
 from jepsen_lite.run.thorough.execution import Ending
-from jepsen_lite.run.thorough.part import Part, Trials
+from jepsen_lite.run.thorough.part import REELECTION, Part, Trials
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.roles import node_count, node_roles
@@ -39,9 +39,6 @@ FULL_SECONDS: Final = 30.0
 
 MAIN_RANK: Final = 70
 """The kinds up to this `Row.rank` are among the main faults."""
-
-REELECTION: Final = "reelection"
-"""The group that is added if a target names its leader, and promises to survive `churn`."""
 
 
 def _main_kinds(*, has_leader: bool) -> frozenset[str]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import shutil
 import signal
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Callable, Collection
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from math import inf
@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from time import monotonic
 from typing import Final
 
-from jepsen_lite.errors import FaultUnavailable, StartFailed
+from jepsen_lite.errors import FaultUnavailable, StartFailed, TargetError
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import TIME_LIMIT, InvalidPlan
 from jepsen_lite.run.progress import Display
@@ -26,7 +26,7 @@ from jepsen_lite.run.thorough.execution import Ending, Forked, Perform, abort, a
 from jepsen_lite.run.thorough.part import Part
 from jepsen_lite.run.thorough.status import Status
 from jepsen_lite.run.thorough.summary import unfinished
-from jepsen_lite.run.thorough.tally import Tally
+from jepsen_lite.run.thorough.tally import Tally, names_message
 from jepsen_lite.support import folders
 from jepsen_lite.support.values import printable
 from jepsen_lite.target import Target
@@ -108,6 +108,7 @@ class Thorough:
                     self._collect()
                 else:
                     break
+            self._await_exact_finding()
             if self.is_stopped:
                 for process in self._running.values():
                     process.send_signal(signal.SIGINT)
@@ -127,6 +128,21 @@ class Thorough:
 
     def _is_settled(self) -> bool:
         return self._tally.has_violation() and not self._keep_going
+
+    def _await_exact_finding(self) -> None:
+        """After a vague finding, let the parts finish that have already failed at one message."""
+        tally, deadline = self._tally, monotonic() + STOP_FACTOR * self._limit
+        exact = [part for part in self._running if names_message(self._folders[part])]
+
+        def is_worth_waiting() -> bool:
+            return not (self.is_stopped or tally.has_exact_violation() or monotonic() >= deadline)
+
+        if exact and is_worth_waiting():
+            self._say(f'waiting for the part "{exact[0].name}", which has a more exact finding')
+            self._abort(besides=exact)
+            with suppress(TargetError):  # The finding stands even if that part breaks down.
+                while self._running and is_worth_waiting():
+                    self._collect()
 
     def _parts(self) -> list[Part]:
         """Return the parts that have started, and those that a pass still needs."""
@@ -184,11 +200,13 @@ class Thorough:
         is_last = self.is_stopped or self._is_settled() or not (self._running or self._waiting())
         self._status.end(part, self._tally.outcomes[part], is_last=is_last)
 
-    def _abort(self) -> None:
+    def _abort(self, besides: Collection[Part] = ()) -> None:
         """Abort the running parts. After a violation, nobody needs their folders."""
-        abort(self._running.values())
+        parts = [part for part in self._running if part not in besides]
+        abort([self._running[part] for part in parts])
         if self._is_settled():
-            for part in self._running:
+            for part in parts:
+                del self._running[part]
                 shutil.rmtree(self._folders[part], ignore_errors=True)
 
 

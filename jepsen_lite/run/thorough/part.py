@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any
+from typing import Any, Final
 
 from jepsen_lite.nemeses.clock_jumps import CLOCK_JUMP
 from jepsen_lite.nemeses.outage import OUTAGE
+
+REELECTION: Final = "reelection"
+"""The group that is added if a target names its leader, and promises to survive `churn`."""
 
 
 class Trials(Enum):

@@ -4,15 +4,25 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from typing import Final
 
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
+from jepsen_lite.nemeses.outage import OUTAGE
 from jepsen_lite.outcome.gaps import Gap, GapEffect, with_effect
 from jepsen_lite.outcome.summary import Line, Topic, about
 from jepsen_lite.outcome.verdict import Verdict
 from jepsen_lite.outcome.wording import gap_rows
 from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
-from jepsen_lite.run.thorough.part import Part
+from jepsen_lite.run.thorough.part import REELECTION, Part
 from jepsen_lite.support.values import join_names
+
+_IMPLIED_BY: Final = {
+    OUTAGE.name: "kills and crashes",
+    EVERY_MESSAGE: "lost-response",
+    REELECTION: "churn",
+}
+"""The added faults that `thorough_faults` does not list, and the usual ones that they follow."""
 
 
 def evidence(results: Mapping[Part, RunResult], own_gaps: Iterable[Gap]) -> Iterator[Line]:
@@ -36,11 +46,12 @@ def evidence(results: Mapping[Part, RunResult], own_gaps: Iterable[Gap]) -> Iter
         yield Line(f"the reports of the other parts: {main.folder.parent}/*/{FILE}", Topic.BRIEF)
 
 
-def advice_on_fatal(fault: str) -> Line:
-    """Return the advice for an added *fault* after which the system did not come back."""
-    return Line(
-        f"If the system need not survive {fault}, remove it from the target's thorough_faults."
-    )
+def advice_on_added(fault: str) -> Line:
+    """Return the advice for a finding under a *fault* that the user did not choose."""
+    remedy = "remove it from the target's thorough_faults"
+    if fault in _IMPLIED_BY:
+        remedy = f"choose --faults without {_IMPLIED_BY[fault]}"
+    return Line(f"--thorough added the fault {fault}. To leave it out, {remedy}.")
 
 
 def list_parts(

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.nemeses import kinds_named
+from jepsen_lite.nemeses.journal import read_faults
 from jepsen_lite.nemeses.machine import beyond_the_machine
 from jepsen_lite.nemeses.messages.coverage import gaps_of_shares
-from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE
+from jepsen_lite.nemeses.messages.record import EVERY_MESSAGE, read_sweep
 from jepsen_lite.outcome.gaps import Gap, GapCode, GapEffect, in_order, with_effect
 from jepsen_lite.outcome.node_labels import NodeLabels
 from jepsen_lite.outcome.summary import Line, Summary
@@ -21,7 +24,8 @@ from jepsen_lite.report.page import FILE
 from jepsen_lite.run.result import RunResult
 from jepsen_lite.run.thorough.execution import Ending
 from jepsen_lite.run.thorough.part import Part, Trials
-from jepsen_lite.run.thorough.summary import advice_on_fatal, evidence, list_parts
+from jepsen_lite.run.thorough.summary import advice_on_added, evidence, list_parts
+from jepsen_lite.run_checks.record import FAULTS
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.roles import node_roles
 
@@ -72,6 +76,11 @@ class Tally:
         """Return whether a part is false, and not only because of one of the `fatal_faults`."""
         return any(_is_violation(*item) for item in self._results.items())
 
+    def has_exact_violation(self) -> bool:
+        """Return whether such a part also names the message at which it failed."""
+        items = self._results.items()
+        return any(_is_violation(part, one) and names_message(one.folder) for part, one in items)
+
     def fatal_faults(self) -> set[str]:
         """Return the added faults after which the system did not come back.
 
@@ -87,7 +96,7 @@ class Tally:
         results = {part: self._results[part] for part in order if part in self._results}
         if not results:
             return None
-        _, worst = max(results.items(), key=lambda item: _gravity(*item))
+        worst_part, worst = max(results.items(), key=lambda item: _gravity(*item))
         gaps = in_order((*self._gaps(order), *more_gaps))
         if worst.verdict is Verdict.FALSE:
             gaps = tuple(gap for gap in gaps if gap.code is not GapCode.PLANT_MISSED)
@@ -102,7 +111,10 @@ class Tally:
             body = [
                 one._replace(text=labels.in_text(one.text)) for one in evidence(results, more_gaps)
             ]
-        body += map(advice_on_fatal, sorted(self.fatal_faults()))
+        harmful = self.fatal_faults()
+        if worst.verdict is Verdict.FALSE and worst_part.added_fault and _had_faults(worst):
+            harmful.add(worst_part.added_fault)
+        body += map(advice_on_added, sorted(harmful))
         outcomes = {part: self.outcomes[part] for part in order if part in self.outcomes}
         body += list_parts(outcomes, results, worst)
         body += map(Line, notes)
@@ -218,8 +230,23 @@ def _is_void(result: RunResult) -> bool:
     return result.verdict is Verdict.UNKNOWN and bool(with_effect(result.gaps, GapEffect.VOIDS))
 
 
-def _gravity(part: Part, result: RunResult) -> tuple[int, bool, bool]:
-    return result.verdict.gravity, _is_violation(part, result), _is_void(result)
+def _gravity(part: Part, result: RunResult) -> tuple[int, ...]:
+    """Rank the worst result highest. Of two findings, that is the more exact one."""
+    is_proven = any(finding.operations for finding in result.findings)
+    exactness = names_message(result.folder), is_proven
+    return result.verdict.gravity, _is_violation(part, result), _is_void(result), *exactness
+
+
+def names_message(folder: Path) -> bool:
+    """Return whether the run in *folder*, which may still be going on, has failed at a trial."""
+    with suppress(ValueError):  # It is being written.
+        sweep = read_sweep(folder)
+        return bool(sweep and sweep.culprit and sweep.confirmed is not False)
+    return False
+
+
+def _had_faults(result: RunResult) -> bool:
+    return any(map(read_faults, result.folder.glob(FAULTS)))
 
 
 def _shows_harm(result: RunResult) -> bool:

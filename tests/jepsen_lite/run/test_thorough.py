@@ -12,7 +12,17 @@ import pytest
 
 from jepsen_lite import Role, RunResult, Target, TargetError, Verdict, run_target
 from jepsen_lite.errors import FaultUnavailable, StartFailed
-from jepsen_lite.nemeses.messages.record import Coverage, SweepRecord, write_sweep
+from jepsen_lite.machine.proxy import Link
+from jepsen_lite.machine.proxy.messages.keys import MessageKey
+from jepsen_lite.nemeses.journal import FaultRecord, Journal
+from jepsen_lite.nemeses.messages.record import (
+    Action,
+    Coverage,
+    Point,
+    SweepRecord,
+    Trial,
+    write_sweep,
+)
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.outcome.verdict import Check, Finding
 from jepsen_lite.plan import TriedClocks
@@ -47,6 +57,14 @@ class FakeRun:
             raise ERRORS[words[0]](words[0])
         if words[0] == "killed":
             os.kill(os.getpid(), signal.SIGKILL)
+        if "exact" in words:
+            write_sweep(folder, SweepRecord(culprit=CULPRIT))
+        for name in (word[1:] for word in words if word.startswith("@")):
+            while not any(folder.parent.rglob(name)):
+                threading.Event().wait(0.01)
+        if "faulty" in words:
+            with Journal(folder / "faults.jsonl") as journal:
+                journal.begin(FaultRecord(1, "kill", "processes", (), (), (), 0, ""))
         while words[0] == "endless":
             threading.Event().wait(0.01)
         if trials := [word.split("/") for word in words if "/" in word]:
@@ -67,6 +85,19 @@ class FakeRun:
         )
 
 
+CULPRIT = Trial(
+    point=Point("add", "n1", MessageKey(Link("n1", "n2"), "PUT", 1)),
+    action=Action.RESET,
+    entry="n1",
+    parts={},
+    arrows=(),
+    at=0,
+    killed=None,
+    seconds=0,
+    outcome="ok",
+    begin_ns=0,
+    end_ns=1,
+)
 ERRORS = {
     "mistake": TargetError,
     "unavailable": FaultUnavailable,
@@ -80,6 +111,7 @@ def thorough(tmp_path, monkeypatch):
     """Return a function that performs a test whose parts end as the given words say.
 
     Each part takes 100 seconds. The word `ab/abc` means that it did two of three required trials.
+    With `@NAME`, it ends only once there is such a file.
     """
     monkeypatch.setattr("jepsen_lite.run.thorough.tally.beyond_the_machine", lambda *_: {})
     numbers = count()
@@ -444,6 +476,29 @@ def test_a_part_that_misses_ctrl_c_is_aborted_after_a_limit(thorough, monkeypatc
     monkeypatch.setattr(f"{module}.execution.ABORT_SECONDS", 0)
     monkeypatch.setattr(f"{module}.execution.Forked.send_signal", lambda *_: None)
     assert thorough(["endless", "true stopped"], jobs=2).verdict is Verdict.UNKNOWN
+
+
+def test_a_part_that_has_failed_at_one_message_may_finish_and_is_shown(thorough, tmp_path):
+    def say(line):
+        if "more exact finding" in line:
+            (tmp_path / "awaited").touch()
+
+    result = thorough(["false @messages.json", "false exact @awaited", "endless"], jobs=3, say=say)
+    assert (len(result.parts), result.headline) == (2, "register power-loss")
+
+
+@pytest.mark.parametrize(
+    "endings, advice",
+    [
+        (["false faulty"], None),
+        (["true", "false"], None),
+        (["true", "true", "false faulty"], "clock-jump. .* thorough_faults"),
+        (["true", "true", "true", "false faulty"], "outage. .* --faults without kills"),
+    ],
+)
+def test_a_finding_under_an_added_fault_says_how_to_leave_it_out(thorough, endings, advice):
+    summary = thorough(endings, kinds={"kill-one"}).summary
+    assert bool(re.search(f"--thorough added the fault {advice or ''}", summary)) == bool(advice)
 
 
 def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
