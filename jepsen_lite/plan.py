@@ -114,6 +114,11 @@ class RunPlan:
         """Whether the run should inject any faults."""
         return self.faults != ("none",)
 
+    @property
+    def has_control(self) -> bool:
+        """Whether a cluster without faults decides if new refusals count as failures."""
+        return self.thorough or self.fail_on_gaps
+
     def for_trial(self, time_limit: float, replay: str | None = None) -> RunPlan:
         """Return the plan for an extra cluster, which gets the schedule *replay* or no faults."""
         return replace(

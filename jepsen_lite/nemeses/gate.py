@@ -7,8 +7,8 @@ what the previous fault did, for example by restarting a worker that is stuck.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Collection
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Collection
+from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from functools import partial
 from typing import Final
 
@@ -16,7 +16,7 @@ from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS
 from jepsen_lite.machine.cluster.returning import await_return
 from jepsen_lite.nemeses.journal import Journal
-from jepsen_lite.nemeses.observer import Expectations
+from jepsen_lite.nemeses.observer import Expectations, Look
 from jepsen_lite.plan import REPLAY
 from jepsen_lite.workload.activity import Activity
 
@@ -49,7 +49,7 @@ class Gate:
         self._journal = journal
         self._activity = activity
         self._expected = expected
-        self._health = expected.health
+        self._health, self._workers = expected.health, expected.workers
         self._checking = asyncio.Lock()
         self._passed_after: int | None = None
         """How many faults had ended when the system last passed."""
@@ -59,12 +59,13 @@ class Gate:
     async def before_fault(self) -> None:
         """Check the nodes, unless a fault is active or they have worked since the latest one."""
         closed = self._journal.closed
-        if self._health and self._health.has_doubts():
-            self._passed_after = None
-        await self._check(_after(closed[-1].kind) if closed else "before the first fault")
+        when = _after(closed[-1].kind) if closed else "before the first fault"
+        await self._check(
+            when, Look.BRIEF, insists=bool(self._health and self._health.has_doubts())
+        )
 
     async def after_fault(self, kind: str, *, still_active: int = 0, closely: bool = False) -> bool:
-        """Wait for a write after a fault of *kind*. Then check the nodes if no fault is active.
+        """Check the nodes after a fault of *kind*. While others are active, a write is enough.
 
         Raise `ClusterNotReady` if the system fails although no fault is active. If the caller
         itself keeps some faults *still_active*, they may be the cause, so return False instead.
@@ -74,41 +75,42 @@ class Gate:
             kind = journal.closed[-1].kind
         since_ns, within = cluster.now(), self._expected.recovery_seconds
 
-        async def wait(seconds: float) -> str:
-            until_written = partial(cluster.until, lambda: bool(activity.writers_since(since_ns)))
-            await until_written(seconds / 6)
-            # Clients that give up and retry can keep a slow node from ever clearing its backlog.
-            with self._expected.extend_timeouts():
-                await until_written(seconds * 4 / 6)
-            written = await until_written(seconds / 6)
-            return "" if written else f"no write succeeded in the {seconds:g} s"
+        def has_written() -> bool:
+            return bool(activity.writers_since(since_ns)) or not activity.writes
 
-        while activity.writes:
+        def is_over() -> bool:
+            return has_written() or bool(self._health and not journal.active)
+
+        look = Look.CLOSE if closely else Look.BRIEF
+        while not (await self._check(_after(kind), look) or has_written()):
             faults = len(journal.closed)
-            problem = await cluster.operator.attend(wait, within, lambda: not journal.active)
-            if not problem:
-                break
+            if await await_patiently(cluster, is_over, within, self._expected.extend_timeouts):
+                continue
             if len(journal.active) <= still_active and len(journal.closed) == faults:
                 if still_active:
                     return False
-                raise WritesStopped(activity.explain(f"{problem} {_after(kind)}"))
-        await self._check(_after(kind), closely=closely)
+                problem = f"no write succeeded in the {within:g} s {_after(kind)}"
+                raise WritesStopped(activity.explain(problem))
         if not journal.active:
             cluster.supervisor.excused.clear()
         return True
 
-    async def recheck(self, when: str) -> None:
-        """Check the nodes closely, even if they have passed since the latest fault."""
-        self._passed_after = None
-        await self._check(when, closely=True)
+    async def recheck(self, when: str, look: Look = Look.CLOSE) -> None:
+        """Check the nodes, even if they have passed since the latest fault."""
+        await self._check(when, look, insists=True)
 
     async def at_end(self) -> str:
         """Check the nodes once more, because one may fail late. Return the problem, or ""."""
         try:
-            await self.recheck("at the end")
+            await self.recheck("at the end", Look.FULL)
         except ClusterNotReady as failure:
             return str(failure)
         return ""
+
+    @property
+    def excused_seconds(self) -> float:
+        """The time at this gate that must not be taken from the faults."""
+        return self._health.excused_seconds if self._health else 0
 
     async def rest(self, seconds: float) -> None:
         """Leave a gap of *seconds* between two faults. Checking the nodes is part of it."""
@@ -117,7 +119,7 @@ class Gate:
 
     async def drain(self) -> str:
         """Wait only for the outstanding jobs, which needs no clients. Return the problem, or ""."""
-        return await self._health.drain() if self._health else ""
+        return await self._workers.drain() if self._workers else ""
 
     @asynccontextmanager
     async def lull(self) -> AsyncIterator[None]:
@@ -132,7 +134,7 @@ class Gate:
 
     async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
         """Return those of *nodes* that are running, but have not finished starting."""
-        return await self._health.unstarted(nodes) if self._health else ()
+        return await self._workers.unstarted(nodes) if self._workers else ()
 
     async def readiness(self, within: float | None = None, *, restart: bool = True) -> str:
         """Wait until all nodes are back from a fault of their disks, by default as for a recovery.
@@ -148,15 +150,17 @@ class Gate:
             return await wait(within)
         return await cluster.operator.attend(wait, self._expected.recovery_seconds)
 
-    async def _check(self, when: str, *, closely: bool = False) -> None:
-        """Require every node to work. Give up if a series on another track starts a fault."""
+    async def _check(self, when: str, look: Look, *, insists: bool = False) -> bool:
+        """Require every node to work. Return False if a fault is active, or begins meanwhile."""
         if self._health is None:
-            return
+            return False
         async with self._checking:
             faults, begin_ns = len(self._journal.closed), self._cluster.now()
-            if self._journal.active or self._passed_after == faults:
-                return
-            checking = asyncio.create_task(self._health.require(when, closely=closely))
+            again = self._passed_after == faults
+            if self._journal.active or (again and not insists):
+                return not self._journal.active
+            self._passed_after = None
+            checking = asyncio.create_task(self._health.require(when, look, again=again))
             try:
                 while self._is_quiet_since(faults) and not checking.done():
                     await asyncio.wait([checking], timeout=POLL_SECONDS)
@@ -166,9 +170,27 @@ class Gate:
             if self._is_quiet_since(faults):
                 checking.result()
                 self._passed_after, self._seconds = faults, (self._cluster.now() - begin_ns) / 1e9
+            return self._is_quiet_since(faults)
 
     def _is_quiet_since(self, faults: int | None) -> bool:
         return not self._journal.active and len(self._journal.closed) == faults
+
+
+async def await_patiently(
+    cluster: BaseCluster,
+    condition: Callable[[], bool],
+    within: float,
+    extend_timeouts: Callable[[], AbstractContextManager[object]],
+) -> bool:
+    """Wait like `cluster.until`, with longer timeouts for the clients in the middle of the wait.
+
+    Clients that give up and retry can keep a slow node from ever clearing its backlog. At both
+    ends, they must give up soon, because their connections may be dead.
+    """
+    await cluster.until(condition, within / 6)
+    with extend_timeouts():
+        await cluster.until(condition, within * 4 / 6)
+    return await cluster.until(condition, within / 6)
 
 
 def _after(kind: str) -> str:

@@ -204,7 +204,8 @@ class Nemesis:
 
     def _elapsed(self) -> float:
         """Return the time since the nemesis started, as a multiple of the time limit."""
-        return seconds(self._cluster.now() - self._begin) / self.time_limit
+        elapsed = seconds(self._cluster.now() - self._begin) - self.gate.excused_seconds
+        return elapsed / self.time_limit
 
     async def _run_track(self, track: Track, queue: FaultQueue) -> None:
         """Inject the faults of one track, one at a time, until no more are needed."""

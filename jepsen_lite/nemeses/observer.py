@@ -12,6 +12,7 @@ from contextlib import (
     nullcontext,
 )
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import Final, Protocol
 
 import msgspec
@@ -29,17 +30,34 @@ FULL_WAITS: Final = 2
 """How often one kind of fault waits in vain for a failover, before it stops waiting that long."""
 
 
+class Look(Enum):
+    """How much evidence a gate wants if nothing fails."""
+
+    BRIEF = auto()
+    CLOSE = auto()
+    """More requests, which find rarer failures."""
+    FULL = auto()
+    """Also a write at as many nodes as at the start, and every kind of operation."""
+
+
 class Health(Protocol):
     """The evidence that every node works, which `gate.Gate` asks for."""
 
-    async def require(self, when: str, *, closely: bool) -> None:
+    excused_seconds: float
+    """How long gates have waited for something that only narrowed the pass."""
+
+    async def require(self, when: str, look: Look, *, again: bool) -> None:
         """Wait for it, or raise `ClusterNotReady` with a message that starts with *when*.
 
-        If it looks *closely*, it waits for more requests, and so finds rarer failures.
+        *again* means that the system has already passed since the latest fault.
         """
 
     def has_doubts(self) -> bool:
         """Return whether requests have failed since the evidence was complete."""
+
+
+class Workers(Protocol):
+    """What a fault needs to know about the work that no response shows."""
 
     async def drain(self) -> str:
         """Wait for the jobs that are outstanding now. Return the problem, or ""."""
@@ -60,6 +78,7 @@ class Expectations:
     await_ready: Callable[[float], Awaitable[str]] | None = None
     operation_seconds: float = field(default=1.0, kw_only=True)
     health: Health | None = field(default=None, kw_only=True)
+    workers: Workers | None = field(default=None, kw_only=True)
     pause_clients: Callable[[], AbstractAsyncContextManager[object]] = field(
         default=nullcontext, kw_only=True
     )

@@ -28,7 +28,9 @@ class Topic(Enum):
     VERBOSE = auto()
 
     # Each of these is printed as a whole, if those before it have left enough room.
+    LOGGED_CAUSE = auto()
     CAUSE = auto()
+    MORE_LOGS = auto()
     DISK_IMAGE = auto()
     OPERATIONS = auto()
     MORE_FINDINGS = auto()

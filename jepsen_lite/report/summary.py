@@ -49,7 +49,7 @@ def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> Summary:
     page, results = write_page(data, folder / FILE), data.results
     body = (
         *about(Topic.ESSENTIAL, describe_culprit(data), 2),
-        *about(Topic.CAUSE, (one.replace("\n", " ") for one in results.cause), 2),
+        *_cause(results.cause),
         *(_findings(data, folder) if results.findings else _survived(data)),
         Line(),
         *_checks(data),
@@ -59,6 +59,14 @@ def summarize_run(folder: Path, warnings: Sequence[str] = ()) -> Summary:
         Line(f"report: {page.absolute().as_uri()}"),
     )
     return Summary(results.headline, body, results.gaps, results.verdict)
+
+
+def _cause(sentences: Sequence[str]) -> Iterator[Line]:
+    """Yield *sentences*. Of those that quote a log, the first is the last to be left out."""
+    quotes = [one for one in sentences if "\n" in one]
+    topics = dict.fromkeys(quotes, Topic.MORE_LOGS) | dict.fromkeys(quotes[:1], Topic.LOGGED_CAUSE)
+    for one in sentences:
+        yield from about(topics.get(one, Topic.CAUSE), [one.replace("\n", " ")], 2)
 
 
 def _survived(data: ReportData) -> Iterator[Line]:

@@ -30,7 +30,6 @@ from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import InvalidPlan, RunPlan
 from jepsen_lite.run.chaos import Chaos
 from jepsen_lite.run.components import Live
-from jepsen_lite.run.health.background import LIMITS_FOR_JOBS
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.target_load import TargetLoad
 from jepsen_lite.run.target_system import TargetSystem
@@ -57,6 +56,15 @@ NO_LEADER: Final = Gap(
     "define it if the system has a leader",
 )
 NO_FAILOVER: Final = Gap(GapCode.NO_FAILOVER, "failover")
+LIMITS_FOR_JOBS: Final = (
+    Gap(
+        GapCode.METHOD_LIMIT,
+        "a second fault while a job is delivered again",
+        "a fault waits for the outstanding jobs, unless it overlaps another",
+        "write a schedule with both faults for --replay",
+    ),
+)
+"""The well-known ways to lose a job that no kind of fault tries."""
 
 
 class TargetFaults(Chaos):
@@ -149,6 +157,7 @@ class TargetFaults(Chaos):
                 self._load.readiness.serving,
                 operation_seconds=target.operation_seconds,
                 health=health,
+                workers=health.background,
                 pause_clients=lambda: self._load.stepper("lull").paused(),
                 crowd=nullcontext if sets(target, "clients_per_node") else extra_clients,
                 extend_timeouts=self._load.bound.extension.granted,

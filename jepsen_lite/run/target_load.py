@@ -10,16 +10,18 @@ from functools import partial
 from jepsen_lite.checkers.registry import checker_named, resolve_model
 from jepsen_lite.errors import StartFailed
 from jepsen_lite.history import HistoryWriter
+from jepsen_lite.machine.cluster.interface import unmodelled
 from jepsen_lite.machine.cluster.logs import describe_start
 from jepsen_lite.nemeses import Journal
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.chaos import WARM_UP_SECONDS
 from jepsen_lite.run.components import Live, Load
-from jepsen_lite.run.health.readiness import Readiness, unmodelled
+from jepsen_lite.run.health.readiness import Readiness
+from jepsen_lite.run.health.ready_wait import ReadyWait
 from jepsen_lite.run.health.target import TargetHealth
-from jepsen_lite.run.health.writes import await_first_write, count_writers
 from jepsen_lite.run.stop import Stop, unless_stopped
 from jepsen_lite.run.target_system import TargetSystem
+from jepsen_lite.run.warm_up import BASELINE_REQUESTS, await_first_write, count_writers
 from jepsen_lite.run_checks.record import RunEnd, StopCode
 from jepsen_lite.support.randomness import derive_rng
 from jepsen_lite.target import defines
@@ -48,8 +50,6 @@ class TargetLoad(Load):
         self._system, plan, target = system, system.plan, system.target
         self.kind = checked(kind or plan.workload_class or workload_named(plan.workload, target))
         self.model_options = model_options_of(self.kind, plan, target)
-        self.writers = 0
-        """How many nodes accepted writes before the faults."""
         self.may_pause = False
         """Whether a node may be paused to find out if it is a relay."""
         self._placed: list[PlacedProcess] = []
@@ -68,7 +68,7 @@ class TargetLoad(Load):
         """Wait for the nodes, and set up the workload. Raise `TargetError` if that fails."""
         target, cluster = self._system.target, self._system.cluster
         self.bound = TargetWorkload(self.kind, target, cluster.with_clients())
-        self.readiness = Readiness(cluster, self.bound)
+        self.readiness = Readiness(cluster, self.bound, ReadyWait(cluster, target.recovery_seconds))
         if why := await self.readiness.set_up(target.start_seconds):
             why = "; ".join((why, *await unmodelled(cluster)))
             if cluster.is_traced:
@@ -87,6 +87,7 @@ class TargetLoad(Load):
             self.readiness,
             may_pause=self.may_pause,
             is_thorough=self._system.plan.thorough,
+            has_control=self._system.plan.has_control,
         )
         self._placed = self.bound.place_processes(self._system.plan.seed)
         return self.bound.warnings
@@ -102,7 +103,7 @@ class TargetLoad(Load):
         is_progress = added(self.bound.workload).is_progress
         self.activity = live.recorder.activity = Activity(live.cluster.now, is_progress)
         self.activity.listener = partial(self.health.reliability.note, live.journal)
-        self.health.say = live.progress.tell
+        self.health.activity, self.health.say = self.activity, live.progress.tell
         self._clients = ClientProcesses(
             live.recorder, self._placed, self.rate_limit(), backoff=RETRY_SECONDS
         )
@@ -113,7 +114,7 @@ class TargetLoad(Load):
     async def before_faults(self, live: Live) -> None:
         """Wait for the first write, and note which nodes serve requests."""
         target, cluster, activity = self._system.target, live.cluster, self.activity
-        self.writers = await count_writers(cluster, activity, WARM_UP_SECONDS)
+        self.health.writers = await count_writers(cluster, activity, WARM_UP_SECONDS)
         # On a slow host, the first faults could otherwise come before there is data to lose.
         await cluster.until(lambda: live.recorder.responses > 0, target.operation_seconds)
         if self._system.plan.wants_faults:
@@ -121,7 +122,9 @@ class TargetLoad(Load):
             if problem := await unless_stopped(waiting, live.progress.stop):
                 self._gaps.append(Gap(GapCode.NO_WRITES, "load", problem))
                 raise Stop(StopCode.NO_WRITES, problem)
-            await self.health.reliability.await_baseline()
+            await cluster.until(
+                lambda: activity.completed >= BASELINE_REQUESTS, self.health.clock.moment
+            )
         await self.bound.count_serving()
         self.readiness.writers = lambda: activity.writers_since(_undisturbed_ns(live.journal))
         self.readiness.ready.clients = partial(self._pausable_clients, live.journal)
@@ -130,7 +133,9 @@ class TargetLoad(Load):
 
     def report(self, ending: RunEnd) -> RunEnd:
         """Add which nodes were seen at work."""
-        return ending.adding((*self._gaps, *self.health.gaps), writers=self.writers)
+        return ending.adding(
+            (*self._gaps, *self.health.background.gaps.values()), writers=self.health.writers
+        )
 
     def other_workloads(self) -> tuple[str, ...]:
         """Return the names of the other workloads that the client supports."""

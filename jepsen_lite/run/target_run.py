@@ -10,6 +10,7 @@ from jepsen_lite.run.features.blind_spots import BlindSpots
 from jepsen_lite.run.features.bypasses import Bypasses
 from jepsen_lite.run.features.clocks import OwnClocks
 from jepsen_lite.run.features.confirmation import Confirmation
+from jepsen_lite.run.features.control import Control
 from jepsen_lite.run.features.data_watch import DataWatch
 from jepsen_lite.run.features.disks import Disks, crash_model_of
 from jepsen_lite.run.features.early_stop import EarlyStop, seconds_after_crash
@@ -57,6 +58,7 @@ def with_features(
     recovery = Recovery(system, load)
     features = (
         Confirmation(system, again, None if faults.replay else sweep),
+        Control(load, recovery, again),
         Disks(system),
         BlindSpots(faults),
         DataWatch(system, load, faults.kinds) if system.crash_model else None,

@@ -10,14 +10,17 @@ from jepsen_lite.errors import StartFailed
 from jepsen_lite.machine.clocks.node_clocks import Clocks
 from jepsen_lite.machine.cluster import NodeNotStarted
 from jepsen_lite.machine.cluster.commands import CommandCluster
+from jepsen_lite.machine.cluster.interface import refusals
+from jepsen_lite.machine.cluster.process_events import SIGKILL
 from jepsen_lite.machine.disks.client import DisksUnavailable
 from jepsen_lite.machine.networks import NetworkUnavailable
 from jepsen_lite.nemeses.names import Names
+from jepsen_lite.nemeses.power_losses import PORT_IN_USE
 from jepsen_lite.plan import RunPlan
 from jepsen_lite.run.components import System
-from jepsen_lite.run.health.readiness import first_crash, refusals
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run_checks.record import RunEnd
+from jepsen_lite.support.clock import seconds
 from jepsen_lite.target import Target, defines
 from jepsen_lite.user_code.added_names import added
 from jepsen_lite.user_code.hooks import call_hook, separate_loop
@@ -81,8 +84,17 @@ class TargetSystem(System):
         """Add how nodes have exited, and what the target expects of them."""
         return ending.adding(
             refusals=tuple(dict.fromkeys(refusals(self.cluster))),
-            crash=first_crash(self.cluster),
+            crash=_first_crash(self.cluster),
             expected_failures=tuple(added(self.target).expected_failures),
             interventions=self.cluster.operator.calls,
             with_clients=tuple(self.cluster.with_clients()),
         )
+
+
+def _first_crash(cluster: CommandCluster) -> str:
+    """Describe the first exit that neither a busy port nor a SIGKILL from outside explains."""
+    for end in cluster.unexpected_ends:
+        lines = end.excerpt and f"Before that, it logged:\n{end.excerpt}"
+        if end.returncode != -SIGKILL and PORT_IN_USE not in lines.lower():
+            return f"{end.node} {end.why}, at {seconds(end.time_ns):.1f} s\n{lines}"
+    return ""

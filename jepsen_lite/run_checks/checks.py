@@ -177,5 +177,5 @@ def _check_evidence(
     yield evidence.check_faults(faults, ending)
     yield evidence.check_alive(ending)
     recovery = check_return(ending) or evidence.check_recovery(ending, faults)
-    yield replace(recovery, details={**recovery.details, "blamed": list(ending.missing)})
+    yield replace(recovery, details={**recovery.details, "blamed": list(ending.blamed)})
     yield evidence.check_final(history.operations, ending)

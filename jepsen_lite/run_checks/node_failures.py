@@ -40,13 +40,16 @@ def check_missing(ending: RunEnd) -> Check:
     if ending.stuck_workers == ending.missing or not ending.unexpected_ends:
         summary = (ending.unwritten or summary).splitlines()[0]  # That one names the fault.
     summary = shorten(summary, _PROBLEM_CHARACTERS)
-    message = f"{join_names(ending.missing, 'and')} never rejoined: {summary}"
-    if (workers := ending.stuck_workers) == ending.missing:
+    message = f"{join_names(ending.blamed, 'and')} never rejoined: {summary}"
+    if not ending.blamed:
+        requests = "Requests" if is_no_rejoin_a_finding(ending) else "requests"
+        message = f"{requests} kept failing at {join_names(ending.missing, 'and')}: {summary}"
+    elif (workers := ending.stuck_workers) == ending.blamed:
         stuck = "are stuck workers" if len(workers) > 1 else "is a stuck worker"
         message = f"{join_names(workers, 'and')} {stuck}: {summary}"
     if is_no_rejoin_a_finding(ending):
         return _failed("recovery", "no-rejoin", f"{message}.", log)
-    remedy = f"see nodes/{ending.missing[0]}/log in the run's folder, and {_IF_SLOW}"
+    remedy = f"see nodes/{(*ending.blamed, '*')[0]}/log in the run's folder, and {_IF_SLOW}"
     return check_with_gaps("recovery", [Gap(GapCode.NO_RECOVERY, "recovery", message, remedy)])
 
 

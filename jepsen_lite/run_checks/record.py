@@ -146,6 +146,8 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     """The first exit of a node that the harness cannot have caused, and its last log lines."""
     missing: tuple[str, ...] = ()
     """The nodes that served before the faults, and never rejoined."""
+    failing_at: tuple[str, ...] = ()
+    """Those of `missing` at which only requests failed, so that the cause may be elsewhere."""
     stuck_workers: tuple[str, ...] = ()
     """Those of `missing` that are workers, and were running."""
     faults_by_role: dict[str, int] = {}
@@ -169,6 +171,11 @@ class RunEnd(msgspec.Struct, frozen=True, kw_only=True):
     suspicion: Suspicion | None = None
     cause: tuple[str, ...] = ()
     """Sentences that explain a failure to recover. Logged text follows a line break."""
+
+    @property
+    def blamed(self) -> tuple[str, ...]:
+        """Those of `missing` that are known to be at fault."""
+        return tuple(node for node in self.missing if node not in self.failing_at)
 
     def adding(self, gaps: Iterable[Gap] = (), **fields: object) -> Self:
         """Return a copy that also has *gaps*, and new values for *fields*."""

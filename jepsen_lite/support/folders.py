@@ -34,6 +34,9 @@ CLOCK_TRIAL: Final = "clock-trial"
 CONFIRMATION: Final = "confirmation"
 """The subfolder for the short run that repeats a finding at a message."""
 
+CONTROL: Final = "control"
+"""The subfolder for the run without faults, which shows whether refusals are by design."""
+
 DISCARDED: Final = "discarded"
 """The subfolder for a cluster on which the workload did not work after its final requests."""
 

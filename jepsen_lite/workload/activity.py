@@ -6,8 +6,12 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 from jepsen_lite.workload.clients import Outcome, Request
+
+ATTEMPTS: Final = 3
+"""A kind of operation is stuck if this many requests in a row were not handled."""
 
 
 class Activity:
@@ -66,7 +70,7 @@ class Activity:
         """Return the nodes whose clients had a write acknowledged that they sent from *time_ns*."""
         return {node for node, sent_ns in self._written_ns.items() if sent_ns >= time_ns}
 
-    def stuck_since(self, time_ns: int, attempts: int) -> list[str]:
+    def stuck_since(self, time_ns: int, attempts: int = ATTEMPTS) -> list[str]:
         """Return the kinds of operation that were handled only before *time_ns*.
 
         A kind counts only if *attempts* requests have failed since one was last handled.

@@ -382,5 +382,5 @@ async def _retry(
         except Exception as error:  # noqa: BLE001  # the nodes may be unreachable for a while
             problem = f"failed with {describe(error)}"
         if now() >= deadline or give_up():
-            return f"after {within:g} s, {name_of(hook)} still {problem}"
+            return f"after {round(within, 1):g} s, {name_of(hook)} still {problem}"
         await asyncio.sleep(RETRY_SECONDS)

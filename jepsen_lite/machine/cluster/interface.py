@@ -15,6 +15,7 @@ from jepsen_lite.machine.clocks.node_clocks import Clocks
 from jepsen_lite.machine.cluster.operator import Operator
 from jepsen_lite.machine.cluster.process import BaseProcess, NodeNotStarted, State
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, UnexpectedEnd
+from jepsen_lite.machine.cluster.process_events import exit_code as describe_code
 from jepsen_lite.machine.cluster.supervisor import Supervisor
 from jepsen_lite.machine.disks.client import Disks
 from jepsen_lite.machine.disks.values import LOSE_ALL, Losses
@@ -297,3 +298,16 @@ def exit_code(process: BaseProcess) -> int:
 def describe_exits(cluster: BaseCluster) -> tuple[str, ...]:
     """Describe each node that exited unexpectedly."""
     return tuple(f"{end.node} {end.why}" for end in cluster.unexpected_ends)
+
+
+def refusals(cluster: BaseCluster) -> tuple[str, ...]:
+    """Describe each exit of a node that its damaged disk excuses."""
+    return tuple(
+        f"{end.node} exited with {describe_code(end.returncode)}" for end in cluster.excused_ends
+    )
+
+
+async def unmodelled(cluster: BaseCluster) -> tuple[str, ...]:
+    """Return what the nodes have done so far that their disks cannot model."""
+    counts = {} if cluster.disks is None else await cluster.disks.counts()
+    return tuple(f"{node} {what}" for node, one in counts.items() for what in one.unmodelled)

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cache
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -29,7 +30,7 @@ from jepsen_lite.machine.cluster.family import (
 from jepsen_lite.machine.cluster.process_events import PROCESSES_FILE, Phase, ProcessEvent
 from jepsen_lite.machine.cluster.process_state import birth_of, is_gone, signal_group
 from jepsen_lite.machine.cluster.short_paths import reclaim_disks, restore_abandoned, restore_run
-from jepsen_lite.support.folders import CLOCK_TRIAL, CONFIRMATION
+from jepsen_lite.support.folders import CLOCK_TRIAL, CONFIRMATION, CONTROL
 from jepsen_lite.support.jsonl import Lines, read_lines
 
 HARNESS_FILE: Final = "harness.jsonl"
@@ -140,9 +141,8 @@ def clean_all(run_folders: Iterable[Path]) -> dict[Path, tuple[ProcessEvent, ...
     """
     ended = {}
     in_use = tags_in_use()
-    for folder in (
-        one for run in run_folders for one in (run, *run.glob(CLOCK_TRIAL), *run.glob(CONFIRMATION))
-    ):
+    inner = CLOCK_TRIAL, CONFIRMATION, CONTROL, f"{CONFIRMATION}/{CONTROL}"
+    for folder in (one for run in run_folders for one in (run, *chain(*map(run.glob, inner)))):
         with contextlib.suppress(ValueError, OSError):
             if _is_abandoned(folder, in_use) and (found := clean(folder)):
                 ended[folder] = found

@@ -7,7 +7,7 @@ import reprlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeVar
 
 from jepsen_lite.errors import TargetError
 from jepsen_lite.machine.cluster.leftovers import tagging_children
@@ -20,6 +20,8 @@ from jepsen_lite.user_code.added_names import (
 from jepsen_lite.user_code.hooks import describe, name_of, try_hook
 
 RETRY_SECONDS: Final = 0.5
+
+Problem = TypeVar("Problem")
 
 
 class _Cluster(Protocol):
@@ -47,25 +49,27 @@ class Operator:
 
     async def attend(
         self,
-        wait: Callable[[float], Awaitable[str]],
+        wait: Callable[[float], Awaitable[Problem]],
         within: float,
         is_healed: Callable[[], bool] = lambda: True,
-    ) -> str:
-        """Return the problem that `wait(within)` reports, or "". Help if there is one.
+        last_wait: Callable[[], float] | None = None,
+    ) -> Problem:
+        """Return the problem that `wait(within)` reports, if any. Help if there is one.
 
-        The operator acts only while *is_healed* returns true. The last wait has the full length.
+        The operator acts only while *is_healed* returns true. The wait after that has the full
+        length, or the one that *last_wait* returns.
         """
         target = self._target
         if self._cluster.supervisor.is_active:
             wait = partial(_despite_crashes, wait)
         if defines_added(target, "intervene"):
             calls = self.calls
-            if not await wait(min(added(target).intervene_seconds, within)):
-                return ""
+            if not (problem := await wait(min(added(target).intervene_seconds, within))):
+                return problem
             async with self._busy:  # Two faults may have ended at about the same time.
                 if is_healed() and self.calls == calls:
                     await self._intervene()
-        return await wait(within)
+        return await wait(last_wait() if last_wait else within)
 
     async def _intervene(self) -> None:
         cluster, target = self._cluster, self._target
@@ -90,7 +94,7 @@ class Operator:
         await cluster.restart(one.name for one in chosen)
 
 
-async def _despite_crashes(wait: Callable[[float], Awaitable[str]], within: float) -> str:
+async def _despite_crashes(wait: Callable[[float], Awaitable[Problem]], within: float) -> Problem:
     """Return `wait(within)`, but repeat a wait that a crash has ended early."""
     now = asyncio.get_running_loop().time
     deadline = now() + within

@@ -14,8 +14,6 @@ from typing import Final
 
 import msgspec
 
-from jepsen_lite.errors import TargetError
-from jepsen_lite.machine.cluster import ClusterNotReady, NodeNotStarted, clean
 from jepsen_lite.nemeses.journal import FaultRecord, read_faults
 from jepsen_lite.nemeses.messages.budget import BRIEF_SECONDS
 from jepsen_lite.nemeses.messages.lines import line_of
@@ -25,16 +23,17 @@ from jepsen_lite.nemeses.schedules.reading import text_of
 from jepsen_lite.nemeses.schedules.writing import schedule_of, with_head
 from jepsen_lite.plan import REPLAY_ONCE, InvalidPlan, RunPlan
 from jepsen_lite.run.components import Component, Perform
+from jepsen_lite.run.features.control import Control
 from jepsen_lite.run.features.final_reads import FinalReads
+from jepsen_lite.run.features.new_cluster import on_new_cluster
 from jepsen_lite.run.features.recovery import Recovery
 from jepsen_lite.run.features.sweeping import Sweeping
 from jepsen_lite.run.planned import PlannedRun
 from jepsen_lite.run.progress import Progress
-from jepsen_lite.run.stop import unless_stopped
 from jepsen_lite.run.target_system import TargetSystem
 from jepsen_lite.run_checks.node_failures import needs_confirmation
 from jepsen_lite.run_checks.record import FAULTS, RunEnd, Symptom, read_ending, write_ending
-from jepsen_lite.support.folders import CONFIRMATION, remove_data
+from jepsen_lite.support.folders import CONFIRMATION
 
 BRIEF_TIMES: Final = 20
 SLOW_TIMES: Final = 8
@@ -104,18 +103,14 @@ class Confirmation(Component):
         (folder / SCHEDULE).write_text(schedule, encoding="utf-8", errors="replace")
         first = self.system.plan
         plan = first.for_trial(REPLAY_ONCE, replay=str(folder / SCHEDULE))
-        left_out = (Confirmation,) if whole else (Confirmation, Recovery, FinalReads)
-        try:
+        left_out = (Confirmation,) if whole else (Confirmation, Control, Recovery, FinalReads)
+
+        def new_run() -> PlannedRun:
             run = self.again(replace(plan, crash_model=first.crash_model) if whole else plan)
             run.features = [one for one in run.features if not isinstance(one, left_out)]
-            await unless_stopped(run.perform(folder, Progress(stop=progress.stop)), progress.stop)
-        except (TargetError, InvalidPlan, ClusterNotReady, NodeNotStarted) as error:
-            progress.tell(f"the faults could not be repeated: {error}")
-            return None
-        finally:
-            clean(folder)
-            remove_data(folder)
-        return None if progress.stop.is_set() else run
+            return run
+
+        return await on_new_cluster(new_run, folder, progress, "the faults could not be repeated")
 
 
 def _up_to_lost_failover(faults: Sequence[FaultRecord], rest: float) -> list[FaultRecord]:

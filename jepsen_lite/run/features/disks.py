@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 
 from jepsen_lite.machine.cluster import BaseCluster
+from jepsen_lite.machine.cluster.interface import unmodelled
 from jepsen_lite.nemeses.kinds import Kind
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import CrashModel, InvalidPlan, RunPlan, crash_model_named
 from jepsen_lite.run.components import Component, Live, System
-from jepsen_lite.run.health.readiness import unmodelled
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import (

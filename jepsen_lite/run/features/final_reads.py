@@ -7,16 +7,19 @@ from functools import partial
 
 from jepsen_lite.history import EventType
 from jepsen_lite.nemeses import Nemesis
+from jepsen_lite.nemeses.gate import RequestsFail
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.run.catching_up import LagWatch
+from jepsen_lite.run.cause import HALF_OPEN
 from jepsen_lite.run.components import Component, Live
-from jepsen_lite.run.features.recovery import WAITS, Recovery
-from jepsen_lite.run.health.cause import HALF_OPEN
-from jepsen_lite.run.health.samples import is_timeout
+from jepsen_lite.run.features.recovery import Recovery
+from jepsen_lite.run.health.judgement import State
+from jepsen_lite.run.health.samples import is_timeout, shape_of
 from jepsen_lite.run.stop import Stop
 from jepsen_lite.run.sweep.checkpoint import Unreadable
 from jepsen_lite.run.sweep.sweep import SweepStopped
 from jepsen_lite.run.target_load import TargetLoad
+from jepsen_lite.run.workers.lost_jobs import LostJobs
 from jepsen_lite.run_checks.record import HISTORY, CatchUp, RunEnd, Symptom
 from jepsen_lite.support.values import join_names, show
 from jepsen_lite.workload.catalogue.lock import Lock
@@ -50,7 +53,8 @@ class FinalReads(Component):
         waits too, because the checker takes the last reads as final.
         """
         cluster, workload = live.cluster, self.load.bound
-        within = self.recovery.timeout(has_failed=bool(self.recovery.unready))
+        is_stuck = self.recovery.missing and self.load.health.background.stuck
+        within = self.recovery.timeout(has_failed=bool(self.recovery.unready or is_stuck))
         before = await cluster.proxy.report()
         standbys = await self._read(live, within)
         if refusing := cluster.damaged.intersection(workload.errors):
@@ -69,7 +73,7 @@ class FinalReads(Component):
         if standbys:
             subject = f"the final state of {', '.join(standbys)}"
             self.gaps = (Gap(GapCode.NOT_APPLICABLE, subject, "requests were refused"),)
-        self.stuck_workers = await self.load.health.stuck_workers(self.recovery.missing)
+        self.stuck_workers = await self.load.health.background.stuck_workers(self.recovery.missing)
 
     def report(self, ending: RunEnd) -> RunEnd:
         """Add the results."""
@@ -87,7 +91,7 @@ class FinalReads(Component):
         """Return whether a failure of the final requests would be news, and could be a finding."""
         recovery = self.recovery
         is_known = recovery.unready or recovery.missing or recovery.suspicion
-        is_over = live.progress.stop.is_set() or self.load.health.failed_waits >= WAITS
+        is_over = live.progress.stop.is_set() or recovery.judgement.state is State.BROKEN
         return bool(recovery.may_accuse() and live.journal.closed and not (is_known or is_over))
 
     async def _read_again(self, live: Live, within: float) -> None:
@@ -98,7 +102,10 @@ class FinalReads(Component):
         if request.key is None and is_timeout(error):
             return  # A read of all the data may only have become slow.
         is_probe = request == workload.workload.probe()  # That one was served at the start.
-        if not (is_probe or health.reliability.worked_before(node, request, error)):
+        before = health.reliability.baseline.get(node, ())
+        was_served = any(one.request.f == request.f and not one.failed for one in before)
+        is_new = shape_of(error) not in {shape_of(one.error) for one in before}
+        if not (is_probe or (was_served and is_new)):
             return
         nodes = sorted(one for one in self.unread_nodes if workload.unread[one] == request)
         what = request.f if request.key is None else f"{request.f} of {show(request.key)}"
@@ -122,7 +129,8 @@ class FinalReads(Component):
         """Send the final requests, note how the replicas caught up, and return the standbys."""
         cluster, recorder, load, recovery = live.cluster, live.recorder, self.load, self.recovery
         self.catch_up = None if recovery.unready else self._earlier_wait
-        retry_seconds = min(within, recovery.timeout(has_failed=load.health.failed_waits >= WAITS))
+        found, lost = recovery.judgement, LostJobs(load.health.background)
+        retry_seconds = min(within, recovery.timeout(has_failed=found.state is State.BROKEN))
         read = partial(load.bound.read_finally, recorder, within, retry_seconds=retry_seconds)
         if self.catch_up or not load.may_converge_late():
             standbys = await read(repeats=not self.catch_up)
@@ -130,12 +138,14 @@ class FinalReads(Component):
             return standbys
         live.progress.phase = f"final reads, for up to {within:g} s"
         watch = LagWatch.of_file(cluster.run_folder / HISTORY, load.kind.model, load.model_options)
-        is_futile = load.health.is_wait_futile if recovery.unwritten else None
+        is_futile = lost.is_futile if recovery.unwritten else None
         standbys = await read(watch.is_behind, is_futile=is_futile)
         down = set(cluster.nodes).difference(cluster.running())
         down.update(cluster.supervisor.unstable())
         await recovery.rule_out_crash_loops()
-        nodes = sorted({*down, *recovery.missing, *load.health.stuck, *load.bound.errors})
-        earlier = load.health.second_wait.credit_seconds if load.health.second_wait else 0
+        suspects = found.nodes if found.error is RequestsFail and not found.symptom else ()
+        suspects += load.health.background.stuck
+        nodes = sorted({*down, *recovery.missing, *suspects, *load.bound.errors})
+        earlier = lost.credit_seconds
         self.catch_up = watch.summary(nodes or (["some node"] if recovery.unready else []), earlier)
         return standbys

@@ -71,7 +71,6 @@ class Sweeping(Component):
             system.cluster,
             load.stepper(SWEEP.name),
             load.activity,
-            load.health,
             checkpoints,
             live.journal,
             live.progress,

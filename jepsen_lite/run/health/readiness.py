@@ -6,40 +6,16 @@ import asyncio
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from typing import Any
 
-from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
+from jepsen_lite.machine.cluster import ClusterNotReady
 from jepsen_lite.machine.cluster.commands import CommandCluster
-from jepsen_lite.machine.cluster.interface import describe_exits
+from jepsen_lite.machine.cluster.interface import describe_exits, refusals
 from jepsen_lite.machine.cluster.open_ports import closed_ports, not_reopened, open_ports
-from jepsen_lite.machine.cluster.process_events import SIGKILL, exit_code
 from jepsen_lite.machine.cluster.returning import await_return
-from jepsen_lite.nemeses.power_losses import PORT_IN_USE
+from jepsen_lite.run.health.judgement import Clock
 from jepsen_lite.run.health.ready_wait import ReadyWait
 from jepsen_lite.run.stop import unless_stopped
-from jepsen_lite.support.clock import seconds
 from jepsen_lite.user_code.hooks import raise_if_loop_is_blocked
 from jepsen_lite.workload.on_target import RETRY_SECONDS, TargetWorkload
-
-
-def refusals(cluster: BaseCluster) -> tuple[str, ...]:
-    """Describe each exit of a node that its damaged disk excuses."""
-    return tuple(
-        f"{end.node} exited with {exit_code(end.returncode)}" for end in cluster.excused_ends
-    )
-
-
-async def unmodelled(cluster: BaseCluster) -> tuple[str, ...]:
-    """Return what the nodes have done so far that their disks cannot model."""
-    counts = {} if cluster.disks is None else await cluster.disks.counts()
-    return tuple(f"{node} {what}" for node, one in counts.items() for what in one.unmodelled)
-
-
-def first_crash(cluster: BaseCluster) -> str:
-    """Describe the first exit that neither a busy port nor a SIGKILL from outside explains."""
-    for end in cluster.unexpected_ends:
-        lines = end.excerpt and f"Before that, it logged:\n{end.excerpt}"
-        if end.returncode != -SIGKILL and PORT_IN_USE not in lines.lower():
-            return f"{end.node} {end.why}, at {seconds(end.time_ns):.1f} s\n{lines}"
-    return ""
 
 
 class Readiness:
@@ -48,15 +24,17 @@ class Readiness:
     `ReadyWait` may grant that time twice.
     """
 
-    def __init__(self, cluster: CommandCluster, load: TargetWorkload) -> None:
+    def __init__(self, cluster: CommandCluster, load: TargetWorkload, ready: ReadyWait) -> None:
         self._cluster = cluster
         self._load = load
-        self.ready = ReadyWait(cluster)
+        self.ready = ready
         self._open_ports: set[tuple[str, str]] = set()
         self.writers: Callable[[], Collection[str]] = tuple
         """Returns the nodes that have accepted a write since the latest fault."""
         self.missing: Sequence[str] = ()
-        """The nodes that are to blame if the latest wait has failed, as far as they are known."""
+        """The nodes at which the latest wait has failed, as far as they are known."""
+        self.are_to_blame = True
+        """False if only their requests failed, which a node behind them may have caused."""
 
     def note_ports(self) -> None:
         """Remember the ports that are open now. From now on, `serving` waits for them."""
@@ -69,18 +47,18 @@ class Readiness:
         self._cluster.restart_seconds = (self._cluster.now() - begin_ns) / 1e9
         return problem
 
-    async def serving(self, within: float, *, under_load: bool = False) -> str:
-        """Wait until the nodes are ready, serve and listen. *under_load* means that clients run."""
-        if under_load:  # A write is usually in flight, and costs less than a probe.
+    async def serving(self, within: float, clock: Clock | None = None) -> str:
+        """Wait until the nodes are ready, serve and listen. With a *clock*, clients are running."""
+        if clock:  # A write is usually in flight, and costs less than a probe.
             await self._cluster.until(self._have_written, RETRY_SECONDS)
-        problem = await self._become_ready(within, under_load=under_load)
-        return problem or await self._await_ports(within)
+        problem = await self._become_ready(within, clock)
+        return problem or await self._await_ports(min(within, clock.left()) if clock else within)
 
-    async def recovery(self, within: float, *, under_load: bool = False) -> str:
+    async def recovery(self, within: float, clock: Clock | None = None) -> str:
         """Wait like `serving`, but repair a node that refuses its damaged disk."""
         if self._cluster.damaged:
             return await await_return(self._cluster, self.serving, within)
-        return await self.serving(within, under_load=under_load)
+        return await self.serving(within, clock)
 
     def _have_written(self) -> bool:
         return len(self.writers()) >= self._load.serving
@@ -91,24 +69,24 @@ class Readiness:
             await _unless(self._have_written, self._load.probe())
 
     async def _become_ready(
-        self, within: float, *, set_up: bool = False, under_load: bool = False
+        self, within: float, clock: Clock | None = None, *, set_up: bool = False
     ) -> str:
         cluster, load = self._cluster, self._load
         ends = 0 if set_up else len(describe_exits(cluster) + refusals(cluster))
-        self.missing = ()
+        self.missing, self.are_to_blame = (), True
 
         async def wait() -> str:
             try:
-                left = await self.ready.wait(within)
+                left = await self.ready.wait(within, clock)
             except ClusterNotReady as failure:
                 self.missing = cluster.unready
                 return str(failure)
-            deadline = asyncio.get_running_loop().time() + left
+            deadline = asyncio.get_running_loop().time() + max(left, clock.moment if clock else 0)
             try:
                 async with asyncio.timeout_at(deadline):
                     if set_up:
                         await load.set_up()
-                    await (self._await_responses() if under_load else load.probe())
+                    await (self._await_responses() if clock else load.probe())
             except TimeoutError:
                 # A probe may read all the data. A node that is only slow at that has come back.
                 quiet = load.probing_since.items()
@@ -116,11 +94,12 @@ class Readiness:
                 unserved = [] if set_up else load.unserved(slow.intersection(self.writers()))
                 if unserved is None:
                     return ""
-                self.missing = self._closed() or unserved
+                self.missing, self.are_to_blame = self._closed() or unserved, bool(self._closed())
                 nodes = "; ".join(f"{node} ({why})" for node, why in load.errors.items())
                 if not set_up and load.serving > 1:
                     nodes += f"; {load.serving} nodes served requests at the start"
-                return f"after {within:g} s, requests still failed at {nodes}"
+                waited = clock.seconds if clock else within
+                return f"requests still failed after {waited:g} s at {nodes}"
             return ""
 
         def exited() -> bool:
@@ -141,7 +120,7 @@ class Readiness:
 
         await self._cluster.until(lambda: not missing(), within)
         self.missing = self._closed()
-        return (problem := missing()) and f"after {within:g} s, {problem}"
+        return (problem := missing()) and f"after {round(within, 1):g} s, {problem}"
 
     def _closed(self) -> list[str]:
         ports = closed_ports(self._open_ports, open_ports(self._cluster.members.values()))

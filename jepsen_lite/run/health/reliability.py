@@ -3,87 +3,63 @@
 One success is not enough, because the connections of a pool break one at a time. So a node must
 serve a series of requests, which grows with each failure that follows a success.
 
-A node is never accused of what happens in the first wait. Only the requests of the second wait are
-evidence, and they must rule out chance, slowness and the stale connections of a pool.
+Only the requests after the deadline are evidence against a node, and they must rule out chance,
+slowness and the stale connections of a pool. Failures and refusals are counted separately.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from itertools import dropwhile, product, takewhile
 from math import inf
 from typing import Final
 
 from jepsen_lite.machine.cluster import BaseCluster
-from jepsen_lite.machine.proxy.links import CLIENTS
-from jepsen_lite.machine.proxy.network import BypassableNetwork
 from jepsen_lite.nemeses.journal import Journal
-from jepsen_lite.run.health.baseline import Baseline, since_first_success
-from jepsen_lite.run.health.samples import Result, Sample, Share, shape_of, without_rare_refusals
+from jepsen_lite.run.health.judgement import State
+from jepsen_lite.run.health.samples import (
+    CERTAIN,
+    DOUBTFUL,
+    FEW,
+    MANY,
+    Result,
+    Sample,
+    Share,
+    are_few_refused,
+    repeated_refusals,
+    since_first_success,
+)
+from jepsen_lite.run.health.shortfall import Shortfall, failing_keys
 from jepsen_lite.target import Target
 from jepsen_lite.workload.clients import Outcome, Request
-from jepsen_lite.workload.clients.target_client import Extension
-
-BASELINE_REQUESTS: Final = 100
-"""After this many successes, a share of 10% of failures can be told from chance."""
-
-SAMPLE_SECONDS_MAX: Final = 5.0
-"""The longest wait for the baseline, or for a `CLOSE_SERIES` in which nothing fails."""
-
-BRIEF_SERIES: Final = 5
-BRIEF_SECONDS: Final = 0.5
-"""The series that follows most faults, and the longest wait for it if nothing fails."""
+from jepsen_lite.workload.processes import RATE_MAX
 
 CLOSE_SERIES: Final = 30
-"""The series that follows the fault of a dependency, and ends a run."""
+"""The series that follows the fault of a dependency, and ends a run. Others start at `FEW`."""
 
 SERIES_PER_FAILURE: Final = 10
-SERIES_MAX: Final = 150
-SLOW_SERIES: Final = 15
-"""At a low rate, this many requests are enough once they span a third of a wait."""
-
-DOUBTFUL: Final = 0.02
-CERTAIN: Final = 1e-4
-"""How likely a node that is as reliable as before is to look worse, and to be accused."""
-
-FAILURES_MIN: Final = 5
-POOL_SIZES: Final = (10, 100)
-"""The least number of stale connections that is assumed, and the most if it must be guessed."""
-
-KEYS_MAX: Final = 3
-"""If only so many keys fail, the damage is in the data, and not in the node."""
-
-_KEPT: Final = 5000
-
-
-@dataclass(frozen=True, slots=True)
-class Shortfall:
-    """After the first wait, *nodes* failed more requests than before, mostly with *error*."""
-
-    nodes: tuple[str, ...]
-    error: str
-    keys: tuple[object, ...]
-    """The keys that failed, if all others worked."""
-    is_certain: bool
-    """Whether the evidence rules out every harmless explanation."""
-    is_lasting: bool
-    """Whether the failures continued until the waiting ended, and not due to an expected crash."""
 
 
 class Reliability:
     """Watches the requests to the *cluster* of *target*."""
 
-    def __init__(self, cluster: BaseCluster, extension: Extension, target: Target) -> None:
-        self._cluster, self._extension, self._within = cluster, extension, target.recovery_seconds
+    def __init__(self, cluster: BaseCluster, target: Target) -> None:
+        self._cluster, self._within = cluster, target.recovery_seconds
         self._timeout = target.operation_seconds or inf
-        self._samples: defaultdict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=_KEPT))
-        self._written_ns: Counter[str] = Counter()
-        self._baselines: dict[str, Baseline] = {}
+        kept = MANY + int(2 * min(self._within, 3600) * RATE_MAX)
+        self.samples: defaultdict[str, deque[Sample]] = defaultdict(lambda: deque(maxlen=kept))
+        """The requests to each node since the latest fault."""
         self._healed_ns = 0
-        self._stale: Counter[str] = Counter()
-        """The most connections that the requests to each node may have used."""
-        self._sample_seconds = min(SAMPLE_SECONDS_MAX, self._within / 6)
+        self.connections: Counter[str] = Counter()
+        """The most connections that a fault can have left stale behind each node."""
+        self._written_ns: Counter[str] = Counter()
+        self.baseline: dict[str, list[Sample]] = {}
+        """The requests before the first fault to each node's role, without its standbys."""
+        self._usual: dict[tuple[str, Result], Share] = {}
+        self._active: dict[tuple[str, ...], int] = {}
+        """How many nodes of each role must serve. A failover changes which ones they are."""
+        self._tolerated: defaultdict[str, set[str]] = defaultdict(set)
 
     def note(
         self,
@@ -94,183 +70,134 @@ class Reliability:
         outcome: Outcome,
         is_write: bool,
     ) -> None:
-        """Note a request that has just ended. Keep only those since the latest fault."""
-        if (journal.active or journal.closed) and not self._baselines:
-            self._baselines = dict(self._measure())
+        """Note a request that has just ended."""
+        if (journal.active or journal.closed) and not self.baseline:
+            self._measure_baseline()
         healed_ns = journal.closed[-1].end_ns or 0 if journal.closed else 0
         if journal.active or healed_ns != self._healed_ns:
             self._healed_ns = healed_ns
-            self._samples.clear()
+            self.samples.clear()
         if is_write:
             self._written_ns[node] = sent_ns
         if sent_ns >= healed_ns and not journal.active:
-            result = Result.of(outcome, self._seconds_since(sent_ns) / self._timeout)
-            sample = Sample(sent_ns, request, result, str(outcome.error), is_write)
-            self._samples[node].append(sample)
+            now_ns = self._cluster.now()
+            result = Result.of(outcome, (now_ns - sent_ns) / 1e9 / self._timeout)
+            sample = Sample(sent_ns, now_ns, request, result, str(outcome.error), is_write)
+            self.samples[node].append(self._classified(node, sample))
 
-    async def await_baseline(self) -> None:
-        """Before the first fault, wait a while for enough requests to compare with."""
-        await self._cluster.until(
-            lambda: sum(map(len, self._samples.values())) >= BASELINE_REQUESTS, self._sample_seconds
-        )
+    def has_series(self, length: int) -> bool:
+        """Return whether each node has had that many requests since its first success."""
+        return all(len(since_first_success(self._serving(one))) >= length for one in self._judged())
 
-    async def count_connections(self) -> None:
-        """Note how many connections between nodes the next fault can leave stale."""
-        network, ends = self._cluster.proxy, {CLIENTS, *self._cluster.with_clients()}
-        report = await network.report()
-        for node in self._cluster.with_clients():
-            links = [
-                one
-                for one in report.links
-                if CLIENTS not in (pair := {one.link.source, one.link.target})
-                if node in pair or ends.isdisjoint(pair)
-            ]
-            if isinstance(network, BypassableNetwork):  # Only the proxy sees connections close.
-                count = sum(one.open_streams for one in links) // 2
-            else:
-                count = min(sum(one.connections for one in links), POOL_SIZES[1])
-            self._stale[node] = max(self._stale[node], count)
-
-    def suspects(self, *, closely: bool = False) -> list[str]:
-        """Return the nodes with recent failures, unless a series of successes has followed."""
-        least = CLOSE_SERIES if closely else BRIEF_SERIES
-        return [node for node in self._judged() if not self._has_recovered(node, least)]
-
-    async def settle(self, within: float, unless: Callable[[], bool], *, closely: bool) -> None:
-        """Wait for up to *within* seconds until there are no `suspects`, or *unless* is true."""
-        least, seconds = BRIEF_SERIES, min(BRIEF_SECONDS, self._sample_seconds)
-        if closely:
-            least, seconds = CLOSE_SERIES, self._sample_seconds
-        cluster, begin_ns = self._cluster, self._cluster.now()
-
-        def has_settled() -> bool:
-            counts = (len(since_first_success(self._samples[node])) for node in self._judged())
-            has_enough = (
-                min(counts, default=inf) >= least or self._seconds_since(begin_ns) >= seconds
-            )
-            return unless() or (has_enough and not self.suspects(closely=closely))
-
-        if not await cluster.until(has_settled, min(within, self._sample_seconds)):
-            with self._extension.granted():  # A node that is only slow then responds.
-                await cluster.until(has_settled, within - self._seconds_since(begin_ns))
+    def suspects(self, series: int = FEW) -> list[str]:
+        """Return the nodes with recent failures, unless a *series* of successes has followed."""
+        pairs = product(self._judged(), Result.counted())
+        return sorted({node for node, kind in pairs if not self._has_recovered(node, kind, series)})
 
     def is_failing(self) -> bool:
         """Return whether one of the `suspects` has failed one of its very latest requests."""
-        return any(Share.of(self._since(node)[-SLOW_SERIES:]).failed for node in self.suspects())
+        return any(Share.of(self._serving(node)[-3 * FEW :]).failed for node in self.suspects())
 
-    async def second_wait(self, *, to_the_end: bool) -> Shortfall | None:
-        """Judge the requests from now on. Unless it waits *to_the_end*, stop once it is certain."""
-        since_ns, proven = self._cluster.now(), set[str]()
+    def shortfalls(self, due_ns: float) -> Iterator[Shortfall]:
+        """Yield each way in which some nodes have been worse than usual since *due_ns*."""
+        for kind in Result.counted():
+            alike: defaultdict[tuple[State, bool], dict[str, list[Sample]]] = defaultdict(dict)
+            for node in self._judged():
+                state, is_lasting, samples = self._judge(node, kind, due_ns)
+                if state is not State.WORKS:
+                    alike[state, is_lasting][node] = samples
+            for (state, is_lasting), evidence in alike.items():
+                since_fault = {node: self._serving(node) for node in evidence}
+                yield Shortfall(state, is_lasting, kind, evidence, since_fault)
 
-        def is_decided() -> bool:
-            suspects = self.suspects(closely=True)
-            proven.update([one for one in {*suspects} - proven if self._is_proven(one, since_ns)])
-            return not suspects or (bool(proven) and not to_the_end)
+    def tolerate(self, found: Shortfall) -> None:
+        """Expect no more of its nodes than they do now, so that later gates do not wait again."""
+        for node, samples in found.evidence.items():
+            self.samples[node].clear()
+            if found.is_lasting and found.kind is Result.FAILED:
+                self._usual[node, found.kind] = Share.of(samples[-MANY:], found.kind)
+            elif found.is_lasting:
+                self._tolerated[node] |= repeated_refusals(samples)
+                latest = [self._classified(node, one) for one in samples[-MANY:]]
+                self._usual |= {(node, kind): Share.of(latest, kind) for kind in Result.REFUSED}
 
-        with self._extension.granted():
-            await self._cluster.until(is_decided, self._within)
-        suspects = self.suspects(closely=True)
-        lasting = [node for node in suspects if self._still_fails(node, since_ns)]
-        certain = [node for node in lasting if self._is_proven(node, since_ns)]
-        if not (nodes := certain or sorted(proven.difference(lasting)) or lasting):
-            return None
-        samples = [one for node in nodes for one in self._since(node, since_ns)]
-        [(error, _)] = Counter(one.error for one in samples if one.failed).most_common(1) or [
-            ("", 0)
-        ]
-        is_lasting = nodes[0] in lasting
-        is_certain = bool(certain) or not is_lasting
-        is_lasting &= not self._cluster.supervisor.unstable()
-        return Shortfall(tuple(nodes), error, _failing_keys(samples), is_certain, is_lasting)
+    def _classified(self, node: str, sample: Sample) -> Sample:
+        is_known = sample.result in Result.REFUSED and sample.message in self._tolerated[node]
+        return sample._replace(result=Result.KNOWN_REFUSAL) if is_known else sample
 
-    def may_be_stale_connections(self) -> bool:
-        """Return whether requests have failed since the fault, but at most once per connection."""
-        failed = {node: Share.of(own).failed for node, own in self._samples.items()}
-        return any(failed.values()) and all(failed[node] <= self._stale[node] for node in failed)
-
-    def tolerate(self, nodes: Sequence[str]) -> None:
-        """Expect no more of *nodes* than they do now, so that later gates do not wait again."""
-        for node in nodes:
-            self._baselines[node].shares[node] = Share.of(self._since(node)[-SERIES_MAX:])
-
-    def failing(self) -> dict[str, tuple[Share, list[Sample]]]:
-        """Return the baseline of each suspect, and its requests in the latest wait."""
-        since_ns = self._cluster.now() - self._within * 1e9
-        return {
-            node: (self._baselines[node].shares[node], self._since(node, since_ns))
-            for node in self.suspects()
-        }
-
-    def worked_before(self, node: str, request: Request, error: str) -> bool:
-        """Return whether the baseline has successes like *request*, and no *error* like this."""
-        before = self._baselines.get(node)
-        return bool(
-            before and request.f in before.operations and shape_of(error) not in before.errors
-        )
-
-    def _measure(self) -> Iterator[tuple[str, Baseline]]:
-        roles: defaultdict[object, dict[str, Sequence[Sample]]] = defaultdict(dict)
-        for node in self._cluster.with_clients():
-            roles[self._cluster.roles.get(node)][node] = self._samples[node]
-        for samples in roles.values():
-            yield from dict.fromkeys(samples, Baseline(samples)).items()
+    def _measure_baseline(self) -> None:
+        roles, nodes = self._cluster.roles, self._cluster.with_clients()
+        for role in dict.fromkeys(map(roles.get, nodes)):
+            members = tuple(node for node in nodes if roles.get(node) == role)
+            own = {node: since_first_success(self.samples[node])[-MANY:] for node in members}
+            active = {node: own[node] for node in own if not _is_standby(self.samples[node])}
+            self._active[members] = len(active)
+            # The requests of a single node would often be too few to compare with.
+            joint = [one for samples in active.values() for one in samples]
+            self.baseline |= dict.fromkeys(members, joint)
+            for node, kind in product(members, Result.counted()):
+                shares = Share.of(joint, kind), Share.of(active.get(node, ()), kind)
+                self._usual[node, kind] = max(shares, key=lambda share: share.rate)
 
     def _judged(self) -> Iterator[str]:
         """Yield the nodes that are not standbys now, unless a damaged disk excuses them."""
-        for role in dict.fromkeys(self._baselines.values()):
-            writers = sorted(role.nodes, key=self._written_ns.__getitem__, reverse=True)
-            yield from sorted(set(writers[: role.active]) - self._cluster.damaged)
+        for members, active in self._active.items():
+            writers = sorted(members, key=self._written_ns.__getitem__, reverse=True)
+            yield from sorted(set(writers[:active]) - self._cluster.damaged)
 
-    def _has_recovered(self, node: str, least: int) -> bool:
-        before, samples = self._baselines[node].shares[node], self._since(node)
-        if not (samples := since_first_success(samples)):
-            return not self._samples[node]
-        seen = Share.of(without_rare_refusals(samples[-2 * SERIES_MAX :]))
-        if (excess := seen.failed - seen.total * before.tolerance) <= 0:
+    def _has_recovered(self, node: str, kind: Result, series: int) -> bool:
+        usual, every = self._usual[node, kind], self._serving(node)
+        if not (samples := since_first_success(every)[-MANY:]):
+            return not every
+        seen = Share.of(samples, kind)
+        excess = seen.failed - seen.total * usual.tolerance
+        if excess <= 0 or are_few_refused(samples, kind):
             return True
-        length = min(least + int(SERIES_PER_FAILURE * excess), SERIES_MAX)
+        length = min(series + int(SERIES_PER_FAILURE * excess), MANY // 2)
+        # At a low rate, a shorter series is enough once it spans a third of a wait.
         if samples[0].sent_ns < (recent_ns := self._cluster.now() - self._within / 3 * 1e9):
-            length = min(length, max(SLOW_SERIES, len(self._since(node, recent_ns))))
-        if len(samples) >= length and Share.of(samples[-length:]).rate <= before.rate:
+            length = min(length, max(3 * FEW, sum(one.sent_ns >= recent_ns for one in samples)))
+        if len(samples) >= length and Share.of(samples[-length:], kind).rate <= usual.rate:
             return True
         # The baseline may have missed an error that was always there.
-        return seen.total >= SERIES_MAX and not seen.exceeds(before, DOUBTFUL)
+        return seen.total >= MANY // 2 and not seen.exceeds(usual, DOUBTFUL)
 
-    def _is_proven(self, node: str, since_ns: int) -> bool:
-        baseline, samples = (
-            self._baselines[node],
-            without_rare_refusals(self._since(node, since_ns)),
-        )
-        stale = max(self._stale[node], POOL_SIZES[0])
-        damage = Share(sum(map(baseline.shows_damage, samples)), len(samples))
-        if _failing_keys(samples):  # A slow node would not single them out.
-            damage = Share.of(one for one in samples if one.result is not Result.REFUSED)
-        return (
-            damage.failed >= FAILURES_MIN
-            and Share.of(self._samples[node]).failed >= stale + FAILURES_MIN
-            and damage.exceeds(baseline.shares[node], CERTAIN)
-        )
+    def _judge(self, node: str, kind: Result, due_ns: float) -> tuple[State, bool, list[Sample]]:
+        """Return what results of *kind* say about *node*, whether they last, and the evidence."""
+        samples = [one for one in self._serving(node) if one.sent_ns >= due_ns and one.is_evidence]
+        if not (seen := Share.of(samples, kind)).failed:
+            return State.WORKS, False, []
 
-    def _still_fails(self, node: str, since_ns: int) -> bool:
-        """Return whether *node* has been worse than before, without having stopped failing."""
-        samples = self._since(node, since_ns)
-        seen = Share.of(samples)
-        if seen.failed < 2 or not seen.exceeds(self._baselines[node].shares[node], DOUBTFUL):
-            return False
-        clean = next(count for count, one in enumerate(reversed(samples)) if one.failed)
-        return (1 - seen.rate) ** clean > CERTAIN
+        def is_worse(some: list[Sample], results: Result, chance: float = CERTAIN) -> bool:
+            least, margin = (FEW, 2) if chance == CERTAIN else (2, 1)
+            share = Share.of(some, results)
+            is_notable = share.failed >= least and not are_few_refused(some, kind, margin)
+            return is_notable and share.exceeds(self._usual[node, kind], chance)
 
-    def _since(self, node: str, time_ns: float = 0) -> list[Sample]:
-        return [one for one in self._samples[node] if one.sent_ns >= time_ns]
+        clean = len([*takewhile(lambda one: one.result not in kind, reversed(samples))])
+        is_lasting = (1 - seen.rate) ** clean > CERTAIN and is_worse(samples, kind, DOUBTFUL)
+        is_lasting &= not self._has_recovered(node, kind, CLOSE_SERIES)
+        # A timeout may be due to slowness, unless it singles out a few keys.
+        proof = kind if failing_keys(samples, kind) else kind & ~Result.LATE
+        stale = max(self.connections[node], 2 * FEW)
+        can_prove = Share.of(self.samples[node], kind).failed >= stale + FEW
+        if can_prove and is_lasting and is_worse(samples, proof):
+            return State.BROKEN, True, samples
+        # Later successes must not hide the failures that came right after the deadline.
+        starts = [samples[: seen.total >> halvings] for halvings in range(seen.total.bit_length())]
+        is_late = can_prove and any(is_worse(one, proof) for one in starts)
+        shown = samples if is_lasting else next((one for one in starts if is_worse(one, kind)), [])
+        state = State.LATE if is_late else State.CANNOT_TELL if shown else State.WORKS
+        return state, is_lasting, shown
 
-    def _seconds_since(self, time_ns: int) -> float:
-        return (self._cluster.now() - time_ns) / 1e9
+    def _serving(self, node: str) -> list[Sample]:
+        """Return the requests to *node* since the fault, or since it stopped being a standby."""
+        samples = list(self.samples[node])
+        if any(node in role and active < len(role) for role, active in self._active.items()):
+            return list(dropwhile(lambda one: not one.is_write, samples)) or samples
+        return samples
 
 
-def _failing_keys(samples: Sequence[Sample]) -> tuple[object, ...]:
-    """Return the keys of the failures, if there are few, and the same requests never succeeded."""
-    failed = {(one.request.f, one.request.key) for one in samples if one.failed}
-    served = {(one.request.f, one.request.key) for one in samples if not one.failed}
-    keys = sorted({key for _, key in failed}, key=str)
-    are_few = len(keys) <= KEYS_MAX and None not in keys
-    return tuple(keys) if are_few and served and failed.isdisjoint(served) else ()
+def _is_standby(samples: Sequence[Sample]) -> bool:
+    latest = Share.of(takewhile(lambda one: not one.is_write, reversed(samples)))
+    return latest.failed >= (1 if latest.total == len(samples) else FEW)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
-from enum import Enum, auto
-from math import comb
+from enum import Flag, auto
+from itertools import dropwhile
+from math import exp, lgamma, sqrt
 from typing import Final, NamedTuple, Self
 
 from jepsen_lite.errors import Refused
@@ -34,33 +36,57 @@ RARE_REFUSALS: Final = 0.1
 """Up to this share, refusals are taken for contention, which varies with the machine's load."""
 
 
-class Result(Enum):
+FEW: Final = 5
+MANY: Final = 300
+"""The fewest results that prove anything, and the most that a comparison needs."""
+
+DOUBTFUL: Final = 0.02
+CERTAIN: Final = 1e-4
+"""How likely a node that is as reliable as before is to look worse, and to be accused."""
+
+
+class Result(Flag):
     """What a request shows about its node."""
 
     SERVED = auto()
     """The node handled the request, or aborted it by design."""
-    REFUSED = auto()
+    NEW_REFUSAL = auto()
+    KNOWN_REFUSAL = auto()
+    """One whose message has already narrowed the pass. It must not hide new ones."""
     ERROR = auto()
     LATE = auto()
     """The client stopped waiting, so the node may only be slow."""
     HUNG = auto()
     """There was no response, although the client waited much longer than usual."""
+    REFUSED = NEW_REFUSAL | KNOWN_REFUSAL
+    FAILED = ERROR | LATE | HUNG
+    UNSERVED = REFUSED | FAILED
+
+    @classmethod
+    def counted(cls) -> tuple[Result, ...]:
+        """Return the kinds of result that are each compared with their own baseline."""
+        return cls.FAILED, cls.NEW_REFUSAL, cls.KNOWN_REFUSAL
 
     @classmethod
     def of(cls, outcome: Outcome, timeouts: float) -> Result:
         """Classify an *outcome* that took so many *timeouts* of an operation."""
         error = str(outcome.error)
-        if outcome.is_response or _ABORT.search(error):
+        without_sql = re.sub(r"(?i)\bon conflict\s*(\(|do |on )", "", error)
+        is_abort = error.startswith(Refused.__name__) and _ABORT.search(without_sql)
+        if outcome.is_response or is_abort:
             return cls.SERVED
+        if is_refusal(error):
+            return cls.NEW_REFUSAL
         if is_timeout(error) and timeouts >= _PROMPT:
             return cls.HUNG if timeouts >= PATIENT_FACTOR - _PROMPT else cls.LATE
-        return cls.REFUSED if error.startswith(Refused.__name__) else cls.ERROR
+        return cls.ERROR
 
 
 class Sample(NamedTuple):
     """A request that has ended."""
 
     sent_ns: int
+    ended_ns: int
     request: Request
     result: Result
     error: str
@@ -72,6 +98,16 @@ class Sample(NamedTuple):
         """Whether the node did not serve it."""
         return self.result is not Result.SERVED
 
+    @property
+    def is_evidence(self) -> bool:
+        """False after the run's own timeout, which says nothing unless it was extended."""
+        return not (self.result is Result.LATE and NO_RESPONSE in self.error)
+
+    @property
+    def message(self) -> str:
+        """The error, without what differs from one request to the next."""
+        return shape_of(self.error.replace(str(self.request.key), ""))
+
 
 class Share(NamedTuple):
     """Of *total* requests, *failed* were not served."""
@@ -80,9 +116,9 @@ class Share(NamedTuple):
     total: int = 0
 
     @classmethod
-    def of(cls, samples: Iterable[Sample]) -> Self:
-        """Count *samples*."""
-        failures = [one.failed for one in samples]
+    def of(cls, samples: Iterable[Sample], kind: Result = Result.UNSERVED) -> Self:
+        """Count the results of *kind* among *samples*."""
+        failures = [one.result in kind for one in samples]
         return cls(sum(failures), len(failures))
 
     @property
@@ -96,21 +132,51 @@ class Share(NamedTuple):
         return 2 * self.rate / (1 + self.rate)
 
     def exceeds(self, before: Share, chance: float) -> bool:
-        """Return whether this is clearly above *before*, by Fisher's exact test at *chance*."""
-        if self.rate <= before.tolerance:
-            return False
-        failed, total = self.failed + before.failed, self.total + before.total
-        as_uneven = sum(
-            comb(failed, count) * comb(total - failed, before.total - count)
-            for count in range(before.failed + 1)
+        """Return whether this is above the tolerance of *before*, and not by *chance*."""
+        return self.rate > before.tolerance and self.is_above(before, chance)
+
+    def is_above(self, other: Share, chance: float) -> bool:
+        """Return whether this is above *other*, by Fisher's exact test at *chance*."""
+        failed, total = self.failed + other.failed, self.total + other.total
+        ways = (
+            _log_comb(failed, count) + _log_comb(total - failed, other.total - count)
+            for count in range(max(0, failed - self.total), other.failed + 1)
         )
-        return as_uneven / comb(total, before.total) < chance
+        return sum(exp(one - _log_comb(total, other.total)) for one in ways) < chance
 
 
-def without_rare_refusals(samples: Sequence[Sample]) -> Sequence[Sample]:
-    """Return *samples*, but leave out the refusals if there are few of them."""
-    others = [one for one in samples if one.result is not Result.REFUSED]
-    return others if len(others) >= (1 - RARE_REFUSALS) * len(samples) else samples
+def _log_comb(total: int, chosen: int) -> float:
+    return lgamma(total + 1) - lgamma(chosen + 1) - lgamma(total - chosen + 1)
+
+
+def are_few_refused(samples: Sequence[Sample], kind: Result, margin: float = 0) -> bool:
+    """Return whether *kind* means refusals that are rare, and block no kind of operation.
+
+    They may exceed `RARE_REFUSALS` by *margin* standard deviations.
+    """
+    if kind not in Result.REFUSED:
+        return False
+    refused = Counter(one.request.f for one in samples if one.result in kind)
+    served = {one.request.f for one in samples if not one.failed}
+    blocks = any(count >= FEW and f not in served for f, count in refused.items())
+    most = (rare := RARE_REFUSALS * len(samples)) + margin * sqrt(rare)
+    return refused.total() <= most and not blocks
+
+
+def repeated_refusals(samples: Iterable[Sample]) -> set[str]:
+    """Return the messages of the refusals. One that never repeats has an unknown variable part."""
+    counts = Counter(one.message for one in samples if one.result in Result.REFUSED)
+    return {message for message, count in counts.items() if count > 1}
+
+
+def since_first_success(samples: Iterable[Sample]) -> list[Sample]:
+    """Return *samples* without the failures of a node that was still starting or reconnecting."""
+    return list(dropwhile(lambda one: one.failed, samples))
+
+
+def is_refusal(error: str) -> bool:
+    """Return whether *error* may be by design. One that names an abort may only quote the word."""
+    return error.startswith(Refused.__name__) or bool(_ABORT.search(error))
 
 
 def is_timeout(error: str) -> bool:

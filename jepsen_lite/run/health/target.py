@@ -1,32 +1,38 @@
-"""What the nodes of a target must show between faults, and after the last one."""
+"""The loop that waits for a target to work, between faults and after the last one."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Collection
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import replace
 from functools import partial
+from typing import TypeAlias
 
 from jepsen_lite.machine.cluster import BaseCluster, ClusterNotReady
-from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.nemeses.gate import RequestsFail, WorkUnfinished
-from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run.health.background import Background, Read
-from jepsen_lite.run.health.job_watch import JobWatch, SecondWait
+from jepsen_lite.nemeses.observer import Look
+from jepsen_lite.run.health.judgement import Clock, Judgement, State
 from jepsen_lite.run.health.readiness import Readiness
-from jepsen_lite.run.health.reliability import Reliability, Shortfall
-from jepsen_lite.run.health.traffic import Traffic
+from jepsen_lite.run.health.reliability import Reliability
+from jepsen_lite.run.health.requests import Requests
+from jepsen_lite.run.health.samples import Result
+from jepsen_lite.run.health.shortfall import Shortfall
+from jepsen_lite.run.workers.background import Background
+from jepsen_lite.run.workers.traffic import Traffic
+from jepsen_lite.run_checks.record import Symptom
 from jepsen_lite.support.clock import seconds
-from jepsen_lite.support.values import join_names, show
-from jepsen_lite.target import Target, defines
+from jepsen_lite.target import Target
 from jepsen_lite.user_code.added_names import added
-from jepsen_lite.workload.backlog import Backlog
-from jepsen_lite.workload.backlog_reader import BacklogReader
-from jepsen_lite.workload.catalogue import Set
+from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.on_target import TargetWorkload
+
+Evidence: TypeAlias = Callable[[float], Awaitable[Judgement | None]]
+"""Waits for up to some seconds. Returns what is missing, and what it means if it stays so."""
 
 
 class TargetHealth:
     """The `Health` of *target*: its nodes must be ready, serve clients and do their other work."""
+
+    activity: Activity
 
     def __init__(
         self,
@@ -37,50 +43,24 @@ class TargetHealth:
         *,
         may_pause: bool = False,
         is_thorough: bool = False,
+        has_control: bool = False,
     ) -> None:
-        self._target = target
-        self._cluster = cluster
-        self._readiness = readiness
-        self._reader = BacklogReader(load, tuple(cluster.with_clients()))
-        self._background = Background(
-            cluster,
-            defines(target, "ready"),
-            needs_workers=isinstance(load.workload, Set),
-            may_pause=may_pause,
-        )
-        self._job_seconds = max(target.recovery_seconds, target.settle_seconds)
-        self._started: dict[str, ProxyReport | None] = {}
-        """The `traffic_at_start` of the latest incarnation of each node that passed a gate."""
-        self._has_lost_node = False
-        self._expects_loss = "no-rejoin" in added(target).expected_failures
-        self._gaps: list[Gap] = []
-        self.may_accuse = is_thorough and not self._expects_loss
+        self._cluster, self._readiness, self._extension = cluster, readiness, load.extension
+        self._expected, self._has_control = added(target).expected_failures, has_control
+        self.clock = Clock(cluster.now, target.recovery_seconds)
+        self.background = Background(cluster, target, load, may_pause)
+        self.reliability = Reliability(cluster, target)
+        self.may_accuse = is_thorough and "no-rejoin" not in self._expected
         """Whether a failure to recover can become a finding, so that it gets two waits."""
         self.say: Callable[[str], None] = lambda _message: None
-        self.reliability = Reliability(cluster, load.extension, target)
-        self.shortfall: tuple[Shortfall, str] | None = None
-        """The nodes that have become unreliable, if any, and a sentence on them."""
-        self.failed_waits = 0
-        """How many whole waits have been in vain since the nodes last served requests."""
-        self.second_wait: SecondWait | None = None
-        """This is set if the latest wait for jobs has given up on some."""
-        self.has_awaited_jobs = False
-        """Whether a gate has waited for jobs in vain, so that they need no more time to settle."""
-
-    @property
-    def gaps(self) -> tuple[Gap, ...]:
-        """What the gates could not see."""
-        return (*self._background.gaps.values(), *self._gaps)
-
-    @property
-    def stuck(self) -> tuple[str, ...]:
-        """The workers that stopped although jobs were waiting."""
-        return self._background.stuck
-
-    @property
-    def idle(self) -> tuple[str, ...]:
-        """The workers that finished no job in the latest wait, while the others did."""
-        return self._background.idle
+        self.writers = 0
+        """How many nodes accepted writes before the faults."""
+        self.failure: Judgement | None = None
+        """The latest judgement that was late or broken."""
+        self.doubts: list[tuple[Shortfall, Judgement]] = []
+        """What could not be told, each with its meaning if refusals count as failures."""
+        self.excused_seconds = 0.0
+        self._has_lost_node = False
 
     def suspect(self, problem: str) -> None:
         """Announce the second wait, before which *problem* is only a suspicion."""
@@ -90,135 +70,122 @@ class TargetHealth:
         """Return whether a node has failed requests of late."""
         return not self._is_excused() and bool(self.reliability.suspects())
 
-    async def require(self, when: str, *, closely: bool) -> None:
-        """Wait until every node has shown that it works, or raise `ClusterNotReady`."""
-        if not self._is_excused():
-            await self._require_service(when)
-        if not self._is_excused():
-            await self._require_reliability(when, closely=closely)
-        if not self._is_excused():
-            await self._require_work(when)
+    async def require(self, when: str, look: Look, *, again: bool) -> None:
+        """Raise `ClusterNotReady` if `judge` finds the system late or broken."""
+        begin_ns = self._cluster.now()
+        found = await self.judge(when, look, again=again)
+        if found.state is State.CANNOT_TELL and not found.is_over:  # Later gates will not wait.
+            self.excused_seconds += seconds(self._cluster.now() - begin_ns)
+        elif found.state >= State.LATE:
+            is_expected = "no-rejoin" in self._expected
+            # It is enough if a node that is expected to stay away is back at the end.
+            if not (is_expected and found.nodes and found.error is ClusterNotReady):
+                self.failure = found
+                if not (is_expected and found.error is RequestsFail):
+                    raise found.error(found.problem)
+            self._has_lost_node = True
+            reason = f"a node did not rejoin {when}, so later faults waited only for a write"
+            self.background.narrow(found.nodes, reason, "define intervene() to repair it")
+        self.reliability.connections |= (await Traffic.of(self._cluster)).connections_behind()
 
-    async def drain(self) -> str:
-        """Wait for the jobs that are outstanding now. Return the problem, or ""."""
-        async with self._awaiting_jobs() as read:
-            return await self._background.drain(read, self._job_seconds)
-
-    async def is_wait_futile(self, waited: float) -> bool:
-        """Return whether final reads that have *waited* that long need not wait for jobs again.
-
-        A worker that seems stuck gets both waits, and so do the jobs of a node that has crashed.
-        """
-        if not self.second_wait or self.stuck or self._cluster.unexpected_ends:
-            return False
-        async with self._reader as read:
-            backlog = await read()
-        return isinstance(backlog, Backlog) and self.second_wait.is_futile(backlog, waited)
-
-    async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
-        """Return those of *nodes* that are running, but have shown no sign of life yet.
-
-        This takes no time after a gate, so a fault can still come right after an acknowledgement.
-        """
-        starts, running = self._cluster.traffic_at_start, self._cluster.running()
-        new = [
-            one for one in nodes if one in running and self._started.get(one) is not starts.get(one)
-        ]
-        if not new:
-            return ()
-        traffic = await Traffic.of(self._cluster)
-        return tuple(one for one in new if traffic.is_visible(one) and not traffic.has_started(one))
-
-    async def stuck_workers(self, unready: Collection[str]) -> tuple[str, ...]:
-        """After the final reads, return the running workers that are *unready* or still `stuck`."""
-        async with self._reader as read:
-            await self._background.confirm_stuck(read)
-        failed = {*unready, *self.stuck}.intersection(self._cluster.running())
-        workers = self._background.workers(await Traffic.of(self._cluster))
-        return tuple(node for node in workers if node in failed)
-
-    async def _require_service(self, when: str) -> None:
-        wait = partial(self._readiness.recovery, under_load=True)
-        problem = await self._cluster.operator.attend(wait, self._target.recovery_seconds)
-        if not problem or self._is_excused():
-            self.failed_waits = 0
-            return
-        if not (self._readiness.missing and self._expects_loss):
-            self.failed_waits += 1 + self._readiness.ready.has_failed_twice
-            raise ClusterNotReady(f"{when}, {problem}")
-        self._go_on_without(self._readiness.missing, when)
-
-    async def _require_reliability(self, when: str, *, closely: bool) -> None:
-        reliability, within = self.reliability, self._target.recovery_seconds
-
-        async def settle(seconds: float) -> str:
-            await reliability.settle(seconds, self._is_excused, closely=closely)
-            nodes = [] if self._is_excused() else reliability.suspects(closely=closely)
-            return f"requests still failed at {join_names(nodes, 'and')}" if nodes else ""
-
-        if problem := await self._cluster.operator.attend(settle, within, reliability.is_failing):
-            if reliability.is_failing():
-                self.suspect(f"{when}, {problem} after {within:g} s")
-            found = await reliability.second_wait(to_the_end=self.may_accuse)
-            if found and not self._is_excused():
-                self._report(found, when)
-        await reliability.count_connections()
-
-    def _report(self, found: Shortfall, when: str) -> None:
-        keys = join_names([show(key) for key in found.keys], "and")
-        requests = f"the requests for {keys}" if keys else "more requests than before"
-        problem = (
-            f"{when}, {requests} failed at {join_names(found.nodes, 'and')} for over "
-            f'{self._target.recovery_seconds:g} s, mostly with "{found.error}"'
+    async def judge(self, when: str, look: Look, *, again: bool) -> Judgement:
+        """Give the system `recovery_seconds` to work, and as long again before it is broken."""
+        cluster, reliability = self._cluster, self.reliability
+        clock = self.clock = self.clock.for_next_look(again=again)
+        requests = Requests(
+            cluster, self.activity, reliability, self._extension, self.writers, clock, look
         )
-        if not found.is_certain:
-            reason = (
-                f"{problem}, but chance, slowness, stale connections or the design may explain that"
-            )
-            remedy = "read the logs, and raise --rate or the client's timeouts"
-            self._gaps.append(Gap(GapCode.PARTLY_CHECKED, "recovery", reason, remedy))
-            self.reliability.tolerate(found.nodes)
-            return
-        self.shortfall = found, problem
-        if not self._expects_loss:
-            raise RequestsFail(problem)
-        self._go_on_without(found.nodes, when)
+        series = partial(requests.await_series, self._has_seen_enough)
+        overdue: list[Judgement] = []  # what was missing after the first wait
+        lasting: list[Judgement] = []  # what was missing when the waiting ended
+        for evidence in (requests.await_writes, self._await_nodes, self._await_work, series):
+            attend = partial(self._attend, evidence, is_series=evidence is series)
+            if (lack := await attend()) and self._gets_second_wait(lack):
+                if lack.state >= State.LATE:
+                    overdue.append(Judgement(State.LATE, lack.problem, lack.error, is_over=True))
+                if overdue or reliability.is_failing():
+                    self.suspect(f"{when}, {lack.problem}")
+                clock.is_second_wait = True
+                clock.restart()
+                lack = await attend()
+            if lack and lack.state >= State.LATE:
+                lasting.append(lack if clock.is_second_wait else replace(lack, state=State.LATE))
+            # Jobs may be unfinished only because requests fail, so those are still judged.
+            if self._is_excused() or (lack and lack.error is not WorkUnfinished):
+                break
+        found = [*lasting, *overdue, Judgement(State.WORKS)]
+        if not self._is_excused():
+            found += self._judge_requests(when, has_failed=bool(lasting))
+        worst = max(found, key=lambda one: (one.state, not one.is_over, not one.symptom))
+        # A power loss and a sweep ask what failed first.
+        error = (*overdue, *lasting, worst)[0].error
+        return replace(self._concluded(worst, when), error=error)
 
-    def _go_on_without(self, nodes: Collection[str], when: str) -> None:
-        self._has_lost_node = True
-        reason = f"a node did not rejoin {when}, so later faults waited only for a write"
-        self._background.narrow(nodes, reason, "define intervene() to repair it")
+    def _concluded(self, found: Judgement, when: str) -> Judgement:
+        """Return *found*, which is broken only after both waits, and if all nodes stay up."""
+        cluster = self._cluster
+        are_up = {*cluster.running(), *cluster.supervisor.excused}.issuperset(cluster.nodes)
+        is_final = self.clock.is_second_wait and are_up and not cluster.supervisor.unstable()
+        state = found.state if self.may_accuse and is_final else min(found.state, State.LATE)
+        return replace(found, state=state, problem=f"{when}, {found.problem}")
 
-    async def _require_work(self, when: str) -> None:
-        cluster, background = self._cluster, self._background
-        is_first_start = not (self._started or cluster.supervisor.unstable())
-        within = max(self._job_seconds, self._target.start_seconds if is_first_start else 0)
-        async with self._awaiting_jobs() as read:
-            problem = await cluster.operator.attend(partial(background.wait, read), within)
-        if problem:
-            self.has_awaited_jobs = True
-            raise WorkUnfinished(f"{when}, {problem}")
-        for node in cluster.nodes:
-            if background.has_ready or node not in background.silent:
-                self._started[node] = cluster.traffic_at_start.get(node)
+    def _gets_second_wait(self, lack: Judgement) -> bool:
+        # The end of the run restarts a node that has crashed, and its final reads await lost jobs.
+        has_crashed = self._cluster.unexpected_ends and lack.error is not RequestsFail
+        has_lost_jobs = lack.error is WorkUnfinished and not lack.nodes
+        may_be_finding = self.may_accuse and not (has_crashed or has_lost_jobs)
+        return not self.clock.is_second_wait and (may_be_finding or lack.state is State.CANNOT_TELL)
 
-    @asynccontextmanager
-    async def _awaiting_jobs(self) -> AsyncIterator[Read]:
-        """Yield a reader of the backlog. Remember the jobs that outlast the block."""
-        jobs, begin_ns, self.second_wait = JobWatch(self._job_seconds), self._cluster.now(), None
+    def _has_seen_enough(self) -> bool:
+        """Return whether more requests could not change the verdict."""
+        may_stop = self.clock.is_second_wait and not self._has_control
+        found = self.reliability.shortfalls(self.clock.due_ns) if may_stop else ()
+        proven = {node for one in found if one.state is State.BROKEN for node in one.evidence}
+        return self._is_excused() or bool(proven and proven.issuperset(self.reliability.suspects()))
 
-        async def read_and_note() -> Backlog | str | None:
-            if isinstance(backlog := await read(), Backlog):
-                jobs.note(backlog, seconds(self._cluster.now() - begin_ns))
-            return backlog
+    async def _attend(self, evidence: Evidence, *, is_series: bool) -> Judgement | None:
+        """Wait for *evidence*. If the operator steps in, the clock starts again."""
+        operator, clock, calls = self._cluster.operator, self.clock, self._cluster.operator.calls
 
-        async with self._reader as read:
-            yield read_and_note
-        self.second_wait = SecondWait(jobs) if jobs.abandoned() else None
+        def needs_help() -> bool:
+            return not is_series or (not clock.is_second_wait and self.reliability.is_failing())
+
+        def last_wait() -> float:
+            return clock.left() if operator.calls == calls else clock.restart()
+
+        return await operator.attend(evidence, clock.left(), needs_help, last_wait)
+
+    async def _await_nodes(self, within: float) -> Judgement | None:
+        readiness = self._readiness
+        if not (problem := await readiness.recovery(within, self.clock)) or self._is_excused():
+            return None
+        state = State.LATE if self._cluster.damaged else State.BROKEN
+        nodes, symptom = tuple(readiness.missing), None if readiness.missing else Symptom.SERVICE
+        return Judgement(state, problem, ClusterNotReady, nodes, readiness.are_to_blame, symptom)
+
+    async def _await_work(self, within: float) -> Judgement | None:
+        background, is_last = self.background, self.clock.is_used_up_by(within)
+        if not (problem := await background.wait(within, is_last=is_last)):
+            return None
+        nodes = background.stuck or background.idle
+        symptom = Symptom.WORKER if background.idle else None
+        return Judgement(
+            State.BROKEN if nodes else State.LATE, problem, WorkUnfinished, nodes, True, symptom
+        )
+
+    def _judge_requests(self, when: str, *, has_failed: bool) -> Iterator[Judgement]:
+        """Judge the requests since the deadline. Note what only narrows a pass."""
+        for shortfall in list(self.reliability.shortfalls(self.clock.due_ns)):
+            found = shortfall.judgement(self.clock.seconds)
+            if found.state >= State.LATE and shortfall.kind is Result.FAILED:
+                yield found
+            elif not has_failed:
+                self.doubts.append((shortfall, self._concluded(found, when)))
+                self.reliability.tolerate(shortfall)
+                yield replace(found, state=State.CANNOT_TELL)
 
     def _is_excused(self) -> bool:
         """Return whether the run already reports a failed node, and goes on to find a violation."""
         cluster = self._cluster
         crashed = {end.node for end in cluster.unexpected_ends}.difference(cluster.running())
-        is_restarted = "crash" in added(self._target).expected_failures
-        return self._has_lost_node or (bool(crashed) and not is_restarted)
+        return self._has_lost_node or (bool(crashed) and "crash" not in self._expected)

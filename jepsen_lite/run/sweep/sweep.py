@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from jepsen_lite.machine.cluster import ClusterNotReady
@@ -25,11 +26,10 @@ from jepsen_lite.nemeses.messages.record import (
     SweepRecord,
     write_sweep,
 )
+from jepsen_lite.nemeses.observer import Look
 from jepsen_lite.nemeses.series import Series
 from jepsen_lite.outcome.gaps import Gap, GapCode
 from jepsen_lite.plan import RunPlan
-from jepsen_lite.run.health.target import TargetHealth
-from jepsen_lite.run.health.writes import await_service
 from jepsen_lite.run.progress import Progress
 from jepsen_lite.run.stop import Stop, stopped_after
 from jepsen_lite.run.sweep.bench import WAITS_IN_VAIN_MAX, Bench
@@ -79,7 +79,6 @@ class Sweep:
     cluster: CommandCluster
     clients: Stepper
     activity: Activity
-    health: TargetHealth
     checkpoints: Checkpoints
     journal: Journal
     progress: Progress
@@ -110,14 +109,14 @@ class Sweep:
         """Perform the control trial. This must come before the run's first fault of any kind."""
         self._gate = gate
         # Faults that are cut off void the run, and other kinds may need time too.
-        self._cutoff_ns = self.cluster.now() + self.plan.faults_seconds_max / 2 * 1e9
+        self._cutoff_ns = self._now() + self.plan.faults_seconds_max / 2 * 1e9
         if self.checkpoints.sends_final:
             await gate.before_fault()
             async with self._in_charge():
                 self.progress.phase = "a trial without a fault"
                 await self._check_first()
                 await self._repeat_final()
-        self._limit_ns = self.cluster.now() + self.plan.time_limit * 1e9
+        self._limit_ns = self._now() + self.plan.time_limit * 1e9
 
     async def take_turn(self, series: Series) -> None:
         """Perform the required trials, and then a sample. A later turn continues the sample."""
@@ -131,12 +130,12 @@ class Sweep:
                 agenda = self._agenda = Agenda(sightings, length, plan.sweep_share)
                 await self._trace(self._tracing.untraced())
                 budget = BUDGET_FACTOR * (plan.sweep_share or plan).time_limit
-                self._budget_ns = min(self.cluster.now() + budget * 1e9, self._cutoff_ns)
+                self._budget_ns = min(self._now() + budget * 1e9, self._cutoff_ns)
                 await self._try_required(agenda)
-                sample_ns = self.cluster.now() + SAMPLE_SHARE * plan.time_limit * 1e9
+                sample_ns = self._now() + SAMPLE_SHARE * plan.time_limit * 1e9
                 end_ns = max(end_ns, min(sample_ns, self._budget_ns))
             for aim in agenda.sample(series.rng):
-                if self.cluster.now() >= end_ns and series.records:
+                if self._now() >= end_ns and series.records:
                     break
                 self.progress.phase = f"trial {len(self.record.trials) + 1}, which is optional"
                 await self._try(aim)
@@ -211,18 +210,21 @@ class Sweep:
         had_requests, had_verdict = bool(checkpoints.requests), not checkpoints.undecided
         for _ in range(ROUNDS):
             self.clients.resume()
-            await await_service(
-                self.cluster,
-                self._gate,
-                self.activity,
-                checkpoints.recorder,
-                every_kind=self.suspects_final,
-            )
+            await self._await_service()
             await self._check(None)
         if self.suspects_final and had_requests and not checkpoints.requests:
             raise ControlFailed("final() returned no requests when it was called again")
         if self.suspects_final and had_verdict and checkpoints.undecided:
             raise ControlFailed(checkpoints.undecided.rstrip("."))
+
+    async def _await_service(self) -> None:
+        """Require the system to work. A user's `final` must not even cause refusals of one kind."""
+        when, cluster = "after the final requests", self.cluster
+        has_stalled = partial(self.checkpoints.recorder.has_stalled_since, cluster.now())
+        await self._gate.recheck(when, Look.FULL)
+        within = cluster.target.recovery_seconds
+        if self.suspects_final and not await cluster.until(lambda: not has_stalled(), within):
+            raise ControlFailed(self.activity.explain(f"requests kept failing {when}"))
 
     @asynccontextmanager
     async def _quiet(self, series: Series) -> AsyncIterator[None]:
@@ -259,6 +261,10 @@ class Sweep:
         self.progress.phase = "faults"
         self.clients.resume()
 
+    def _now(self) -> float:
+        """Return the time by which the trials keep to their budget, in nanoseconds."""
+        return self.cluster.now() - self._gate.excused_seconds * 1e9
+
     def _save(self) -> None:
         if (agenda := self._agenda) is not None:
             left = [aim for aim in agenda.aims() if aim not in agenda.done]
@@ -277,7 +283,7 @@ class Sweep:
     async def _try_required(self, agenda: Agenda) -> None:
         while True:
             await self._trace(self._tracing.untraced())
-            if self.cluster.now() >= self._budget_ns or (aim := agenda.next_required()) is None:
+            if self._now() >= self._budget_ns or (aim := agenda.next_required()) is None:
                 return
             done = len(self.record.trials)
             self.progress.phase = f"trial {done + 1} of {done + len(agenda.pending())}"
@@ -323,7 +329,6 @@ class Sweep:
             if isinstance(failure, WorkUnfinished) and not self._has_crashed(ends):
                 raise
             self._waits_in_vain[aim.action] += 1
-            self.health.failed_waits += 1
             return str(failure)
         return self.checkpoints.undecided
 

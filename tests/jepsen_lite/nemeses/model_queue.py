@@ -64,7 +64,7 @@ class Behavior:
 class ModelQueue(FakeCluster):
     """Also stands in for the workload, its client and the run's `Readiness`."""
 
-    missing, extension, ready = (), Extension(), SimpleNamespace(has_failed_twice=False)
+    missing, are_to_blame, extension = (), True, Extension()
 
     def __init__(self, folder, behavior):
         names = (BROKER, *WORKERS)
@@ -144,7 +144,7 @@ class ModelQueue(FakeCluster):
             perform=lambda one: perform(None, one), close=lambda: asyncio.sleep(0)
         )
 
-    async def recovery(self, _within, **_):
+    async def recovery(self, _within, _clock):
         is_unready = self.behavior.has_ready and self.behavior.admits_hang and self.hung
         return "a worker is not ready" if is_unready else ""
 
@@ -167,6 +167,7 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
         serving = asyncio.create_task(system.serve())
         await asyncio.sleep(1)
         health = TargetHealth(target, system, system, system, may_pause=True)
+        health.activity = system.activity
         (folder / "faults.jsonl").unlink(missing_ok=True)
         with Journal(folder / "faults.jsonl") as journal:
             nemesis = Nemesis(
@@ -178,7 +179,7 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
                 time_limit=0.01,
                 pace=Pace.lasting(3),
                 activity=system.activity,
-                expected=Expectations(health=health if gated else None),
+                expected=Expectations(health=health, workers=health.background) if gated else None,
             )
             try:
                 await nemesis.run()
@@ -189,8 +190,8 @@ def run_queue(folder, behavior, *, faults=(), schedule="", gated=True):
         return SimpleNamespace(
             faults=journal.closed,
             problem=problem,
-            stuck=await health.stuck_workers(()),
-            gaps={(gap.code, gap.subject) for gap in health.gaps},
+            stuck=await health.background.stuck_workers(()),
+            gaps={(gap.code, gap.subject) for gap in health.background.gaps.values()},
             roles=system.roles,
             seconds=system.now() / 1e9,
         )

@@ -8,7 +8,7 @@ import pytest
 from jepsen_lite.machine.proxy import Link
 from jepsen_lite.nemeses.reach import faults_by_role, missed_roles
 from jepsen_lite.outcome.gaps import GapCode
-from jepsen_lite.run.health.traffic import Traffic
+from jepsen_lite.run.workers.traffic import Traffic
 from tests.jepsen_lite.nemeses.model_queue import WORKERS, Behavior, run_queue
 
 RESTARTS = "kill broker for=1; recover 0; kill worker.1 for=1; recover 0; kill worker.2 for=1"
@@ -27,7 +27,8 @@ def run(tmp_path):
 def test_a_healthy_queue_passes_without_gaps_and_almost_without_delay(run):
     gated, plain = run(["kill-one"]), run(["kill-one"], gated=False)
     assert (gated.problem, gated.gaps) == ("", set())
-    assert gated.seconds < plain.seconds + 1
+    assert gated.faults[-1].end_ns < plain.faults[-1].end_ns + 0.5e9
+    assert gated.seconds < plain.seconds + 1.5  # The last look watches a second of requests.
 
 
 @pytest.mark.parametrize("names_workers", [True, False])

@@ -8,7 +8,8 @@ import pytest
 
 from jepsen_lite.checkers.registry import check_history, model_named
 from jepsen_lite.history import History
-from jepsen_lite.run.health.target import TargetHealth
+from jepsen_lite.run.workers.background import Background
+from jepsen_lite.run.workers.lost_jobs import LostJobs
 from jepsen_lite.run_checks.record import CatchUp
 from jepsen_lite.workload.catalogue.jobs import Jobs
 from jepsen_lite.workload.clients import Request
@@ -37,15 +38,15 @@ async def test_only_jobs_that_have_had_their_time_get_no_second_wait(
     target = InMemory(Workers(**workers), RELIABLE, METHODS, 0)
     load, recorder, events = await apply_load(Jobs, target, 0, outages=0)
     cluster, now = ModelQueue(tmp_path, Behavior()), asyncio.get_running_loop().time
-    health = TargetHealth(target, cluster, load, None)
-    assert "not finished" in await health.drain()
+    background = Background(cluster, target, load, may_pause=False)
+    assert "not finished" in await background.drain()
     if event == "a crash":
         cluster.unexpected_ends.append(SimpleNamespace(node="n2"))
     if event == "a new job":
         await load.workload.perform(target.call, Request("submit", None, -1))
     begin = now()
 
-    await load.read_finally(recorder, 30, is_futile=health.is_wait_futile)
+    await load.read_finally(recorder, 30, is_futile=LostJobs(background).is_futile)
 
     assert now() - begin == pytest.approx(30 if waits_again else 6, abs=1)
     assert check_history(History.of(events, model_named("jobs")), "jobs").valid.value == verdict

@@ -2,21 +2,26 @@
 
 import asyncio
 import socket
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from jepsen_lite import Verdict
+from jepsen_lite import Target, Verdict
 from jepsen_lite.history import Event, EventType, Operation
 from jepsen_lite.nemeses import ActiveFault, FaultEffect, FaultRecord
-from jepsen_lite.nemeses.observer import Observer
-from jepsen_lite.run.health.writes import await_writes, count_writers
+from jepsen_lite.nemeses.observer import Look, Observer
+from jepsen_lite.run.health.judgement import Clock
+from jepsen_lite.run.health.reliability import Reliability
+from jepsen_lite.run.health.requests import Requests
+from jepsen_lite.run.warm_up import count_writers
 from jepsen_lite.run_checks import evidence
 from jepsen_lite.run_checks.record import RunEnd
 from jepsen_lite.workload.activity import Activity
 from jepsen_lite.workload.clients import Outcome, Request
+from jepsen_lite.workload.clients.target_client import Extension
 from tests.jepsen_lite.nemeses.fakes import FakeCluster, FakeNetwork
 from tests.support.virtual_time import InstantLoop
 
@@ -170,7 +175,8 @@ def recover(folder, before, after):
     async def main():
         cluster = FakeCluster(NODES, folder, FakeNetwork(), names_leader=False)
         activity = Activity(cluster.now, lambda request, _: request.f != "read")
-        working = set(before)
+        working, reliability = set(before), Reliability(cluster, Target())
+        activity.listener = partial(reliability.note, SimpleNamespace(active=(), closed=()))
 
         async def client(process, node, f):
             while True:
@@ -185,10 +191,12 @@ def recover(folder, before, after):
         writers = await count_writers(cluster, activity, 1.05)
         working, healed_ns = set(after), cluster.now()
         assert healed_ns == pytest.approx(1.05e9)
-        missing = await await_writes(cluster, activity, writers=writers, requests=20, within=1)
+        clock = Clock(cluster.now, 1)
+        look = Requests(cluster, activity, reliability, Extension(), writers, clock, Look.FULL)
+        lack = await look.await_writes(1)
         for task in tasks:
             task.cancel()
-        return missing, (cluster.now() - healed_ns) / 1e9
+        return lack.problem if lack else "", (cluster.now() - healed_ns) / 1e9
 
     with asyncio.Runner(loop_factory=InstantLoop) as runner:
         return runner.run(main())
@@ -217,15 +225,15 @@ def test_recovery_is_proven_as_soon_as_enough_requests_have_ended(tmp_path):
     missing, seconds = recover(tmp_path, EVERYTHING, EVERYTHING)
 
     assert missing == ""
-    assert 0.25 <= seconds < 0.5  # Nine clients need three rounds for 20 requests.
+    assert 0.25 <= seconds < 0.5  # Nine clients need four rounds for 30 requests.
 
 
 @pytest.mark.parametrize(
     "after, problem",
     [
-        ({("n1", "read")}, "no write succeeded in the 1 s after"),
-        ({("n2", "cas")}, "only n2 accepted writes, but 3 nodes did at the start, in the 1 s"),
-        ({(node, "write") for node in NODES}, "the system handled no read and no cas in the 1 s"),
+        ({("n1", "read")}, "no write succeeded for 1 s"),
+        ({("n2", "cas")}, "only n2 accepted writes, instead of 3 nodes, for 1 s"),
+        ({(node, "write") for node in NODES}, "the system handled no cas and no read for 1 s"),
     ],
 )
 def test_a_system_that_does_not_recover_is_told_what_is_missing(tmp_path, after, problem):

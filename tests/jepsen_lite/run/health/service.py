@@ -66,11 +66,20 @@ class Service(Virtual):
         await asyncio.sleep(result or 0)
 
 
-def outcome(folder, after, before=None, *, schedule="kill db for=1", thorough=True, **settings):
+def outcome(
+    folder,
+    after,
+    before=None,
+    *,
+    schedule="kill db for=1",
+    thorough=True,
+    fail_on_gaps=False,
+    **settings,
+):
     """Return the results of a run, its verdict in a word, and its target."""
     target = Service(after, before)
     vars(target).update(settings)
-    results = run_virtually(target, folder, schedule, thorough=thorough)
+    results = run_virtually(target, folder, schedule, thorough=thorough, fail_on_gaps=fail_on_gaps)
     is_narrowed = any(gap.subject == "recovery" for gap in results.gaps)
     word = "in part" if results.valid.value == "true" and is_narrowed else results.valid.value
     return SimpleNamespace(results=results, word=word, target=target)

@@ -1,12 +1,13 @@
 """What the summary and the page say about a failure to recover."""
 
+from math import inf
 from types import SimpleNamespace
 
 import pytest
 
 from jepsen_lite.machine.cluster.timed_log import LogTimer
 from jepsen_lite.report.summary import report_run
-from jepsen_lite.run.health.cause import logged_error
+from jepsen_lite.run.cause import logged_errors
 from tests.jepsen_lite.report.reading import fits_a_screen
 from tests.jepsen_lite.run.health.service import WAIT, Client, Service, outcome
 from tests.jepsen_lite.run.virtual import now, run_virtually
@@ -41,8 +42,8 @@ def test_the_quoted_line_is_the_error_that_is_new(tmp_path, before, during, afte
     for time, text in ((1, before), (3, during), (5, after)):
         log(tmp_path, "n1", text, time)
     cluster, fault = SimpleNamespace(run_folder=tmp_path), SimpleNamespace(begin_ns=2)
-    quoted = logged_error(cluster, [fault], ["n1"], [(4, 6), (2, 6)])
-    assert next(quoted, None) == (expected and f"n1 logged:\n{expected}")
+    quoted = logged_errors(cluster, [fault], ["n1"], [(4, 6), (2, 6)])
+    assert next(iter(quoted), None) == (expected and f"n1 logged:\n{expected}")
 
 
 @pytest.mark.parametrize("thorough", [True, pytest.param(False, marks=pytest.mark.long)])
@@ -61,6 +62,22 @@ def test_the_summary_has_the_fault_the_share_and_the_logged_text_as_text(tmp_pat
     assert "\x1b" not in summary + "".join(run.target.said)
     assert "<b>stale" not in (tmp_path / "report.html").read_text("utf-8")
     assert fits_a_screen(summary), summary
+
+
+@pytest.mark.parametrize("until", [inf, pytest.param(0.2, marks=pytest.mark.long)])
+def test_the_error_of_a_node_behind_is_quoted_and_the_front_is_not_blamed(tmp_path, until):
+    def after(call):
+        log(tmp_path, call.node, "GatewayError: bad gateway", round(now() * 1e9))
+        if call.age < until or call.number == 1:
+            log(tmp_path, "n1", "ERROR too many connections", round(now() * 1e9))
+        return call.number % 2 and OSError("HTTP 502")
+
+    run = outcome(tmp_path, after, rate=20)
+    summary = report_run(tmp_path)
+    assert summary.startswith("Requests kept failing at app.1 and app.2: ")
+    assert f"db logged{' earlier' * (until < inf)}: ERROR too many connections" in summary
+    assert summary.count("bad gateway") == 1
+    assert run.results.check("recovery").details["blamed"] == []
 
 
 @pytest.mark.long

@@ -70,9 +70,6 @@ def test_a_node_that_stays_unreliable_has_not_rejoined(tmp_path, after, before, 
         case("contention", fails(lambda call: call.number % 12 == 2, Refused, "busy"), rate=100),
         case("slow responses", lambda call: call.number % 3 == 0 and 2.5),
         case(
-            "stale connections", fails(lambda c: c.number < 80 and c.number % 2), pool=40, rate=10
-        ),
-        case(
             "a new standby",
             fails(lambda call: call.node == "n2" and call.f == "write"),
             fails(lambda call: call.node == "n3" and call.f == "write"),
@@ -87,8 +84,9 @@ def test_a_node_that_is_as_reliable_as_before_passes(tmp_path, after, before, se
 @pytest.mark.parametrize(
     "after, before, settings",
     [
-        case("new refusals", sometimes(0.5, Refused, "the pool is empty")),
-        case("more of a refusal", sometimes(0.6, Refused), sometimes(0.1, Refused)),
+        case(
+            "stale connections", fails(lambda c: c.number < 80 and c.number % 2), pool=40, rate=10
+        ),
         case("the client's timeout", times_out(1), recovery_seconds=30),
         case("a huge pool", HALF, pool=100, rate=10),
     ],

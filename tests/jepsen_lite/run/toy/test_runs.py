@@ -176,7 +176,7 @@ def test_a_loss_is_inconclusive_if_a_node_that_may_have_the_writes_cannot_be_rea
     "refused, reason",
     [
         ("add elements", "2 nodes served requests at the start"),
-        ("add", "n2 never rejoined"),
+        ("add", "only n1 accepted writes"),
     ],
 )
 def test_a_node_that_never_serves_again_is_not_a_standby(tmp_path, monkeypatch, refused, reason):

@@ -16,10 +16,10 @@ QUIET_SECONDS_MIN: Final = 5.0
 
 
 class JobWatch:
-    """Compares each backlog with the first one. The jobs may take *within* seconds."""
+    """Compares each backlog with the first one. Of the *within* seconds, some are *spent*."""
 
-    def __init__(self, within: float) -> None:
-        self._within = within
+    def __init__(self, within: float, spent: float = 0) -> None:
+        self.within, self._spent = within, spent
         self._latest: Backlog | None = None
         self._shrank_at = -inf
         self.waited = 0.0
@@ -60,46 +60,23 @@ class JobWatch:
 
     def is_shrinking(self, waited: float) -> bool:
         """Return whether some awaited jobs are left, and others were finished recently."""
-        return bool(self.awaited) and waited - self._shrank_at < STALL_SHARE * self._within
+        return bool(self.awaited) and waited - self._shrank_at < STALL_SHARE * self.within
 
     def is_moving(self, waited: float) -> bool:
         """Return whether any job was finished recently."""
-        quiet = max(STALL_SHARE * self._within, QUIET_SECONDS_MIN)
+        quiet = max(STALL_SHARE * self.within, QUIET_SECONDS_MIN)
         return self.finished_at is not None and waited - self.finished_at < quiet
 
     def is_overdue(self, waited: float) -> bool:
         """Return whether to give up. A backlog that is shrinking gets twice the time."""
-        return waited >= self._within * (2 if self.is_shrinking(waited) else 1)
+        return self._spent + waited >= self.within * (2 if self.is_shrinking(waited) else 1)
 
     def abandoned(self) -> frozenset[Hashable]:
-        """Return the awaited jobs, if they have had their time, and none finished in most of it."""
-        has_stalled = self.waited - self._shrank_at >= (1 - STALL_SHARE) * self._within
-        return self.awaited if has_stalled and self.waited >= self._within else frozenset()
+        """Return the awaited jobs, if none of them was finished for most of the time limit."""
+        has_stalled = self.waited - self._shrank_at >= (1 - STALL_SHARE) * self.within
+        return self.awaited if has_stalled else frozenset()
 
     def describe(self, waited: float) -> str:
         """Describe the jobs that are left."""
         jobs = "job was" if len(self.awaited) == 1 else "jobs were"
         return f"{len(self.awaited)} acknowledged {jobs} not finished within {waited:.0f} s"
-
-
-class SecondWait:
-    """Ends the final reads early if they wait only for jobs that *first* has awaited in vain."""
-
-    def __init__(self, first: JobWatch) -> None:
-        self._abandoned, self._earlier_seconds = first.abandoned(), first.waited
-        self._left: frozenset[Hashable] = frozenset()
-        self._changed_at = 0.0
-        self.credit_seconds = 0.0
-        """The length of the first wait, once this one has ended because of it."""
-
-    def is_futile(self, backlog: Backlog, waited: float) -> bool:
-        """Note the *backlog* after *waited* seconds, and return whether to give up.
-
-        The workers first get some quiet time, because the load may have starved those jobs.
-        """
-        if backlog.outstanding != self._left:
-            self._left, self._changed_at = backlog.outstanding, waited
-        is_quiet = waited - self._changed_at >= max(QUIET_SECONDS_MIN, 2 * self._changed_at)
-        is_futile = bool(is_quiet and self._left and self._left <= self._abandoned)
-        self.credit_seconds = self._earlier_seconds * is_futile
-        return is_futile

@@ -14,20 +14,24 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from typing import Final, TypeAlias
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.interface import POLL_SECONDS
 from jepsen_lite.machine.proxy import ProxyReport
 from jepsen_lite.outcome.gaps import Gap, GapCode
-from jepsen_lite.run.health.job_watch import JobWatch
-from jepsen_lite.run.health.relays import stalls_jobs
-from jepsen_lite.run.health.standbys import Group, Standbys, Working, lacks_nodes
-from jepsen_lite.run.health.traffic import Traffic
+from jepsen_lite.run.workers.job_watch import JobWatch
+from jepsen_lite.run.workers.relays import stalls_jobs
+from jepsen_lite.run.workers.standbys import Group, Standbys, Working, lacks_nodes
+from jepsen_lite.run.workers.traffic import Traffic
 from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import join_names
+from jepsen_lite.target import Target, defines
 from jepsen_lite.workload.backlog import Backlog
+from jepsen_lite.workload.backlog_reader import BacklogReader
+from jepsen_lite.workload.catalogue import Set
+from jepsen_lite.workload.on_target import TargetWorkload
 
 Read: TypeAlias = Callable[[], Awaitable[Backlog | str | None]]
 """Returns the backlog, or why it could not be read, or None if the workload has no jobs."""
@@ -43,15 +47,6 @@ _IDLE: Final = "no work was seen, which is normal only for a standby"
 _STOPPED: Final = "it finished some jobs and then no more for a long time, so it may be stuck"
 _IDLE_REMEDY: Final = "read the log, unless this is a standby"
 _JOBS_REMEDY: Final = "list the finished jobs by node.name, or define ready() if it takes no jobs"
-LIMITS_FOR_JOBS: Final = (
-    Gap(
-        GapCode.METHOD_LIMIT,
-        "a second fault while a job is delivered again",
-        "a fault waits for the outstanding jobs, unless it overlaps another",
-        "write a schedule with both faults for --replay",
-    ),
-)
-"""The well-known ways to lose a job that no kind of fault tries."""
 _OVERLOADED: Final = Gap(
     GapCode.PARTLY_CHECKED,
     "the jobs between faults",
@@ -62,15 +57,11 @@ _OVERLOADED: Final = Gap(
 
 @dataclass
 class Background:
-    """Remembers what the nodes of *cluster* did at earlier gates.
-
-    *has_ready* means that the target's `ready` vouches for every node. If *needs_workers* is true,
-    the backlog consists of ordinary writes, and is read only if some node may be a worker.
-    """
+    """Remembers what the nodes of *cluster* did at earlier gates."""
 
     cluster: BaseCluster
-    has_ready: bool
-    needs_workers: bool
+    target: Target
+    load: InitVar[TargetWorkload]
     may_pause: bool
     """Whether nodes may be paused to find the relays."""
     gaps: dict[str, Gap] = field(default_factory=dict)
@@ -91,11 +82,53 @@ class Background:
     """The `traffic_at_start` of the incarnation in which each node got its gap."""
     silent: set[str] = field(default_factory=set)
     """The nodes whose start was awaited in vain, and is not awaited again."""
+    _started: dict[str, ProxyReport | None] = field(default_factory=dict)
+    """The `traffic_at_start` of the latest incarnation of each node that passed a gate."""
 
-    async def wait(self, read: Read, within: float) -> str:
-        """Wait for all the evidence, for about *within* seconds. Return the problem, or ""."""
+    def __post_init__(self, load: TargetWorkload) -> None:
+        self.reader = BacklogReader(load, tuple(self.cluster.with_clients()))
+        self.has_ready = defines(self.target, "ready")
+        self.needs_workers = isinstance(load.workload, Set)
+        """Whether the backlog is of ordinary writes, and is read only if a node may be a worker."""
+        self._job_seconds = max(self.target.recovery_seconds, self.target.settle_seconds)
+        self.jobs = JobWatch(self._job_seconds)
+        """What the latest wait has seen of the jobs."""
+
+    async def wait(self, within: float, *, is_last: bool) -> str:
+        """Wait for all the evidence, for about *within* seconds. Return the problem, or "".
+
+        The last wait is longer by as much as the target allows for settling, or for a first start.
+        """
+        cluster, spent = self.cluster, 0.0
+        if is_last:
+            is_first_start = not (self._started or cluster.supervisor.unstable())
+            spent = self.target.recovery_seconds - within
+            within = max(self._job_seconds, self.target.start_seconds * is_first_start)
+        async with self.reader as read:
+            if problem := await self._look_and_count(read, within, spent):
+                return problem
+        for node in cluster.nodes:
+            if self.has_ready or node not in self.silent:
+                self._started[node] = cluster.traffic_at_start.get(node)
+        return ""
+
+    async def unstarted(self, nodes: Collection[str]) -> tuple[str, ...]:
+        """Return those of *nodes* that are running, but have shown no sign of life yet.
+
+        This takes no time after a gate, so a fault can still come right after an acknowledgement.
+        """
+        starts, running = self.cluster.traffic_at_start, self.cluster.running()
+        new = [
+            one for one in nodes if one in running and self._started.get(one) is not starts.get(one)
+        ]
+        if not new:
+            return ()
+        traffic = await Traffic.of(self.cluster)
+        return tuple(one for one in new if traffic.is_visible(one) and not traffic.has_started(one))
+
+    async def _look_and_count(self, read: Read, within: float, spent: float) -> str:
         standbys, begin_ns = self._standbys, self.cluster.now()
-        if problem := await self._look(read, within):
+        if problem := await self._look(read, within, spent):
             return problem
         if standbys.are_counted:
             woken = standbys.woken(self._work)
@@ -147,10 +180,13 @@ class Background:
                     del self.gaps[node], self._narrowed_in[node]
         return ""
 
-    async def _look(self, read: Read, within: float, *, wants_all: bool = False) -> str:
+    async def _look(
+        self, read: Read, within: float, spent: float = 0, *, wants_all: bool = False
+    ) -> str:
         """Wait for the jobs, and for the nodes that should work. Wait briefly for the others."""
         first = traffic = await Traffic.of(self.cluster)
-        jobs, begin_ns, self.stuck = JobWatch(within), self.cluster.now(), ()
+        jobs = self.jobs = JobWatch(within, spent)
+        begin_ns, self.stuck = self.cluster.now(), ()
         standbys, started_at, self.idle = self._standbys, 0.0, ()
         while True:
             backlog = await read() if self._has_jobs(traffic) else None
@@ -183,26 +219,29 @@ class Background:
         self._note_unproven(traffic, has_jobs=jobs.was_read and not self.needs_workers)
         return self._judge_roles(working, waited)
 
-    async def drain(self, read: Read, within: float) -> str:
+    async def drain(self) -> str:
         """Wait only for the jobs that are outstanding now. Return the problem, or ""."""
-        jobs, begin_ns = JobWatch(within), self.cluster.now()
-        has_jobs = self._has_jobs(await Traffic.of(self.cluster))
-        while has_jobs and (backlog := await read()) is not None:
-            waited = seconds(self.cluster.now() - begin_ns)
-            if isinstance(backlog, Backlog):
-                jobs.note(backlog, waited)
-                if not jobs.awaited:
-                    break
-            if jobs.is_overdue(waited):
-                return backlog if isinstance(backlog, str) else jobs.describe(waited)
-            await _pause(waited)
+        jobs = self.jobs = JobWatch(self._job_seconds)
+        begin_ns, has_jobs = self.cluster.now(), self._has_jobs(await Traffic.of(self.cluster))
+        async with self.reader as read:
+            while has_jobs and (backlog := await read()) is not None:
+                waited = seconds(self.cluster.now() - begin_ns)
+                if isinstance(backlog, Backlog):
+                    jobs.note(backlog, waited)
+                    if not jobs.awaited:
+                        break
+                if jobs.is_overdue(waited):
+                    return backlog if isinstance(backlog, str) else jobs.describe(waited)
+                await _pause(waited)
         return ""
 
-    async def confirm_stuck(self, read: Read) -> None:
-        """Clear `stuck` if a job has been finished since, because the workers were only slow."""
-        backlog = await read() if self.stuck else None
-        if isinstance(backlog, Backlog) and backlog.finished > self._finished:
-            self.stuck = ()
+    async def stuck_workers(self, unready: Collection[str]) -> tuple[str, ...]:
+        """After the final reads, return the running workers that are *unready* or still `stuck`."""
+        async with self.reader as read:
+            backlog = await read() if self.stuck else None
+        were_slow = isinstance(backlog, Backlog) and backlog.finished > self._finished
+        failed = {*unready, *(() if were_slow else self.stuck)}.intersection(self.cluster.running())
+        return tuple(sorted(failed.intersection(self.workers(await Traffic.of(self.cluster)))))
 
     def workers(self, traffic: Traffic) -> tuple[str, ...]:
         """Return the nodes that finish or relay jobs, or else those that only call other nodes."""

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass
-from typing import Self
+from itertools import product
+from typing import Final, Self
 
 from jepsen_lite.machine.cluster import BaseCluster
 from jepsen_lite.machine.cluster.open_ports import open_ports
-from jepsen_lite.machine.proxy import ProxyReport
+from jepsen_lite.machine.proxy import CLIENTS, ProxyReport
+from jepsen_lite.machine.proxy.network import BypassableNetwork
+
+POOL_MAX: Final = 100
+"""The most connections that are taken to be open, if the network does not see them close."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +62,18 @@ class Traffic:
         if self.dialed(node) > before.dialed(node):
             return True
         return self.is_server(node) and (self.sent(node) > before.sent(node) or self._listens(node))
+
+    def connections_behind(self) -> Counter[str]:
+        """Count the connections between nodes that the requests to each node may use."""
+        counts, fronts = Counter[str](), self.cluster.with_clients()
+        sees_closes = isinstance(self.cluster.proxy, BypassableNetwork)
+        for node, one in product(fronts, self.report.links):
+            ends = {one.link.source, one.link.target}
+            if CLIENTS not in ends and (node in ends or ends.isdisjoint(fronts)):
+                counts[node] += one.open_streams if sees_closes else one.connections
+        return Counter(
+            {node: n // 2 if sees_closes else min(n, POOL_MAX) for node, n in counts.items()}
+        )
 
     def _listens(self, node: str) -> bool:
         return bool(open_ports([self.cluster.members[node]]))
