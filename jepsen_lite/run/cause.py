@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, product
 from typing import Final
@@ -24,6 +25,7 @@ from jepsen_lite.support.clock import seconds
 from jepsen_lite.support.values import join_names
 
 _LINES: Final = 400
+_REPEATS: Final = 10
 _NODES_MAX: Final = 3
 _LOGGED_CHARACTERS: Final = 170
 
@@ -123,6 +125,10 @@ def logged_errors(
                 best.setdefault(node, (period, line))
         if best:
             break
+    for node, own in new[0].items():  # A new line that keeps coming needs no alarming word.
+        counts = Counter(map(shape_of, own))
+        if repeated := [line for line in own if counts[shape_of(line)] >= _REPEATS]:
+            best.setdefault(node, (0, repeated[-1]))
     latest = min((period for period, _ in best.values()), default=0)
     quotes: dict[str, str] = {}
     for node, (period, line) in best.items():

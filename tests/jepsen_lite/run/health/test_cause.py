@@ -46,6 +46,19 @@ def test_the_quoted_line_is_the_error_that_is_new(tmp_path, before, during, afte
     assert next(iter(quoted), None) == (expected and f"n1 logged:\n{expected}")
 
 
+def test_a_line_without_an_alarming_word_is_quoted_beside_an_error_if_it_keeps_coming(tmp_path):
+    texts = {
+        "n1": "checkpoint complete",
+        "n2": "the pool is dead\n" * 10,
+        "n3": "ERROR bad gateway",
+    }
+    for node, text in texts.items():
+        log(tmp_path, node, text, 5)
+    cluster, fault = SimpleNamespace(run_folder=tmp_path), SimpleNamespace(begin_ns=2)
+    quoted = logged_errors(cluster, [fault], list(texts), [(4, 6)])
+    assert quoted == ["n3 logged:\nERROR bad gateway", "n2 logged:\nthe pool is dead"]
+
+
 @pytest.mark.parametrize("thorough", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_the_summary_has_the_fault_the_share_and_the_logged_text_as_text(tmp_path, thorough):
     text = "n1 said \x1b[2J<b>stale</b> " + "and more " * 40
