@@ -55,7 +55,11 @@ def advice_on_added(fault: str) -> Line:
 
 
 def list_parts(
-    outcomes: Mapping[Part, str], results: Mapping[Part, RunResult], worst: RunResult
+    outcomes: Mapping[Part, str],
+    results: Mapping[Part, RunResult],
+    worst: RunResult,
+    *,
+    names_worst: bool,
 ) -> Iterator[Line]:
     """Yield the table of parts. In brief, name only those that did not pass."""
     yield from (Line("", Topic.VERBOSE), Line("parts:", Topic.VERBOSE))
@@ -64,7 +68,7 @@ def list_parts(
         result = results.get(part)
         report = "" if result is None else result.folder / FILE
         yield Line(f"  {part.name:{width}}  {outcome:8} {report}".rstrip(), Topic.VERBOSE)
-        if result is not None and not result.passed:
+        if result is not None and not result.passed and (names_worst or result is not worst):
             where = "as shown above" if result is worst else f"see {report}"
             yield Line(f'part "{part.name}": {outcome}, {where}', Topic.BRIEF)
 

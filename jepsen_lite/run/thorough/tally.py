@@ -112,11 +112,12 @@ class Tally:
                 one._replace(text=labels.in_text(one.text)) for one in evidence(results, more_gaps)
             ]
         harmful = self.fatal_faults()
-        if worst.verdict is Verdict.FALSE and worst_part.added_fault and _had_faults(worst):
+        is_added = worst.verdict is Verdict.FALSE and worst_part.added_fault and _had_faults(worst)
+        if is_added:  # The advice then takes the row that would name the part.
             harmful.add(worst_part.added_fault)
         body += map(advice_on_added, sorted(harmful))
         outcomes = {part: self.outcomes[part] for part in order if part in self.outcomes}
-        body += list_parts(outcomes, results, worst)
+        body += list_parts(outcomes, results, worst, names_worst=not is_added)
         body += map(Line, notes)
         summary = Summary(first, tuple(body), labels.in_gaps(gaps), verdict)
         return replace(

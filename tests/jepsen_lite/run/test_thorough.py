@@ -499,6 +499,7 @@ def test_a_part_that_has_failed_at_one_message_may_finish_and_is_shown(thorough,
 def test_a_finding_under_an_added_fault_says_how_to_leave_it_out(thorough, endings, advice):
     summary = thorough(endings, kinds={"kill-one"}).summary
     assert bool(re.search(f"--thorough added the fault {advice or ''}", summary)) == bool(advice)
+    assert ("as shown above" in summary) != bool(advice)
 
 
 def test_a_violation_aborts_the_parts_beside_it(thorough, tmp_path):
