@@ -15,6 +15,7 @@ from huffleraft.raftstore.waiting import seconds_to_wait
 from huffleraft.service.methods import MethodOperations
 from huffleraft.service.parts import OpenedNode
 from huffleraft.service.tenure import Tenure
+from huffleraft.system.body_scope import BodyScope
 
 Machine = TypeVar("Machine")
 Arguments = ParamSpec("Arguments")
@@ -30,7 +31,7 @@ class BaseLeadership:
 
     @property
     def term(self) -> int:
-        """The Raft term, which is a fencing token: every later leader has a higher one."""
+        """The Raft term. Every later leader has a higher one, but a later block may not."""
         return self._tenure.term
 
     @property
@@ -145,21 +146,26 @@ async def lead(
     await anyio.lowlevel.checkpoint()  # so that a loop around a refusal can be cancelled
     tenure = await _begin(opened, closing, timeout)
     raised: BaseException | None = None
+    # Cancelling the whole task group would also cancel this task, outside the `BodyScope`.
+    body, watching = BodyScope(), anyio.CancelScope()
 
     async def cancel_when_lost() -> None:
-        await tenure.wait_until_lost()
-        tasks.cancel_scope.cancel()
+        with watching:
+            await tenure.wait_until_lost()
+            body.cancel()
 
     try:
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(cancel_when_lost)
             try:
-                yield Leadership(opened, tenure)
+                with body:
+                    yield Leadership(opened, tenure)
             except anyio.get_cancelled_exc_class():
                 raise
             except BaseException as error:  # noqa: BLE001  # re-raised outside the task group
                 raised = error
-            tasks.cancel_scope.cancel()
+            watching.cancel()
+        await body.defer_to_enclosing_scopes()
         if raised is not None:
             raise raised
         tenure.check()

@@ -16,6 +16,7 @@ from huffleraft.client.retries import Steps
 from huffleraft.client.state import ClientState
 from huffleraft.errors import LockLost
 from huffleraft.kv.transactions import Compare, Step
+from huffleraft.system.body_scope import BodyScope
 
 Run: TypeAlias = Callable[[Steps[Any]], Awaitable[Any]]
 
@@ -56,10 +57,13 @@ async def hold(
     """Acquire the lock *key*, renew it in a background task, and release it after the block."""
     claim = locks.Claim(key, value, ttl)
     raised: BaseException | None = None
+    # Cancelling the whole task group would also cancel this task, outside the `BodyScope`.
+    body, renewing = BodyScope(), anyio.CancelScope()
 
     async def keep() -> None:
-        await run(locks.keep(state, claim))
-        tasks.cancel_scope.cancel()
+        with renewing:
+            await run(locks.keep(state, claim))
+            body.cancel()
 
     async def release() -> None:
         nonlocal raised
@@ -72,7 +76,8 @@ async def hold(
             try:
                 await run(acquire(state, claim, timeout))
                 tasks.start_soon(keep)
-                yield Lock(claim, state, run)
+                with body:
+                    yield Lock(claim, state, run)
             except anyio.get_cancelled_exc_class():
                 raise
             except BaseException as error:  # noqa: BLE001  # re-raised outside the task group
@@ -82,7 +87,8 @@ async def hold(
                     # Release the lock in a new task, because a shielded scope does not protect this
                     # task from asyncio's `Task.cancel`.
                     tasks.start_soon(release)
-                tasks.cancel_scope.cancel()
+                renewing.cancel()
+        await body.defer_to_enclosing_scopes()
     except RuntimeError:
         if not claim.is_inherited:  # in a forked child, asyncio has no running event loop
             raise

@@ -8,30 +8,26 @@ from types import TracebackType
 from typing import Final
 from weakref import WeakValueDictionary
 
-import anyio
-
 from huffleraft.raftstore.lifecycle.shielding import is_on_asyncio
+from huffleraft.system.body_scope import BodyScope
 
-_INNERMOST: Final[WeakValueDictionary[object, BodyScope]] = WeakValueDictionary()
+_INNERMOST: Final[WeakValueDictionary[object, NodeScope]] = WeakValueDictionary()
 """The innermost scope of each task."""
 
 
-class BodyScope:
-    """A cancel scope that the current task enters now, and that can be left in any order.
-
-    `Task.cancel` would need no scope, but it ignores the body's shields, and trio does not have it.
-    """
+class NodeScope:
+    """A `BodyScope` that the current task enters now, and that can be left in any order."""
 
     def __init__(self) -> None:
         self._task = _current_task()
         self._outer = _INNERMOST.get(self._task)
         self._is_left = False
-        self._scope = anyio.CancelScope().__enter__()
+        self._scope = BodyScope().__enter__()
         _INNERMOST[self._task] = self
 
     def cancel(self) -> None:
         """Cancel the body, if it is still running."""
-        if not (self._is_left or (isinstance(self._task, asyncio.Task) and self._task.done())):
+        if not self._is_left:
             self._scope.cancel()
 
     def leave(
@@ -62,11 +58,7 @@ class BodyScope:
         exits = ExitStack()
         for scope in reversed(scopes):
             exits.push(scope)
-        if exits.__exit__(kind, error, trace):
-            return True
-        # `asyncio.gather` may drop the message by which anyio recognizes its own cancellation.
-        is_pending = not isinstance(self._task, asyncio.Task) or self._task.cancelling() > 0
-        return self._scope.cancel_called and kind is asyncio.CancelledError and not is_pending
+        return bool(exits.__exit__(kind, error, trace))
 
 
 def _current_task() -> object:
