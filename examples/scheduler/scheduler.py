@@ -11,20 +11,65 @@ be told from one that has died.
 """
 
 import argparse
-import itertools
+import signal
+import time
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import Any
 
 import anyio
 
 from huffleraft import At, RaftMachine, command, query
 from huffleraft.errors import LeadershipLost, NoLeader, OutcomeUnknown, Overloaded, ReadTimedOut
+from huffleraft.raftstore import Leadership
 
 MEMBERS = ("n1=127.0.0.1:7301", "n2=127.0.0.1:7302", "n3=127.0.0.1:7303")
 TEMPORARY_ERRORS = (LeadershipLost, NoLeader, OutcomeUnknown, Overloaded, ReadTimedOut)
 TICK_SECONDS = 0.2
 JOB_SECONDS = 2.0
 """How long a worker has to finish a job before the job is given to another worker."""
+
+
+class Schedule:
+    """The replicated state of a periodic task."""
+
+    due: float = 0.0
+
+    @query
+    def next_run(self) -> float:
+        """Return the Unix time at which the task is due."""
+        return self.due
+
+    @command
+    def start_run(self, at: At = At.FILLED_IN) -> int:
+        """Return a fencing token that is higher than every earlier one."""
+        return at.index
+
+    @command
+    def finish_run(self, due: float) -> None:
+        """Store when the task is due again."""
+        self.due = due
+
+
+async def run_periodically(
+    machine: RaftMachine[Any],
+    task: Callable[[Leadership[Any], int], Awaitable[None]],
+    period: float,
+    clock: Callable[[], float] = time.time,
+) -> None:
+    """Call *task* with a fencing token every *period* seconds, whenever this node leads."""
+    while True:
+        try:
+            async with machine.leadership() as lead:
+                while True:
+                    left = await lead.call("next_run") - clock()
+                    await anyio.sleep(max(0, min(left, period)))  # A clock may have been ahead.
+                    started = clock()
+                    await task(lead, await lead.call("start_run"))
+                    await lead.call("finish_run", started + period)
+        except* TEMPORARY_ERRORS:  # `except*` also catches them from a task group in the task.
+            pass
 
 
 @dataclass
@@ -36,7 +81,7 @@ class Job:
     available_at: float
 
 
-class Jobs:
+class Jobs(Schedule):
     """The replicated state: the last tick, and the unfinished jobs by id."""
 
     tick: int = 0
@@ -89,15 +134,15 @@ class Jobs:
 
 async def schedule(machine: RaftMachine[Jobs]) -> None:
     """Schedule the ticks whenever this node leads."""
-    while True:
-        # After an error, the last tick may or may not be scheduled, so start over and ask.
-        with suppress(*TEMPORARY_ERRORS):
-            async with machine.leadership() as lead:
-                for tick in itertools.count(await lead.call(Jobs.next_tick)):
-                    await anyio.sleep(TICK_SECONDS)
-                    # `machine.call` could forward this tick to a new leader that already has it.
-                    job = await lead.call(Jobs.put_tick, tick)
-                    print(f"job {job.id} ({job.name}) is scheduled", flush=True)
+
+    async def add_tick(lead: Leadership[Jobs], _token: int) -> None:
+        tick = await lead.call(Jobs.next_tick)
+        # `machine.call` could forward this tick to a new leader that already has it.
+        # `lead.call` cannot, so only a write to another system would need the token.
+        job = await lead.call(Jobs.put_tick, tick)
+        print(f"job {job.id} ({job.name}) is scheduled", flush=True)
+
+    await run_periodically(machine, add_tick, TICK_SECONDS)
 
 
 async def work(machine: RaftMachine[Jobs]) -> None:
@@ -110,11 +155,13 @@ async def work(machine: RaftMachine[Jobs]) -> None:
             if job := await machine.call(Jobs.take):
                 await anyio.sleep(0.25)  # Do your own work here.
                 print(f"job {job.id} ({job.name}) is finished", flush=True)
-                await machine.call(Jobs.done, job.id)
+                # Report the job even after SIGTERM, or another worker would repeat it.
+                with anyio.move_on_after(JOB_SECONDS, shield=True):
+                    await machine.call(Jobs.done, job.id)
 
 
 async def main() -> None:
-    """Run one node, with its scheduler and its worker."""
+    """Run one node, with its scheduler and its worker, until SIGTERM or Ctrl-C."""
     parser = argparse.ArgumentParser()
     parser.add_argument("node")
     parser.add_argument("--members", nargs="+", default=MEMBERS, metavar="NODE=HOST:PORT")
@@ -131,11 +178,13 @@ async def main() -> None:
         advertise=members[args.node],
         bootstrap=members,
     )
-    async with node as machine, anyio.create_task_group() as tasks:
-        tasks.start_soon(schedule, machine)
-        tasks.start_soon(work, machine)
+    with anyio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
+        async with node as machine, anyio.create_task_group() as tasks:
+            tasks.start_soon(schedule, machine)
+            tasks.start_soon(work, machine)
+            await anext(signals)
+            tasks.cancel_scope.cancel()  # The tasks clean up, and then the node hands over.
 
 
 if __name__ == "__main__":
-    with suppress(KeyboardInterrupt):
-        anyio.run(main)
+    anyio.run(main)

@@ -27,7 +27,9 @@ def mistake():
 
 @pytest.fixture
 def example(mistake, tmp_path):
-    return SimpleNamespace(**runpy.run_path(str(write_variant(mistake, tmp_path))))
+    example = SimpleNamespace(**runpy.run_path(str(write_variant(mistake, tmp_path))))
+    example.run_periodically.__defaults__ = (anyio.current_time,)  # its clock
+    return example
 
 
 @asynccontextmanager
@@ -93,13 +95,14 @@ async def test_only_the_fence_stops_the_late_tick_of_a_former_leader(example, ti
 async def test_a_successor_does_not_repeat_a_tick_that_was_never_acknowledged(example, capsys):
     async with running(example) as (cluster, tasks):
         old = await cluster.leader()
-        for node in cluster.nodes:
-            tasks.start_soon(example.schedule, node)
-        await first_ticks(old, 1)
-
         others = [node for node in cluster.nodes if node is not old]
-        for node in others:
-            cluster.cut(node.node_id, old.node_id)
+
+        async def drop_the_responses():
+            for node in others:
+                cluster.cut(node.node_id, old.node_id)
+
+        for node in (Stalling(old, drop_the_responses), *others):
+            tasks.start_soon(example.schedule, node)
 
         assert await first_ticks(others[0], 4) == [1, 2, 3, 4]
         assert re.findall(r"tick (\d)", capsys.readouterr().out)[:2] == ["1", "3"]
@@ -109,9 +112,7 @@ async def test_a_leader_does_not_repeat_its_own_tick_that_is_committed_late(exam
     async with running(example) as (cluster, tasks):
         leader = await cluster.leader()
         term = leader.server.current_term
-        tasks.start_soon(example.schedule, leader)
-        await first_ticks(leader, 1)
-
+        is_stalled = anyio.Event()
         deliver = MemoryHub.deliver
 
         def deliver_without_entries(hub, source, to, message):
@@ -119,11 +120,16 @@ async def test_a_leader_does_not_repeat_its_own_tick_that_is_committed_late(exam
                 message = replace(message, entries=())
             return deliver(hub, source, to, message)
 
+        async def drop_the_entries():
+            monkeypatch.setattr(MemoryHub, "deliver", deliver_without_entries)
+            is_stalled.set()
+
+        tasks.start_soon(example.schedule, Stalling(leader, drop_the_entries))
+        await is_stalled.wait()
         # Reads succeed meanwhile, but tick 2 times out in the leader's log.
-        with monkeypatch.context() as patch:
-            patch.setattr(MemoryHub, "deliver", deliver_without_entries)
-            await anyio.sleep(SETTINGS.request_timeout + 5 * TICK_SECONDS)
-            assert await leader.call("unfinished") == ["tick 1"]
+        await anyio.sleep(SETTINGS.request_timeout + 5 * TICK_SECONDS)
+        assert await leader.call("unfinished") == ["tick 1"]
+        monkeypatch.undo()
 
         assert await first_ticks(leader, 3) == [1, 2, 3]
         assert leader.server.current_term == term

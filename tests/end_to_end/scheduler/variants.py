@@ -4,23 +4,25 @@ from pathlib import Path
 
 from examples.scheduler import scheduler
 
-_NO_FENCE = {"lead.call(Jobs.put_tick": "machine.call(Jobs.put_tick"}
-
 MISTAKES = {
     "none": {},
-    "no-fence": _NO_FENCE,
+    "no-fence": {"lead.call(Jobs.put_tick": "machine.call(Jobs.put_tick"},
     # It asks whether it leads, and which tick is next, before every single tick.
     "status": {
-        "async with machine.leadership() as lead:": (
-            "await anyio.sleep(0.05)\n"
-            "            if (await machine.status())['leader'] == machine.node_id:"
+        "await run_periodically(machine, add_tick, TICK_SECONDS)": (
+            "while True:\n"
+            "        await anyio.sleep(TICK_SECONDS)\n"
+            "        if (await machine.status())['leader'] == machine.node_id:\n"
+            "            await add_tick(machine, 0)"
         ),
-        "itertools.count(await lead.call(Jobs.next_tick))": (
-            "[await machine.call(Jobs.next_tick)]"
-        ),
-        **_NO_FENCE,
     },
-    "off-by-one": {"return self.tick + 1": "return self.tick"},
+    # Each block starts with the last tick of the previous one.
+    "off-by-one": {
+        "tick = await lead.call(Jobs.next_tick)": (
+            "tick = await lead.call(Jobs.next_tick) - (not hasattr(lead, 'has_ticked'))\n"
+            "        lead.has_ticked = True"
+        )
+    },
     "no-timeout": {", timeout=JOB_SECONDS": ""},
     "no-redelivery": {"job.available_at = at.time + JOB_SECONDS": "del self.jobs[job.id]"},
 }
