@@ -27,7 +27,7 @@ ENDLESS_WORK = {
     "time.sleep(1)": "while lead.is_held: time.sleep(0.01)",
 }
 NEVER_CAMPAIGNS = NodeSettings(election_min=1.5, election_max=1e6, lease_reads=True)
-"""Lease reads prevent the early election after the leader's connections close."""
+"""Lease reads delay the early election after the leader's connections close."""
 
 every_form = pytest.mark.parametrize("form", PROGRAMS)
 
@@ -40,7 +40,7 @@ def leading(program, folder):
     def options(name):
         return {"node_id": name, "listen": members[name], "bootstrap": members}
 
-    settings = "NodeSettings(election_min=1.5, election_max=2)"
+    settings = "NodeSettings(election_min=1.5, election_max=2, lease_reads=True)"
     node = f"RaftMachine.open(Schedule, sys.argv[1], settings={settings}, **{options('n1')})"
     source = f"import sys\nfrom huffleraft import NodeSettings\n{program.replace('NODE', node)}"
     with ExitStack() as stack:
@@ -64,18 +64,20 @@ def test_a_run_cleans_up_and_stays_due_after_a_transfer_and_after_sigterm(form, 
     program = PROGRAMS[form]
     for short, endless in ENDLESS_WORK.items():
         program = program.replace(short, endless)
-    with leading(program, tmp_path) as (process, (other, _)):
+    with leading(program, tmp_path) as (process, (other, third)):
         first = process.line("sending report")
         other.transfer_leadership("n2")
         process.line("cleaned up")
         other.transfer_leadership("n1")
         second = process.line(lambda line: "sending report" in line and line != first)
+        term = max(node.status()["term"] for node in (other, third))
 
         terminate(process)
 
+        assert max(node.status()["term"] for node in (other, third)) > term, "no hand-over"
         assert int(first.split()[-1]) < int(second.split()[-1])
         assert process.out[-1] == "cleaned up"
-        assert other.call(Schedule.next_run) == 0  # This needs a leader, so n1 has handed over.
+        assert other.call(Schedule.next_run) == 0
 
 
 @pytest.mark.parametrize("leader", ["n1", "n2"])

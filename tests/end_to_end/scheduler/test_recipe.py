@@ -78,6 +78,7 @@ async def test_an_interrupted_run_is_repeated_at_once_and_fenced_off_in_the_same
 
     (first_term, first), (second_term, second) = runs
     assert first_term == second_term
+    assert first < second
     exec(FENCE, page := {})
     with closing(sqlite3.connect(":memory:")) as database:
         database.execute("CREATE TABLE report AS SELECT '' AS text, 0 AS token")
