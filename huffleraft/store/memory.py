@@ -250,12 +250,9 @@ class MemoryStore:
     async def scan(self, prefix: str, first: str, *, rows_max: int, bytes_max: int) -> Scanned:
         """Return flushed rows whose keys start with *prefix*. See `ports.Rows.scan`."""
         await self._begin(writing=False)
-        begin = max(key_bytes(prefix), key_bytes(first))
-        asked = (
-            (key_text(key), row)
-            for key, row in _by_key(self._disk.rows)
-            if begin <= key < key_bytes(prefix) + CLIENTS_END
-        )
+        begin, end = max(key_bytes(prefix), key_bytes(first)), key_bytes(prefix) + CLIENTS_END
+        rows = {key: row for key, row in self._disk.rows.items() if begin <= key_bytes(key) < end}
+        asked = ((key_text(key), row) for key, row in _by_key(rows))
         return Scanned.of(asked, rows_max=rows_max, bytes_max=bytes_max)
 
     async def sessions(self) -> Mapping[LogIndex, SessionRow]:

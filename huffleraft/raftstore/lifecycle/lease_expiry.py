@@ -20,6 +20,13 @@ _log = logging.getLogger("huffleraft.node")
 _AT_ONCE: Final = 16
 """The maximum number of leases to end in one log entry."""
 
+_SPARE_ENTRIES: Final = 8
+"""How many such entries a round has beyond those that make up for newly granted leases.
+
+A backlog therefore shrinks in every round, however many writers there are. Ending all of it at once
+would make the other requests wait, including renewals.
+"""
+
 
 async def expire_leases(node: Node, machine: KvStateMachine, clock_drift: float) -> None:
     """Check for expired leases and end them, until this task is cancelled.
@@ -28,18 +35,36 @@ async def expire_leases(node: Node, machine: KvStateMachine, clock_drift: float)
     this function slows its own measure of time by that fraction. A lease therefore never expires
     earlier than its holder expects.
     """
+    granted = 0
     while True:
         term = _leadership_term(node)
         over = machine.lease_deadlines.tick(node.now() * (1 - clock_drift), term)
         try:
-            for start in range(0, len(over), _AT_ONCE):
-                await _end(node, machine, over[start : start + _AT_ONCE], term)
+            start = 0
+            while leases := over[start : start + granted + _SPARE_ENTRIES * _AT_ONCE]:
+                start += len(leases)
+                granted = await _end_round(node, machine, leases, term)
         # It is safe to ignore a failed write, because a new leader restarts every lease's TTL.
-        except HuffleraftError as error:
-            _log.debug("%d expired leases cannot be ended yet: %s", len(over), error)
+        except* HuffleraftError as errors:
+            _log.debug("%d expired leases cannot be ended yet: %s", len(over), errors.exceptions[0])
             over = []
         if not over:  # an ended lease may still have keys to delete, so sleep only when idle
             await anyio.sleep(TICK)
+
+
+async def _end_round(
+    node: Node, machine: KvStateMachine, leases: list[int], term: Term | None
+) -> int:
+    """End *leases* concurrently. Return by how many the other leases have grown meanwhile."""
+
+    def count_others() -> int:
+        return len(machine.leases) - sum(lease in machine.leases for lease in leases)
+
+    before = count_others()
+    async with anyio.create_task_group() as tasks:
+        for start in range(0, len(leases), _AT_ONCE):
+            tasks.start_soon(_end, node, machine, leases[start : start + _AT_ONCE], term)
+    return max(0, count_others() - before)
 
 
 async def _end(node: Node, machine: KvStateMachine, leases: list[int], term: Term | None) -> None:

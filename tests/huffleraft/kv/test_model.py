@@ -20,6 +20,7 @@ from tests.huffleraft.kv.replicas import REACHABLE, run_replicas
 ENTRIES = 200
 
 NOT_LIMITS = {
+    "raftstore.lifecycle.lease_expiry._SPARE_ENTRIES": "a factor of `_AT_ONCE`",
     "kv.branches._DIGITS_MAX": "the syntax of a number; the workload has 19 and 20 digits",
     "kv.commands.CONDITIONAL_SINCE": "a level",
     "kv.transactions.TRANSACTIONS_SINCE": "a level",

@@ -1,0 +1,48 @@
+"""Expiry keeps up with any number of writers, and leaves room for other requests."""
+
+from itertools import count
+
+import anyio
+import pytest
+
+from huffleraft import MemoryDisk, RaftStore
+from huffleraft.raftstore import Grant
+from huffleraft.raftstore.lifecycle import lease_expiry
+from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture
+async def store(monkeypatch):
+    """A node whose rounds of expiry take 0.2 s, and have two spare leases."""
+    monkeypatch.setattr(lease_expiry, "_AT_ONCE", 1)
+    monkeypatch.setattr(lease_expiry, "_SPARE_ENTRIES", 2)
+    async with RaftStore.open(MemoryDisk(), listen=None) as store:
+        write = store._node.api.write
+
+        async def slowly(*arguments, **options):
+            await anyio.sleep(0.2)
+            return await write(*arguments, **options)
+
+        store._node.api.write = slowly
+        yield store
+
+
+async def test_writers_cannot_outrun_expiry(store):
+    ids = count(1)
+    for _ in range(60):
+        await store.transact(*(Grant(1, next(ids)) for _ in range(8)))
+        await anyio.sleep(0.2)
+
+    assert len(store._opened.machine.leases) <= 8 * 20  # those of the last four seconds
+
+
+async def test_a_backlog_is_ended_in_rounds(store):
+    leases, sizes = store._opened.machine.leases, set()
+    await store.transact(*(Grant(1, lease) for lease in range(1, 7)))
+    while leases:
+        sizes.add(len(leases))
+        await anyio.sleep(0.07)
+
+    assert sizes >= {6, 4, 2}
