@@ -310,6 +310,8 @@ class Operation:
         self._attempts.append(response.attempt)
         if response.attempt.status is not None:
             self._state.note_answer(endpoint)
+        elif response.attempt.code == "unreachable":
+            self._state.note_unreachable(endpoint)
         if self._patience.retries and _took_too_long(response.attempt, request, seconds, sent):
             self._state.mark_silent(endpoint)
         return response

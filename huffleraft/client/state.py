@@ -88,6 +88,7 @@ class ClientState:
         self._endpoint = self._endpoints[self._position]
         self._silent_until: dict[str, float] = {}
         self._unanswered_since: dict[str, float] = {}
+        self._unreachable: set[str] = set()
         self.confirmed_at = time.monotonic()
         """The time at which a watch last confirmed that the client's current node is up to date."""
         self.has_sessions = self.patience.sessions
@@ -136,6 +137,11 @@ class ClientState:
     def note_answer(self, endpoint: str) -> None:
         """Record that *endpoint* has responded to a request."""
         self._unanswered_since.pop(endpoint, None)
+        self._unreachable.discard(endpoint)
+
+    def note_unreachable(self, endpoint: str) -> None:
+        """Record that no connection to *endpoint* could be made."""
+        self._unreachable.add(endpoint)
 
     def is_silent(self, endpoint: str) -> bool:
         """Return whether *endpoint* has recently let a request time out."""
@@ -169,11 +175,13 @@ class ClientState:
     def _after(self, position: int) -> int:
         """Return the position of the endpoint that follows *position* in the list.
 
-        Endpoints that recently timed out are skipped, unless all of them did.
+        Endpoints that recently timed out are skipped, unless all the others are unreachable.
         """
         count = len(self._endpoints)
         others = [(position + step) % count for step in range(1, count + 1)]
-        return next((one for one in others if not self.is_silent(self._endpoints[one])), others[0])
+        prompt = [one for one in others if not self.is_silent(self._endpoints[one])]
+        is_hopeless = all(self._endpoints[one] in self._unreachable for one in prompt)
+        return others[0] if is_hopeless else prompt[0]
 
     @property
     def free_sessions(self) -> tuple[int, ...]:

@@ -14,6 +14,7 @@ from huffleraft.client import (
     state,
     watch_requests,
 )
+from huffleraft.client.messages import unreachable
 from huffleraft.client.state import ClientState
 from huffleraft.errors import BadRequest, HistoryGone
 from tests.huffleraft.client.model_cluster import BALANCER, NODES, ModelCluster, stepping
@@ -146,3 +147,17 @@ def test_a_watch_that_resumes_beyond_the_end_of_the_log_is_refused(connect):
 def test_a_watch_of_both_a_key_and_a_prefix_is_refused(connect):
     with pytest.raises(BadRequest, match="not both"):
         watch_requests.WatchRequests(connect(ModelCluster("a:1", writes=[])), "k", "p/")
+
+
+def test_a_node_that_was_silent_is_tried_again_if_the_others_refuse_connections(connect):
+    cluster = ModelCluster(NODES[0])
+    send = cluster._send
+    cluster._send = lambda one: (
+        send(one) if one.endpoint == NODES[0] else unreachable(one.endpoint, "refused")
+    )
+    client = connect(cluster)
+    client.mark_silent(NODES[0])
+    client.next_endpoint(NODES[0])
+
+    assert cluster.run(get(client)).served.endpoint == NODES[0]
+    assert cluster.now < 0.5
