@@ -148,6 +148,12 @@ class MemberOperations:
             if (own := await self._answer_from_own_removal(request, deadline)) is None:
                 raise
             answer = own
+        except MemberRefused:
+            # An empty node may have joined on its own since we asked it. It has not lost its disk.
+            was_empty = any(one.empty for one in request.admit)
+            if not was_empty or await self._build_request(change, deadline) == request:
+                raise
+            return await self._step(change, deadline - anyio.current_time())
         changed = decode_change(request, answer, self._node.server.configuration)
         return ApiOutcome(changed, answer.index, answer.term)
 

@@ -47,6 +47,9 @@ _STEP_SECONDS: Final = 5.0
 _SEEDS_SECONDS: Final = 2.0
 """How many seconds a joining node tries a list of endpoints before it rebuilds the list."""
 
+_ELECTIONS: Final = 3
+"""Both timeouts are at least this many times `election_min`, which is longer on slow links."""
+
 _PENDING_TOLERATED: Final = 20
 """How many temporary refusals to ignore before logging a warning.
 
@@ -98,6 +101,7 @@ class Joining:
         self._seeds = opened.seeds
         self._learner = opened.learner
         self._tls = opened.credentials.files if opened.credentials is not None else None
+        self._seconds_min = _ELECTIONS * opened.settings.election_min
         self._warned = ""
         self._joined = anyio.Event()
 
@@ -154,7 +158,8 @@ class Joining:
         only_moves = not self._seeds and server.id in server.configuration.learners
         learner = self._learner or only_moves
         if server.leader is not None:
-            await self._own.join(self._address, learner=learner, timeout=_STEP_SECONDS)
+            seconds = max(_STEP_SECONDS, self._seconds_min)
+            await self._own.join(self._address, learner=learner, timeout=seconds)
         elif endpoints := self._endpoints():
             await self._ask(endpoints, learner)
 
@@ -172,9 +177,8 @@ class Joining:
         from huffleraft.client import Client, OperationFailed, Patience  # noqa: PLC0415
 
         node_id = self._node.server.id
-        async with Client(
-            endpoints, patience=Patience(total=_SEEDS_SECONDS), tls=self._tls
-        ) as client:
+        patience = Patience(total=max(_SEEDS_SECONDS, self._seconds_min))
+        async with Client(endpoints, patience=patience, tls=self._tls) as client:
             try:
                 await client.join(self._address, node_id=node_id, learner=learner)
             except OperationFailed as failed:

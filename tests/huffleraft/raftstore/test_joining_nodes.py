@@ -5,8 +5,11 @@ from dataclasses import replace
 
 import anyio
 import pytest
+from msgspec import structs
 
-from huffleraft import MemoryDisk, RaftStore, SessionStamp
+from huffleraft import Client, MemoryDisk, RaftStore, SessionStamp
+from huffleraft.errors import MemberRefused
+from huffleraft.service.members import MemberOperations
 from tests.huffleraft.raftstore.stores import PATIENCE, SWIFT, free_addresses, growing_cluster
 
 pytestmark = pytest.mark.anyio
@@ -22,6 +25,36 @@ async def test_sessions_have_owners_on_a_node_whose_log_is_still_empty():
 
         await new.local_api.patient.set("k", b"", session=stamp, owner="ann", timeout=PATIENCE)
         assert (await first.local_api.set("k", b"", session=stamp, owner="ann")).result.replayed
+
+
+async def test_a_node_that_has_joined_since_it_was_seen_empty_has_not_lost_its_disk(monkeypatch):
+    identify, emptiness = MemberOperations._identify, [True]
+
+    async def outdated(*arguments):
+        welcome = await identify(*arguments)
+        return structs.replace(welcome, empty=bool(emptiness and emptiness.pop()))
+
+    async with growing_cluster(size=2) as cluster:
+        first, address = cluster.running["n1"], cluster.addresses["n2"]
+        await first.set("k", b"")  # so that the change is applied
+        monkeypatch.setattr(MemberOperations, "_identify", outdated)
+
+        assert (await first.join(address)).done
+        emptiness += [True, True]
+        with pytest.raises(MemberRefused, match="its disk is gone"):
+            await first.join(address)
+
+
+async def test_a_node_with_long_election_timeouts_waits_longer_for_its_seeds(monkeypatch):
+    join, timeouts = Client.join, []
+
+    def recording(client, *arguments, **options):
+        timeouts.append(client._state.patience.total)
+        return join(client, *arguments, **options)
+
+    monkeypatch.setattr(Client, "join", recording)
+    async with growing_cluster(replace(SWIFT, election_min=4, election_max=8), size=2):
+        assert set(timeouts) == {12}
 
 
 @pytest.mark.parametrize(
