@@ -78,20 +78,23 @@ class Retries:
         retried = (*_TEMPORARY, errors.OutcomeUnknown) if repeatable else _TEMPORARY
         deadline = anyio.current_time() + seconds
         unknown: errors.HuffleraftError | None = None
-        while True:
-            try:
-                return await attempt(deadline - anyio.current_time())
-            except retried as error:
-                if not error.definite:
-                    unknown = error
-                if await self._wait_to_retry(deadline):
-                    continue
-                # A later refusal does not undo an attempt that may yet take effect.
-                if unknown is not None:
-                    raise unknown from None
-                if isinstance(error, errors.NoLeader) and (full := self._node.disk_full):
-                    raise full from None  # the disk may have filled up during the wait
-                raise
+        try:
+            while True:
+                try:
+                    return await attempt(deadline - anyio.current_time())
+                except retried as error:
+                    if not error.definite:
+                        unknown = error
+                    if await self._wait_to_retry(deadline):
+                        continue
+                    if isinstance(error, errors.NoLeader) and (full := self._node.disk_full):
+                        raise full from None  # the disk may have filled up during the wait
+                    raise
+        except errors.HuffleraftError as last:
+            # A later refusal does not undo an attempt that may yet take effect.
+            if unknown is not None and last.definite:
+                raise unknown from last
+            raise
 
     async def _wait_to_retry(self, deadline: float) -> bool:
         """Pause, then wait until a leader is known. Return False if *deadline* comes first."""

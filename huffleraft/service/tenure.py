@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Final
 
 import anyio
@@ -39,6 +40,7 @@ class Tenure:
         self._limit = limit
         self._expires = confirmed + limit
         self._is_only_voter = False
+        self._links_lost: int | None = None
         self._has_ended = False
         self._wakeup = Wakeup()
         node.on_change.add(self._update)
@@ -97,16 +99,23 @@ class Tenure:
             node.on_change.discard(self._update)
             self._wakeup.set()
             return
-        now = node.now()
-        if (silence := 0 if self._is_only_voter else node.staleness) is not None:
-            self._expires = max(self._expires, now - silence + self._limit)
+        supported = node.now() if self._is_only_voter else node.supported_at
+        expires = -math.inf if supported is None else supported + self._limit
+        if node.links_lost == self._links_lost:
+            self._expires = max(self._expires, expires)  # new voters may not have responded yet
+        else:
+            # A follower whose connection closes does not wait for `election_min` (decision 21).
+            self._links_lost, self._expires = node.links_lost, expires
+            self._wakeup.set()
         self._is_only_voter = node.server.configuration.is_quorum({node.server.id})
 
 
 def _leading_term(node: Node) -> Term | None:
-    """Return the term in which *node* leads, unless it closes or has told a successor to run."""
+    """Return the term in which *node* leads, unless it closes or a successor may be running."""
     server = node.server
     if node.closed is not None or not isinstance(server.role, Leader):
+        return None
+    if not server.configuration.has_vote(server.id):  # a voter that stays alone leads at once
         return None
     transfer = server.role.transfer
     return None if transfer is not None and transfer.told else server.current_term

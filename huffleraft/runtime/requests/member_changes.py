@@ -85,8 +85,13 @@ class MemberChanges:
         """Return whether the state machine has applied the removal of *node*."""
         return node in self._context.machine.former_members
 
-    def event_for(self, ref: Ref, payload: bytes) -> ConfigurationRequested | HuffleraftError:
-        """Return the core's event for the change in *payload*, or the error that rejects it."""
+    def event_for(
+        self, ref: Ref, payload: bytes, absent: Sequence[NodeId] = ()
+    ) -> ConfigurationRequested | HuffleraftError:
+        """Return the core's event for the change in *payload*, or the error that rejects it.
+
+        The change must not depend on the *absent* peers, unless it is forced.
+        """
         server = self._context.server
         members = _Members.of(server.configuration)
         # This node is not the leader, so the core will reject the change and name the leader.
@@ -110,23 +115,23 @@ class MemberChanges:
         _apply(change, members)
         if not members.voters:
             return _no_voters_left(change)
-        if not (change.force or self._keeps_a_quorum(server, members)):
+        if not (change.force or self._keeps_a_quorum(server, members, absent)):
             return self.risk(payload)
         return members.to_event(ref, force=change.force, level=change.level)
 
-    def _keeps_a_quorum(self, server: Server, members: _Members) -> bool:
-        """Return whether the connected nodes form a quorum of both the old and the new voters.
+    def _keeps_a_quorum(self, server: Server, members: _Members, absent: Sequence[NodeId]) -> bool:
+        """Return whether the connected nodes, less the *absent*, are an old and a new quorum.
 
         The check is skipped if the voters do not change. The core has a similar check, but it is
         based on missing responses, so it detects a crash only after a timeout. A closed connection
-        reveals the crash immediately.
+        or a failed transfer reveals it sooner.
         """
         wanted = Configuration.of(members.voters, members.learners)
         first = server.configuration.entering(wanted)
         if first.voters == server.configuration.voters:
             return True
         connected = {node for node in first.electors if self._context.network.reaches(node)}
-        return first.is_quorum({server.id, *connected})
+        return first.is_quorum({server.id, *connected.difference(absent)})
 
     def encode_roles(self, payload: bytes) -> bytes:
         """Encode the role, voter or learner, of each node that *payload* adds or promotes."""

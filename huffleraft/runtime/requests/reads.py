@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 
 import anyio
 from anyio.abc import TaskGroup
@@ -117,11 +118,12 @@ class Contact:
     use unbounded memory.
     """
 
-    __slots__ = ("_answered", "_led")
+    __slots__ = ("_answered", "_led", "_lost")
 
     def __init__(self) -> None:
         self._led: float | None = None
         self._answered: dict[NodeId, float] = {}
+        self._lost: set[NodeId] = set()
 
     def heard(self, message: Message, server: Server, now: float) -> None:
         """Record a peer's *message*, which *server* handled at time *now*."""
@@ -133,6 +135,20 @@ class Contact:
             isinstance(server.role, Leader) and server.configuration.has_vote(message.source)
         ):
             self._answered[message.source] = now
+            self._lost.discard(message.source)
+
+    def link_lost(self, peer: NodeId) -> None:
+        """Record that a connection to or from *peer* has closed."""
+        if peer in self._answered:
+            self._lost.add(peer)
+
+    def is_lost(self, peer: NodeId) -> bool:
+        """Return whether a connection of the voter *peer* has closed since it last responded."""
+        return peer in self._lost
+
+    def responded(self, peer: NodeId) -> float:
+        """Return when the voter *peer* last responded to this node as its leader."""
+        return self._answered.get(peer, -math.inf)
 
     def last(self, server: Server, now: float) -> float | None:
         """Return the seconds since the last contact with the cluster, or None if there was none."""
@@ -140,16 +156,20 @@ class Contact:
         known = [moment for moment in moments if moment is not None]
         return now - max(known) if known else None
 
-    def quorum_heard(self, server: Server, now: float) -> float | None:
+    def quorum_heard(
+        self, server: Server, now: float, counts: Callable[[NodeId], bool] = lambda _: True
+    ) -> float | None:
         """Return the last time that *server* was in contact with a quorum, or None if never.
 
-        Every member of that quorum has responded at or after the returned time.
+        Every member of that quorum has responded at or after the returned time. Only the peers that
+        *counts* accepts can be in it.
         """
         configuration, heard = server.configuration, {server.id}
         if configuration.is_quorum(heard):
             return now
         for peer, moment in sorted(self._answered.items(), key=lambda item: -item[1]):
-            heard.add(peer)
+            if counts(peer):
+                heard.add(peer)
             if configuration.is_quorum(heard):
                 return moment
         return None

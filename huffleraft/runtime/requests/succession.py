@@ -19,37 +19,72 @@ from huffleraft.core import (
 )
 from huffleraft.core.membership import configuration_request
 from huffleraft.runtime.context import Context
-from huffleraft.runtime.requests.leadership import disconnected_peers
+from huffleraft.runtime.requests.reads import Contact
 
 
 class Succession:
-    """Starts such transfers through *handle*. The node that asked for the removal repeats it."""
+    """Starts such transfers through *handle*. The node that asked for the removal repeats it.
+
+    It also remembers the targets of all transfers that have failed in this term.
+    """
 
     def __init__(
-        self, context: Context, handle: Callable[[Event], object], new_ref: Callable[[], Ref]
+        self,
+        context: Context,
+        contact: Contact,
+        handle: Callable[[Event], object],
+        new_ref: Callable[[], Ref],
     ) -> None:
         self._context = context
+        self._contact = contact
         self._handle = handle
         self._new_ref = new_ref
-        self._tried: tuple[Term, NodeId] = 0, ""
+        self._term: Term = 0
+        self._target: NodeId | None = None
+        self._failed_at: dict[NodeId, float] = {}
+
+    def review(self) -> None:
+        """Note whether a transfer has begun or failed since the last call."""
+        server = self._context.server
+        if server.current_term != self._term:
+            self._term, self._target, self._failed_at = server.current_term, None, {}
+        if isinstance(server.role, Leader):
+            transfer = server.role.transfer
+            if transfer is None and self._target is not None:
+                self._failed_at[self._target] = self._context.clock.now()
+            self._target = None if transfer is None else transfer.to
+
+    def absent_peers(self) -> tuple[NodeId, ...]:
+        """Return the peers that are known to be away. The core notices their silence only later.
+
+        Such a peer has no connection. Or it has failed to take over, and has not responded since
+        the middle of that attempt.
+        """
+        self.review()
+        context = self._context
+        silent = [
+            peer
+            for peer, failed in self._failed_at.items()
+            if self._contact.responded(peer) < failed - context.settings.transfer / 2
+        ]
+        peers = context.server.peers
+        return tuple(peer for peer in peers if peer in silent or not context.network.reaches(peer))
 
     def prepare_for(self, change: ConfigurationRequested) -> None:
         """Start a transfer if the core would accept *change*, and it removes this leader.
 
         The core then rejects *change*, because a transfer is pending. The leader commits its own
-        removal if the change is forced, if no voter that stays can take over, or if one has failed
-        to do so in this term although it is still connected.
+        removal if the change is forced, or if each voter that stays is absent, is too far behind or
+        has recently failed to take over.
         """
-        server, staying = self._context.server, dict(change.voters)
-        term, target = self._tried
-        has_failed = term == server.current_term and self._context.network.reaches(target)
-        if server.id in staying or change.force or has_failed:
+        context, server, staying = self._context, self._context.server, dict(change.voters)
+        if server.id in staying or change.force:
             return
         if configuration_request(server, change)[0].log.last_index == server.log.last_index:
             return
+        # A failure counts for twice as long as it takes to try every voter.
+        recently = context.clock.now() - 2 * len(staying) * context.settings.transfer
+        tried = (peer for peer, failed in self._failed_at.items() if failed > recently)
         leaving = (peer for peer in server.peers if peer not in staying)
-        excluded = (*leaving, *disconnected_peers(self._context))
+        excluded = (*self.absent_peers(), *leaving, *tried)
         self._handle(TransferRequested(self._new_ref(), None, excluded))
-        role = self._context.server.role
-        if isinstance(role, Leader) and role.transfer is not None:
-            self._tried = server.current_term, role.transfer.to

@@ -11,6 +11,7 @@ from huffleraft.core import AppendEntriesRequest
 from huffleraft.errors import Halted, LeadershipLost, Stopping, StorageFailed
 from huffleraft.runtime.clock import BoottimeClock
 from huffleraft.runtime.requests.queue import RequestQueue
+from huffleraft.service.tenure import Tenure
 from tests.huffleraft.raftstore.notebooks import SETTINGS, Notebook, running
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
@@ -75,6 +76,39 @@ async def test_a_body_ends_before_its_successor_begins(fault):
                 tasks.start_soon(leader.transfer_leadership)
         await second.wait()
         assert events == [("begins", 0), "ends", ("begins", 1)]
+        tasks.cancel_scope.cancel()
+
+
+@pytest.mark.parametrize("other", ["healthy", "closed", "silent"])
+async def test_a_follower_whose_connection_has_closed_does_not_count_for_the_quorum(other):
+    async with running() as (cluster, leader, (first, second)):
+        with suppress(LeadershipLost):
+            async with leader.leadership():
+                if other == "closed":
+                    await cluster.crash(second.node_id)
+                elif other == "silent":
+                    cluster.isolate(second.node_id)
+                await anyio.sleep(2 * SETTINGS.election_min)
+                closed = anyio.current_time()
+                await cluster.crash(first.node_id)
+                await anyio.sleep(2 * SETTINGS.election_min)
+
+        lasted = anyio.current_time() - closed
+        assert lasted > SETTINGS.election_min if other == "healthy" else lasted < SETTINGS.heartbeat
+
+
+async def test_a_leader_that_removes_itself_leaves_before_the_last_voter_leads():
+    async with running(size=2) as (cluster, leader, (last,)), anyio.create_task_group() as tasks:
+        tenure = await Tenure.begin(leader._node, SETTINGS)
+
+        def hide_the_successor():
+            if not leader.server.configuration.has_vote(leader.node_id):
+                cluster.cut(last.node_id, leader.node_id)
+
+        leader._node.on_change.add(hide_the_successor)
+        tasks.start_soon(lambda: leader.remove(leader.node_id, force=True))
+        async with last.leadership():
+            assert not tenure.is_held
         tasks.cancel_scope.cancel()
 
 

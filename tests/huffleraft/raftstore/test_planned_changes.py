@@ -1,4 +1,4 @@
-"""What a leader does before it stops or is removed. `verification/maintenance` adds the load."""
+"""What a leader does before it stops or is removed. The search `changes` adds the load."""
 
 import anyio
 import pytest
@@ -7,10 +7,10 @@ from huffleraft import MemoryHub
 from huffleraft.codec.levels import NEWEST
 from huffleraft.codec.peer_messages import Forward, Forwarded
 from huffleraft.core import AppendEntriesRequest, TimeoutNow
-from huffleraft.errors import MemberRemoved, NoSuchMember, QuorumAtRisk
+from huffleraft.errors import MemberRemoved, NoSuchMember, OutcomeUnknown, QuorumAtRisk, Stopping
 from huffleraft.raftstore.lifecycle import bootstrap
 from huffleraft.runtime.requests.change_requests import ChangeRequest
-from tests.huffleraft.raftstore.stores import SWIFT, stores
+from tests.huffleraft.raftstore.stores import SWIFT, has_everything, stores
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
 
 pytestmark = pytest.mark.anyio
@@ -82,12 +82,54 @@ async def test_a_removal_that_is_refused_leaves_the_leader_in_place(error):
 
 async def test_a_leader_commits_its_own_removal_if_nobody_takes_over():
     async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
-        leader, *_ = await settled(cluster)
+        leader, *followers = await settled(cluster)
         hub.holds = lambda _, message: isinstance(message, TimeoutNow)
 
         await leader.remove(leader.node_id)
 
-        assert len(hub.held) == 1
+        assert sorted(to for _, to, _ in hub.held) == [one.node_id for one in followers]
+
+
+async def test_a_leader_stays_if_its_removal_needs_the_voter_that_has_failed_to_take_over():
+    async with stores(None, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
+        leader, hung, healthy = await settled(cluster)
+        hub.holds = lambda to, _: to == hung.node_id
+
+        with pytest.raises(QuorumAtRisk):
+            await leader.remove(leader.node_id)
+
+        assert await healthy.add("count") == 1
+        hub.holds = lambda *_: False
+        await cluster.until(lambda: has_everything(leader, hung.node_id))
+        assert await leader.transfer_leadership(hung.node_id) == hung.node_id
+
+
+@pytest.mark.parametrize("change", ["remove", "close"])
+async def test_a_healthy_voter_takes_over_if_the_first_choice_hangs(change):
+    async with stores(None, 5, hub=(hub := Hub()), nodes_may_fail=True) as cluster:
+        leader, hung, second, *_ = await settled(cluster)
+        hub.holds = lambda to, _: to == hung.node_id
+
+        await (leader.remove if change == "remove" else cluster.close)(leader.node_id)
+
+        assert leader.server.vote.voted_for == second.node_id
+
+
+@pytest.mark.parametrize("later", [Stopping(), QuorumAtRisk("too few respond")])
+async def test_no_refusal_hides_an_attempt_whose_outcome_is_unknown(later, monkeypatch):
+    errors = [OutcomeUnknown("the connection was lost"), later]
+
+    async def fail(*_, **__):
+        raise errors.pop(0)
+
+    async with stores(None) as cluster:
+        _, asking, other = await settled(cluster)
+        monkeypatch.setattr(asking._node.api, "change_members", fail)
+
+        with pytest.raises(OutcomeUnknown) as caught:
+            await asking.remove(other.node_id)
+
+        assert caught.value.__cause__ is later
 
 
 async def test_another_voter_takes_over_if_the_first_choice_turns_out_to_have_stopped():
