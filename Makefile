@@ -152,8 +152,8 @@ schedules: with-test ## test the core on random event schedules, with a new seed
 search: with-spec ## run all simulators and searches with fresh seeds; print totals, and how to repeat each failure (FOR=, CORES=, ONLY=, SEED=, BUG=)
 	$(SEARCH) $(ONLY) --for $(FOR) $(addprefix --bug ,$(filter-out all,$(BUG))) --keep-going --complete $(ARGS)
 
-simulation: with-test ## run the simulators of the core, of hosts, of nodes and of clients (SEED=, CPU= seconds for each)
-	$(SEARCH) core hosts nodes alone clients --seconds $(CPU) --complete --counts $(ARGS)
+simulation: with-test ## run the simulators of the core, of hosts, of nodes and of the whole service (SEED=, CPU= seconds for each)
+	$(SEARCH) core hosts nodes alone everything --seconds $(CPU) --complete --counts $(ARGS)
 
 progress: with-test ## check that a connected quorum makes progress while all other faults stay (SIMULATORS=, SEED=, COUNT= runs of each)
 	$(if $(strip $(SIMULATORS)),,$(error SIMULATORS is empty; choose from core, hosts and nodes))
@@ -188,7 +188,7 @@ mutants: with-test ## check that the tests catch known bugs of Raft implementati
 	$(BIN)/python -m tests.bugs.known_bugs --bug $(BUG) --layer $(LAYER) --tier $(TIER) $(ARGS)
 
 clientbugs: with-test ## check that a general check catches each planted bug in locks, watches and retries
-	$(BIN)/python -m tests.verification.client_simulator.planted_bugs $(ARGS)
+	$(BIN)/python -m tests.verification.service_simulator.planted_bugs $(ARGS)
 
 hostile: with-fuzzing ## fuzz the HTTP API against /v1/openapi.json; check that nodes survive 100,000 bad frames and 10,000 untrusted TLS callers (FRAMES=)
 	HUFFLERAFT_FRAMES=$(FRAMES) $(STAGE) $(ARGS)

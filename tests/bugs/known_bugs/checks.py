@@ -114,7 +114,7 @@ class Spec(Check):
 
 @dataclass(frozen=True)
 class Clients(Check):
-    """The client simulator must report a failure of the check called *name*.
+    """The search `clients` must report a failure of the check called *name*.
 
     It runs with the given *workload* and *faults*. Seeds are tried in order, starting at *seed*.
     """
@@ -150,6 +150,14 @@ class Maintenance(Check):
 
     name: str
     row: str | None = None
+
+
+@dataclass(frozen=True)
+class Meeting(Check):
+    """The service simulator must fail the check *name* in *scene*, which passes without the bug."""
+
+    name: str
+    scene: str
 
 
 @dataclass(frozen=True)

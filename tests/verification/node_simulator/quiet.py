@@ -56,13 +56,13 @@ def check_quiet(store: RaftStore) -> None:
     for name, left in _left(store):
         _require_equal(name, left, 0)
     members = len(store._node.server.configuration.members)
-    for name, held in _collections(store._node._loop, "node", {id(store._node._context)}):
+    for name, held in collections_in(store._node._loop, "node", {id(store._node._context)}):
         # A queue is empty; a table has a row for each peer at most, or for each of a few kinds.
         most = 0 if isinstance(held, list | deque) else max(members, len(Timer))
         require(len(held) <= most, "NothingIsKept", "{} has {}", name, len(held))
 
 
-def _collections(part: object, path: str, seen: set[int]) -> Iterator[tuple[str, Sized]]:
+def collections_in(part: object, path: str, seen: set[int]) -> Iterator[tuple[str, Sized]]:
     """Yield every collection inside *part*, so that new ones are checked automatically."""
     if isinstance(part, list | deque | dict | set):
         yield path, part
@@ -70,7 +70,7 @@ def _collections(part: object, path: str, seen: set[int]) -> Iterator[tuple[str,
         seen.add(id(part))
         for name in sorted({*getattr(part, "__slots__", ()), *getattr(part, "__dict__", ())}):
             if name not in FORGOTTEN_LATER:
-                yield from _collections(getattr(part, name), f"{path}.{name}", seen)
+                yield from collections_in(getattr(part, name), f"{path}.{name}", seen)
 
 
 def _require_equal(name: str, told: int, true: int) -> None:

@@ -76,37 +76,24 @@ def nodes(*, alone: bool = False) -> Prepared:
     return Prepared(run, limits.reachable(alone=alone), completes)
 
 
-def clients(check: str | None = None, logs: Path | None = None, **choices: object) -> Prepared:
+def service(
+    preset: str, check: str | None = None, logs: Path | None = None, **choices: object
+) -> Prepared:
     from jepsen_lite.targets.huffleraft.simulation import system
-    from tests.verification.client_simulator import blocking_sockets
+    from tests.verification.service_simulator.callers import blocking_sockets
 
     clock = system.install()
     system.reseed(0)  # some modules draw numbers when they are imported
     time.sleep = blocking_sockets.sleep
-    from jepsen_lite.targets.huffleraft.simulation.loop import StandardError
-    from jepsen_lite.targets.huffleraft.simulation.node import parse_serve_options
-    from tests.verification.client_simulator.run import COMPLETES, run
+    from tests.verification.service_simulator import presets
+    from tests.verification.service_simulator.run import run
 
-    parse_serve_options(("serve", "--data-dir=none"))  # import this once, and not in each fork
-    sys.stderr = StandardError()
+    plan = getattr(presets, preset)
     return Prepared(
-        lambda seed, folder: run(
-            seed, clock, (logs or folder) / str(seed), stop_at=check, **choices
-        ),
-        completes=() if choices or check else COMPLETES,
+        lambda seed, folder: run(plan(seed, **choices), clock, folder, check=check, logs=logs),
+        presets.REQUIRED.get(preset, ()),
+        () if choices or check else presets.COMPLETES.get(preset, ()),
     )
-
-
-def maintenance(*, sequences: bool = True) -> Prepared:
-    from jepsen_lite.targets.huffleraft.simulation import system
-
-    clock = system.install()
-    system.reseed(0)  # some modules draw numbers when they are imported
-    from tests.verification.maintenance.plans import cell, sequence
-    from tests.verification.maintenance.run import REQUIRED, run
-
-    plan = sequence if sequences else cell
-    return Prepared(lambda seed, folder: run(plan(seed), clock, folder), REQUIRED)
 
 
 def progress(module: str, *, records: bool = False) -> Prepared:

@@ -46,10 +46,10 @@ def parse(arguments: Sequence[str]) -> Plan:
             parser.error(f"{name} cannot plant {bug}; name no search to run all that can")
     searches = [one for one in SEARCHES.values() if one.name in names or not names]
     searches = [one for one in searches if _accepts(one, bug)]
-    owners = {option: one for one in SEARCHES.values() for option in one.options}
+    owners = {option: one for one in reversed(SEARCHES.values()) for option in one.options}
     options = {name: given.pop(name) for name in owners if name in given}
     for name in options:
-        if name != "bug" and owners[name] not in searches:
+        if name != "bug" and not any(name in one.options for one in searches):
             parser.error(f"--{name} is an option of the search {owners[name].name}")
     if "images" in given and names != ["power-loss"]:
         parser.error("--images limits only power-loss, so name that search alone")
@@ -118,6 +118,11 @@ def _parser() -> argparse.ArgumentParser:
     add("--workload", choices=("requests", "watches", "streams", "locks"), help="the only workload")
     add("--faults", choices=("none", "follower", "one_node", "any"), help="the faults to inject")
     add("--duration", **time, help="how long faults last; 20s by default")
+
+    add = parser.add_argument_group(
+        "options of everything, clients, changes and maintenance",
+        "With either of them, a failure is not shrunk.",
+    ).add_argument
     add("--check", metavar="NAME", help="stop as soon as this check fails, and for no other")
     add("--logs", type=Path, metavar="FOLDER", help="keep the nodes' logs there")
     return parser

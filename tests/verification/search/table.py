@@ -22,6 +22,11 @@ class Search:
         return "bug" in self.options
 
 
+def _preset(name: str, about: str, *options: str) -> Search:
+    """Return a search of the service simulator."""
+    return Search(name, about, partial(adapters.service, name), (*options, "check", "logs"))
+
+
 _ROWS = (
     Search("core", "a cluster of cores", adapters.core, ("judge", "steps")),
     Search("hosts", "a cluster of Replica hosts", adapters.hosts),
@@ -30,18 +35,10 @@ _ROWS = (
     Search("operators", "whole nodes that are wiped, copied and added again", adapters.operators),
     Search("crossing", "three nodes on current, older, wiped or restored data", adapters.crossing),
     Search("alone", "one state machine and its store", partial(adapters.nodes, alone=True)),
-    Search(
-        "clients",
-        "the clients' locks, watches and retries",
-        adapters.clients,
-        ("workload", "faults", "duration", "check", "logs"),
-    ),
-    Search(
-        "changes",
-        "each planned change under each kind of call",
-        partial(adapters.maintenance, sequences=False),
-    ),
-    Search("maintenance", "sequences of planned changes under load", adapters.maintenance),
+    _preset("everything", "random callers, planned changes, faults and places, all together"),
+    _preset("clients", "the clients' locks, watches and retries", "workload", "faults", "duration"),
+    _preset("changes", "each planned change under each kind of call"),
+    _preset("maintenance", "sequences of planned changes under load"),
     Search(
         "progress-core",
         "a healed quorum of cores",

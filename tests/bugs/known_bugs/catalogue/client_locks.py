@@ -1,4 +1,4 @@
-"""Bugs in the clients' locks, which the client simulator must catch."""
+"""Bugs in the clients' locks, which the search `clients` must catch."""
 
 from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Clients

@@ -8,15 +8,14 @@ import anyio
 from huffleraft.client import OperationFailed
 from huffleraft.errors import HistoryGone
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
-from tests.verification.client_simulator.faults import Severity
-from tests.verification.client_simulator.requests import KEYS
-from tests.verification.client_simulator.world import (
-    PROMPT,
+from tests.verification.service_simulator.callers.hosts import (
     Host,
     any_duration,
     cancel_after,
     with_new_clients,
 )
+from tests.verification.service_simulator.callers.requests import KEYS
+from tests.verification.service_simulator.conditions import Severity
 
 PREFIXES = ("data/", "data/a/", "data/b/")
 
@@ -39,10 +38,12 @@ class Cursor:
 
     def __init__(self, world, name, *, key=None, prefix="", after=None, can_move=True):
         self._world = world
-        self._delays = {Severity.NONE: PROMPT}
+        self._delays = {Severity.NONE: world.place.prompt}
         """How long a change may take to arrive, by the worst fault."""
         if can_move:
-            self._delays[Severity.ONE_NODE] = _MOVE_SECONDS
+            self._delays[Severity.ONE_NODE] = (
+                _MOVE_SECONDS * world.place.pace + world.place.prompt - 1
+            )
         self.name = f"{name} of {key or prefix} (began at {world.now:.3f} s, after={after})"
         self._matches = (lambda one: one == key) if key else (lambda one: one.startswith(prefix))
         self.earliest = world.log.acknowledged if after is None else after
@@ -88,10 +89,12 @@ class Cursor:
         def check():
             if (life and life.is_dead) or not (pending := self.pending()):
                 return
-            late = world.now - max(began, world.log.applied_at[pending.index]) - world.poll_pause
+            late = (
+                world.now - max(began, world.log.applied_at[pending.index]) - world.place.poll_pause
+            )
             for severity, seconds in self._delays.items():
-                since = world.now - seconds - world.poll_pause
-                if late > seconds and world.faults.at_most(severity, since):
+                since = world.now - seconds - world.place.poll_pause
+                if late > seconds and world.conditions.at_most(severity, since):
                     world.fail("watch-prompt", f"{self.name} still lacks {pending}")
 
         world.checks.append(check)
@@ -112,7 +115,10 @@ class Cursor:
             world.require(is_gone, "watch-survives", f"{self.name} ended: {error}")
         except OperationFailed as error:
             world.counts["watch: no node answered"] += 1
-            is_excused = not world.faults.at_most(Severity.ONE_NODE, world.now - _GIVE_UP_SECONDS)
+            since, conditions = world.now - _GIVE_UP_SECONDS * world.place.pace, world.conditions
+            is_excused = not (
+                conditions.no_fault(since) or conditions.at_most(Severity.ONE_NODE, since)
+            )
             world.require(is_excused, "watch-survives", f"{self.name} ended: {error}")
 
 
@@ -142,11 +148,15 @@ class Watches:
 
     async def _watch_again_and_again(self, client, rng):
         while True:
-            await cancel_after(rng, any_duration(rng, 0.5, 30), self._watch(client, rng))
+            await cancel_after(
+                rng, any_duration(rng, 0.5, 30) * self._world.place.pace, self._watch(client, rng)
+            )
             await asyncio.sleep(0.1)
 
     async def _watch_once(self, client, rng):
-        await cancel_after(rng, rng.choice([1, 4, 25]), self._watch(client, rng))
+        await cancel_after(
+            rng, rng.choice([1, 4, 25]) * self._world.place.pace, self._watch(client, rng)
+        )
 
     async def _watch(self, client, rng):
         world, began = self._world, self._world.now
@@ -160,16 +170,19 @@ class Watches:
                     await asyncio.sleep(rng.choice([0, 1]))
                     await self._follow(changes, cursor, rng)
             else:
-                asyncio.get_running_loop().call_later(_START_SECONDS, self._start, cursor, began)
+                seconds = _START_SECONDS + 6 * world.place.round_trip
+                asyncio.get_running_loop().call_later(seconds, self._start, cursor, began)
                 await self._follow(watch, cursor, rng)
 
     def _start(self, cursor, began):
-        if self._world.faults.none(began):
+        if self._world.conditions.calm(began):
             cursor.has_started()
 
     async def _follow(self, changes, cursor, rng):
         is_slow = rng.random() < 0.2
-        timeout = any_duration(rng, 0.3, 1.2) if rng.random() < 0.4 else None
+        timeout = (
+            any_duration(rng, 0.3, 1.2) * self._world.place.prompt if rng.random() < 0.4 else None
+        )
         if timeout is not None:
             cursor.name += f", whose reader cancels each wait after {timeout:.2f} s,"
         while True:

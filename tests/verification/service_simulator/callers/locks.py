@@ -8,23 +8,20 @@ import math
 import time
 from contextlib import suppress
 
-from huffleraft.client import Compare, Delete, End, OperationFailed, Patience, Put
+from huffleraft.client import Client, Compare, Delete, End, OperationFailed, Put
 from huffleraft.errors import LockLost
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
-from tests.verification.client_simulator.faults import Severity
-from tests.verification.client_simulator.lock_checks import (
-    GUARDED,
-    TAMPERED,
-    TTL_MAX,
-    Attempt,
-    LockChecks,
-)
-from tests.verification.client_simulator.world import (
-    PROMPT,
+from tests.verification.service_simulator.callers.hosts import (
     Host,
     any_duration,
     cancel_after,
     with_new_clients,
+)
+from tests.verification.service_simulator.callers.lock_checks import (
+    GUARDED,
+    TAMPERED,
+    Attempt,
+    LockChecks,
 )
 
 KEYS = ("lock/a", "lock/b")
@@ -43,23 +40,25 @@ class _OldLock:
 class Locks:
     def __init__(self, world):
         self._world = world
-        self._checks = LockChecks(world, KEYS)
+        self.expiry = world.place.expiry(world.place.ttl + 1)
+        """Seconds in which a healthy cluster ends any of these leases that is not renewed."""
+        self._checks = LockChecks(world, KEYS, self.expiry)
 
     def start(self, rng):
         world = self._world
         Host(world, [self._contend] * rng.choice([1, 7]))
-        Host(world, [self._contend], Patience(sessions=rng.random() < 0.5))
+        Host(world, [self._contend], sessions=rng.random() < 0.5)
         for _ in range(2):
             Host(world, [with_new_clients(world, self._attempt)])
         if rng.random() < 0.5:
             Host(world, [self._contend_as_old_release])
         if rng.random() < 0.7:
             Host(world, [self._tamper])
-        if world.level < 5 and rng.random() < 0.5:
+        if world.place.level == 4 and not world.plan.steps and rng.random() < 0.5:
             Host(world, [self._upgrade])
 
     async def _upgrade(self, client, rng):
-        await asyncio.sleep(rng.uniform(0, 20))
+        await self._world.sleep(rng.uniform(0, 20))
         with suppress(OperationFailed):
             await client.upgrade()
             self._world.counts["lock: cluster upgraded meanwhile"] += 1
@@ -68,9 +67,12 @@ class Locks:
         while True:
             await self._attempt(client, rng)
 
+    async def attempt_on_node(self, caller):
+        await self._attempt(caller.api, caller.rng)
+
     def _new_attempt(self, rng, **fields):
         world, key = self._world, rng.choice(KEYS)
-        ttl = rng.randint(2, TTL_MAX)
+        ttl = world.place.ttl + rng.randint(-1, 1)
         attempt = Attempt(key, world.unique(key), ttl, NODE.get(), world.now, **fields)
         self._checks.add(attempt)
         return attempt
@@ -83,12 +85,14 @@ class Locks:
         attempt = self._new_attempt(rng, gives_up=world.now + 0.9 * patience)
         releasing = asyncio.get_running_loop().create_future()
         taking = self._take(client, rng, attempt, timeout, releasing)
-        if rng.random() < 0.15:
-            await cancel_after(rng, any_duration(rng, 0.0001, 0.01), taking, releasing)
-        else:
-            await cancel_after(rng, cancel, taking)
-        attempt.finished = world.now
-        await asyncio.sleep(rng.choice([0.01, 0.3, 2]) * rng.random())
+        try:
+            if rng.random() < 0.15:
+                await cancel_after(rng, any_duration(rng, 0.0001, 0.01), taking, releasing)
+            else:
+                await cancel_after(rng, cancel, taking)
+        finally:
+            attempt.finished = world.now
+        await self._world.sleep(rng.choice([0.01, 0.3, 2]) * rng.random())
 
     async def _take(self, client, rng, attempt, timeout, releasing):
         world = self._world
@@ -103,12 +107,14 @@ class Locks:
         except LockLost:
             world.counts["lock: lost"] += 1
             is_excused = attempt.tampered < math.inf
-            is_excused |= not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
+            is_excused |= not self._must_keep(attempt)
             world.require(is_excused, "lock-kept", f"{attempt} lost its lock")
         except OperationFailed as error:
             world.counts["lock: no node answered"] += 1
-            is_excused = not world.faults.at_most(Severity.FOLLOWER, attempt.asked)
-            is_excused |= not error.definite and not client._state.has_sessions
+            is_excused = not self._must_keep(attempt)
+            is_excused |= (
+                not error.definite and isinstance(client, Client) and not client._state.has_sessions
+            )
             # So few sessions are kept here that one may be evicted before its request is repeated.
             is_excused |= not error.definite and error.code == "session-unknown"
             world.require(is_excused, "lock-kept", f"{attempt} failed: {error}")
@@ -122,10 +128,16 @@ class Locks:
             world.counts[f"lock: cancelled while {stage}"] += 1
             raise
 
+    def _must_keep(self, attempt):
+        conditions, node = self._world.conditions, self._world.cluster.processes.get(attempt.life)
+        if node and not (node.stays and conditions.no_fault(attempt.asked)):
+            return False  # unlike a client, it cannot turn to another node
+        return conditions.keeps_locks(attempt.ttl, attempt.asked)
+
     def _check_not_late(self, attempt, timeout):
         world = self._world
-        if timeout is not None and world.faults.none(attempt.asked):
-            is_late = world.now - attempt.asked > 1.1 * timeout + PROMPT
+        if timeout is not None and world.conditions.calm(attempt.asked):
+            is_late = world.now - attempt.asked > 1.1 * timeout + world.place.prompt
             world.require(not is_late, "lock-timeout", f"{attempt} outlasted {timeout} s")
 
     async def _hold(self, rng, attempt, lock):
@@ -152,24 +164,24 @@ class Locks:
                     self._world.counts["lock: granted to an old client"] += 1
                     made = taken.steps[0].keys[0]
                     self._checks.grant(attempt, _OldLock(made.created, until))
-                    await asyncio.sleep(rng.uniform(0, 0.5))
+                    await self._world.sleep(rng.uniform(0, 0.5))
                     attempt.lock.until = 0
                     await client.transact(End(made.lease))
             attempt.finished = self._world.now
-            await asyncio.sleep(rng.uniform(0, 0.5))
+            await self._world.sleep(rng.uniform(0, 0.5))
 
     async def _tamper(self, client, rng):
         """Delete or replace the key of a held lock, or revoke its lease."""
         world = self._world
         while True:
-            await asyncio.sleep(rng.uniform(0, 3))
+            await self._world.sleep(rng.uniform(0, 3))
             key = rng.choice(KEYS)
             owner, state = self._checks.owner(key), world.log.current(key)
             if owner is None or owner.is_old or not state.lease:
                 continue
             steps = {"key deleted": Delete(key), "lease ended": End(state.lease)}
             steps["key given another lease"] = Put(key, b"other", ttl=2)
-            if world.level >= 5 or world.worst is Severity.NONE:
+            if world.place.level != 4 or not (world.plan.faults or world.plan.steps):
                 # At level 4 only the holder removes such a key, so it must not be disturbed.
                 steps["key replaced"] = Put(key, b"other")
             what = rng.choice(list(steps))

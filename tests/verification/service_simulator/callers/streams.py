@@ -11,8 +11,8 @@ import msgspec
 from huffleraft.kv.changes import Change, KeyValue
 from jepsen_lite.targets.huffleraft.clients.connection import Broken, Connection, NoConnection
 from jepsen_lite.targets.huffleraft.clients.http_api import HttpRequest
-from tests.verification.client_simulator.watches import PREFIXES, Cursor
-from tests.verification.client_simulator.world import Host
+from tests.verification.service_simulator.callers.hosts import Host
+from tests.verification.service_simulator.callers.watches import PREFIXES, Cursor
 
 
 class _Ended(Exception):  # noqa: N818  # our style omits the Error suffix
@@ -29,7 +29,7 @@ class Streams:
 
     def start(self):
         Host(self._world, [self._requests.floods])
-        nodes = self._world.cluster.nodes
+        nodes = self._world.links.machines
         apis = (_NativeApi, _EtcdApi)
         Host(self._world, [partial(self._stream, node, api) for node in nodes for api in apis])
         Host(self._world, [partial(self._open_briefly, node) for node in nodes])
@@ -41,7 +41,7 @@ class Streams:
             with suppress(_Ended, NoConnection, Broken, TimeoutError):
                 async with asyncio.timeout(rng.uniform(0.1, 1)):
                     await self._read(node, _NativeApi, _NativeApi.request("data/", None), cursor)
-            await asyncio.sleep(0.1)
+            await self._world.sleep(0.1)
 
     async def _stream(self, node, api, _client, rng):
         """Watch one key prefix on *node*, and resume after the last change if the stream ends."""
@@ -49,6 +49,7 @@ class Streams:
         while True:
             name, after = f"{api.NAME} on {node}", max(1, world.log.last)
             cursor = cursor or Cursor(world, name, prefix=prefix, after=after, can_move=False)
+            await world.until(lambda: any(one.machine == node for one in world.cluster.open))
             try:
                 with cursor.waiting():
                     await self._read(node, api, api.request(prefix, cursor.latest), cursor)
@@ -58,11 +59,11 @@ class Streams:
                     cursor = None
             except (NoConnection, Broken):
                 world.counts["stream: connection lost"] += 1
-            await asyncio.sleep(0.1)
+            await self._world.sleep(0.1)
 
     async def _read(self, node, api, request, cursor):
         world = self._world
-        connection = await Connection.open(world.cluster.addresses[node])
+        connection = await Connection.open(world.network.addresses[node])
         try:
             if (head := await connection.begin(request)).status != 200:
                 raise _Ended(history_gone=head.status == 410)

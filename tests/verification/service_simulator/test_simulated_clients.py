@@ -5,8 +5,8 @@ from functools import partial
 import pytest
 
 from tests.bugs.known_bugs.catalogue import BUGS
-from tests.verification.client_simulator.planted_bugs import seed_that_catches
 from tests.verification.search.testing import search
+from tests.verification.service_simulator.planted_bugs import seed_that_catches
 
 pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.timeout(300)  # they compute, beside other tests
 simulate = partial(search, program="client_simulator")
 
 
-@pytest.mark.release  # repeats `make simulation`
+@pytest.mark.release  # `make simulation` has these workloads too
 def test_locks_watches_and_requests_pass_all_checks_under_faults():
     ran = simulate("--seed=4", "--count=3", "--faults=any", "--duration=5")
 

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from huffleraft.client import Client, OperationFailed
+from huffleraft.client import OperationFailed
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 
@@ -11,11 +11,11 @@ _HOST = "crowd"
 
 
 def start(world):
-    return world.spawn(_compare(world), Incarnation(_HOST, 1, MachineClock(0)).context())
+    return world.spawn(_compare(world), Incarnation(_HOST, 1, MachineClock(0)))
 
 
 async def _compare(world):
-    async with Client(world.endpoints) as client:
+    async with world.cluster.new_client() as client:
         few = await _bytes_per_handover(world, client, _FEW)
         many = await _bytes_per_handover(world, client, _MANY)
     world.counts["lock: handover in a crowd"] += _FEW + _MANY

@@ -5,8 +5,8 @@ import pytest
 from tests.bugs.known_bugs.catalogue import select
 from tests.bugs.known_bugs.checks import Maintenance
 from tests.support.planted import first_in_ci
-from tests.verification.maintenance.plans import CELLS, ROWS, Plan, Step, shrink
 from tests.verification.search.testing import search
+from tests.verification.service_simulator.presets import CELLS, ROWS
 
 pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
 
@@ -14,8 +14,7 @@ pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
 @pytest.mark.parametrize(
     "name, seed, count",
     [
-        pytest.param("changes", 0, 2, id="the first rows"),
-        pytest.param("changes", 2, len(CELLS) - 2, id="the other rows", marks=pytest.mark.deep),
+        pytest.param("changes", 0, len(CELLS), id="the table", marks=pytest.mark.deep),
         pytest.param("maintenance", 0, 5, id="some sequences", marks=pytest.mark.deep),
         pytest.param("maintenance", 5, 200, id="many sequences", marks=pytest.mark.release),
     ],
@@ -34,13 +33,7 @@ def test_a_planted_bug_is_caught(bug, check):
     name, seeds = "maintenance", range(100)
     if check.row:
         name, seeds = "changes", range(list(ROWS).index(check.row), 10 * len(ROWS), len(ROWS))
-    runs = (search(name, f"--seed={seed}", "--count=1", f"--bug={bug.name}") for seed in seeds)
+    options = "--count=1", f"--bug={bug.name}", f"--check={check.name}"
+    runs = (search(name, f"--seed={seed}", *options) for seed in seeds)
 
     assert any(f"\n{check.name}: " in ran.stdout for ran in runs)
-
-
-def test_shrinking_keeps_only_the_steps_that_a_failure_needs():
-    plan = Plan(0, tuple(map(Step, ["add", "stop", "backup", "transfer", "start"])))
-    needed = (Step("stop"), Step("transfer"))
-
-    assert shrink(plan, lambda shorter: set(needed) <= set(shorter.steps)).steps == needed

@@ -4,12 +4,6 @@ import math
 from dataclasses import dataclass
 
 from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
-from tests.verification.client_simulator.world import PROMPT
-
-TTL_MAX = 4
-
-EXPIRY = 1.25 * TTL_MAX + 2
-"""Seconds in which a healthy cluster ends any lease that is not renewed."""
 
 _QUEUED = 0.5
 """Without a fault, a waiter has its place in the queue after so many seconds."""
@@ -55,9 +49,10 @@ class Attempt:
 
 
 class LockChecks:
-    def __init__(self, world, keys):
+    def __init__(self, world, keys, expiry):
         self._world = world
         self._keys = keys
+        self._expiry = expiry
         self._active = []
         self._by_value = {}
         self._by_number = {}
@@ -81,12 +76,12 @@ class LockChecks:
             highest, self._highest[attempt.key] = self._highest[attempt.key], lock.number
             world.require(lock.number > highest, "lock-number", f"{attempt} follows {highest}")
         self._check_holders()
-        if attempt.is_old or world.level < 5:
+        if world.is_ending or attempt.is_old or world.place.level == 4:
             return
         for waiter in self._waiters(attempt.key):
-            if not waiter.is_old and world.faults.none(waiter.asked):
+            if not waiter.is_old and world.conditions.calm(waiter.asked):
                 world.counts["lock: granted while another waits"] += 1
-                is_fair = waiter.asked + _QUEUED > attempt.asked
+                is_fair = waiter.asked + _QUEUED * world.place.prompt > attempt.asked
                 world.require(is_fair, "lock-order", f"{attempt} overtook {waiter}")
 
     def _waiters(self, key):
@@ -120,8 +115,9 @@ class LockChecks:
                 one.finished = min(one.finished, now)
                 self._world.counts["lock: holder died"] += self.owner(one.key) is one
         self._active = [one for one in self._active if one.finished == math.inf]
-        for key in self._keys:
-            self._check_progress(key)
+        if not self._world.is_ending:  # the hosts are killed then
+            for key in self._keys:
+                self._check_progress(key)
 
     def _check_holders(self):
         """Check that a client reports `is_held` only if it created the lock's current key."""
@@ -140,7 +136,7 @@ class LockChecks:
         changed = world.log.applied_at.get(world.log.current(key).index, 0)
         if owner is None:
             for waiter in self._waiters(key):
-                if self._is_overdue(max(changed, waiter.asked), world.now - 2 * EXPIRY):
+                if self._is_overdue(max(changed, waiter.asked), world.now - 2 * self._expiry):
                     world.fail("lock-handed-over", f"{key} is free and {waiter} still waits")
         elif self._is_overdue(max(changed, owner.finished), owner.asked):
             world.fail("lock-freed", f"{owner} ended at {owner.finished:.3f} s; its key remains")
@@ -150,6 +146,8 @@ class LockChecks:
 
         After a fault, the grace period is long enough for a lease to expire.
         """
-        now, faults = self._world.now, self._world.faults
-        allowed = self._world.poll_pause + (PROMPT if faults.none(undisturbed_since) else EXPIRY)
-        return now - due > allowed and faults.none(now - allowed)
+        world, now, conditions = self._world, self._world.now, self._world.conditions
+        allowed = world.place.poll_pause + (
+            world.place.prompt if conditions.calm(undisturbed_since) else self._expiry
+        )
+        return now - due > allowed and conditions.calm(now - allowed)

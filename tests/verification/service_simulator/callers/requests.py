@@ -6,14 +6,14 @@ request is detected.
 
 import asyncio
 
-from huffleraft.client import Add, Get, OperationFailed, Patience, Put
-from tests.verification.client_simulator.world import (
-    PROMPT,
+from huffleraft.client import Add, Get, OperationFailed, Put
+from tests.verification.service_simulator.callers.hosts import (
     Host,
     any_duration,
     cancel_after,
     with_new_clients,
 )
+from tests.verification.service_simulator.plans import NOTICE
 
 KEYS = ("data/a/1", "data/a/2", "data/b/1", "data/b/2", "data/b/3", "data/rare")
 _WEIGHTS = (10, 10, 10, 10, 10, 1)
@@ -31,8 +31,8 @@ class Requests:
     def start(self, rng):
         Host(self._world, [self.bursts])
         Host(self._world, [with_new_clients(self._world, self._burst)])
-        patience = Patience(total=rng.choice([2, 5]), sessions=rng.random() < 0.7)
-        Host(self._world, [self.bursts], patience)
+        total = rng.choice([0.4, 1]) * self._world.place.timeout
+        Host(self._world, [self.bursts], total=total, sessions=rng.random() < 0.5)
 
     async def bursts(self, client, rng):
         """Send bursts of requests forever, with pauses that would expose a lost wakeup."""
@@ -42,7 +42,8 @@ class Requests:
     async def _burst(self, client, rng):
         count = rng.choice([1, 2, 6, 14])
         await asyncio.gather(*(self._maybe_cancelled(client, rng) for _ in range(count)))
-        await asyncio.sleep(rng.choice([0, 0.1, 0.5, 4]) * rng.random())
+        if await self._world.rest(rng.choice([0, 0.1, 0.5, 4, 4]) * rng.random()):
+            await self._world.sleep(NOTICE - rng.uniform(0, 0.01))  # so that the event meets it
 
     async def floods(self, client, rng):
         """Alternate between a few hundred writes at full speed and a pause."""
@@ -52,7 +53,7 @@ class Requests:
                 await self.request(client, rng, self._set)
 
         while True:
-            await asyncio.sleep(rng.uniform(2, 8))
+            await self._world.sleep(rng.uniform(2, 8))
             await asyncio.gather(*(write() for _ in range(16)))
 
     async def _maybe_cancelled(self, client, rng):
@@ -75,7 +76,7 @@ class Requests:
             world.counts[f"request: {kind}"] += 1
             # A cancelled request breaks the connection that it shared.  The others are repeated,
             # which takes a session that has not been evicted.
-            is_excused = not world.faults.none(began) or error.code == "session-unknown"
+            is_excused = world.conditions.excuses(error, began)
             world.require(is_excused, "requests-prompt", f"without a fault, {error}")
             if error.definite:
                 self._refuse(value)
@@ -86,7 +87,7 @@ class Requests:
             world.counts["request: answered"] += 1
             world.counts["request: replayed answer"] += getattr(outcome, "replayed", False)
             world.require(
-                world.now - began < PROMPT or not world.faults.none(began),
+                world.now - began < world.place.prompt or not world.conditions.calm(began),
                 "requests-prompt",
                 f"without a fault, a request took {world.now - began:.2f} s: {outcome}",
             )

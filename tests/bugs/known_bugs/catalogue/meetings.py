@@ -1,0 +1,38 @@
+"""Bugs that show only where two mechanisms meet, such as a planned change and a fault."""
+
+from tests.bugs.known_bugs.bug import bug, patch
+from tests.bugs.known_bugs.checks import Meeting
+
+SUCCESSION, TENURE = "runtime.requests.succession", "service.tenure"
+
+# fmt: off
+BUGS = [
+    bug("failed-successor-counts-for-the-quorum", Meeting("quorum-kept", "a successor hangs"),
+        patch(SUCCESSION, "peer in silent or ", ""),
+        patch(SUCCESSION, "or change.force:", "or change.force or self._failed_at:")),
+    bug("leader-tries-only-one-successor", Meeting("has-successor", "one successor of four hangs"),
+        patch(SUCCESSION, "or change.force:", "or change.force or self._failed_at:")),
+    bug("block-outlasts-its-connections", Meeting("blocks-apart", "a leader's connections close"),
+        patch(TENURE, "if node.links_lost == self._links_lost:", "if True:")),
+    bug("block-outlasts-its-vote", Meeting("blocks-apart", "a leader leaves one voter behind"),
+        patch(TENURE, "if not server.configuration.has_vote(server.id):", "if False:")),
+    bug("command-ignores-its-fence", Meeting("fence-holds", "a leader's connections close"),
+        patch("raftstore.leadership", ", fence=tenure.check", "")),
+    bug("block-is-never-extended", Meeting("leader-works", "a leader's connections close"),
+        patch(TENURE, "max(self._expires, expires)", "self._expires")),
+    bug("ended-block-keeps-listening", Meeting("no-backlog", "a leader's connections close"),
+        patch(TENURE, "node.on_change.discard(self._update)", "pass")),
+    bug("expiry-awaits-each-entry", Meeting("lease-not-late", "many keys expire on long links"),
+        patch("raftstore.lifecycle.lease_expiry", "granted + _SPARE_ENTRIES * ", "")),
+    bug("closing-hides-an-unknown-outcome", Meeting("failed-never", "the asking node closes"),
+        patch("service.retries", "unknown is not None and last.definite", "False")),
+    bug("closing-leaves-calls-waiting", Meeting("closes-cleanly", "the asking node closes"),
+        patch("raftstore.closing", "            wait.cancel()\n", "            pass\n")),
+    bug("client-shuns-the-only-node", Meeting("service-resumes", "the only node hangs"),
+        patch("client.retries", "self._state.note_unreachable(endpoint)", "pass")),
+    bug("retry-outlasts-its-timeout", Meeting("timeout-kept", "a follower is cut off"),
+        patch("service.retries", "move_on_after(deadline - anyio.current_time())",
+              "move_on_after(None)")),
+    bug("holder-counts-from-the-response", Meeting("claims-true", "the near follower restarts"),
+        patch("client.locking.locks", "return expiry if", "return Deadline(claim.ttl) if")),
+]

@@ -1,1 +1,0 @@
-"""Planned changes to a healthy cluster under steady load, where any error or warning is a bug."""

@@ -1,0 +1,49 @@
+"""Aims faults at a moment of a planned change, and at a node that the change relies on."""
+
+from huffleraft.core import Candidate, Leader, SendSnapshot
+
+
+class Aim:
+    """Fires the *faults* of a change, which is about *subject* and is requested by *asker*."""
+
+    def __init__(self, world, faults, subject, asker):
+        self._world, self._faults = world, faults
+        self.has_faults = bool(faults)
+        self.subject, self._asker = subject, asker
+
+    def __enter__(self):
+        self._world.cluster.on_step.append(self._stepped)
+        return self
+
+    def __exit__(self, *_):
+        self._world.cluster.on_step.remove(self._stepped)
+
+    def reach(self, moment, successor=None):
+        """Fire the faults if they wait for *moment*. *successor* is the node that it relies on."""
+        if not self._faults or self._faults[0].moment != moment:
+            return
+        cluster = self._world.cluster
+        leader = cluster.leader or self.subject
+        voters = [one for one in cluster.open if one.votes and one not in (leader, self.subject)]
+        named = [one for one in cluster.members if one.id == successor]
+        targets = {"leader": leader, "subject": self.subject, "asker": self._asker or leader}
+        targets["successor"] = min(named or voters or [self.subject], key=lambda one: one.id)
+        self._world.counts[f"fault aimed at: {moment}"] += 1
+        for fault in self._faults:
+            self._world.faults.schedule(fault, targets[fault.target])
+        self._faults = ()
+
+    def _stepped(self, old, _event, new, effects):
+        if isinstance(new.role, Candidate):
+            self.reach("election", new.id)
+        elif isinstance(new.role, Leader):
+            if transfer := new.role.transfer:
+                self.reach("transfer", transfer.to)
+                if transfer.told:
+                    self.reach("told", transfer.to)
+            if new.configuration != old.configuration:
+                self._world.stir()
+                self.reach("joint" if new.configuration.is_joint else "final")
+            for effect in effects:
+                if isinstance(effect, SendSnapshot):
+                    self.reach("snapshot", effect.to)

@@ -1,0 +1,88 @@
+"""Starts the callers that a plan names, and stops them at its end."""
+
+import asyncio
+from functools import partial
+
+from huffleraft import SyncClient
+from tests.verification.service_simulator.callers import crowd
+from tests.verification.service_simulator.callers.blocking import Awaitable, use_sync_clients
+from tests.verification.service_simulator.callers.calls import Calls
+from tests.verification.service_simulator.callers.counting import Counting
+from tests.verification.service_simulator.callers.holding import Holding
+from tests.verification.service_simulator.callers.inspecting import inspect
+from tests.verification.service_simulator.callers.leading import Leading
+from tests.verification.service_simulator.callers.leases import Leases
+from tests.verification.service_simulator.callers.locks import Locks
+from tests.verification.service_simulator.callers.requests import Requests
+from tests.verification.service_simulator.callers.streams import Streams
+from tests.verification.service_simulator.callers.watches import Watches
+from tests.verification.service_simulator.cluster import Process
+
+
+class Application:
+    def __init__(self, world, thread):
+        self._world, self._thread = world, thread
+        blocking = Awaitable(world.cluster.new_client(SyncClient), thread)
+        self.clients = {
+            "client": Process("a client", "client", world.cluster.new_client()),
+            "sync": Process("a SyncClient", "sync", blocking),
+        }
+        self._calls = calls = Calls(world)
+        self._counting, self._holding = Counting(world, calls), Holding(world)
+        self._leases, self._locks = Leases(world), None
+        self._kinds = self._counting.kinds | self._holding.kinds | self._leases.kinds
+        self._kinds["inspect"] = partial(inspect, world)
+
+    async def start(self):
+        world, callers = self._world, self._world.plan.callers
+        requests, on_every_node = Requests(world), world.cluster.on_every_node
+        if "crowd" in callers and world.place.level != 4 and not world.place.scarce_polls:
+            await crowd.start(world)
+        if {"locks", "node_locks"} & set(callers):
+            self._locks = Locks(world)
+        leading = Leading(world)
+        for name in callers:
+            match name.split():
+                case ["node", kind]:
+                    on_every_node(partial(self._calls.repeat, kind, self._kinds[kind]))
+                case [site, kind]:
+                    self._calls.repeat(kind, self._kinds[kind], self.clients[site])
+                case ["requests"]:
+                    requests.start(world.rng(name))
+                case ["blocking"]:
+                    using = use_sync_clients(world, requests, self._thread)
+                    self.clients["sync"].tasks.append(world.spawn(using))
+                case ["watches"]:
+                    Watches(world, requests).start(world.rng(name))
+                case ["streams"]:
+                    Streams(world, requests).start()
+                case ["locks"]:
+                    self._locks.start(world.rng(name))
+                case ["node_locks"]:
+                    on_every_node(partial(self._calls.repeat, name, self._locks.attempt_on_node))
+                case ["flood"]:
+                    self.clients["client"].tasks.append(world.spawn(self._leases.flood()))
+                case ["leader_loop" | "fenced_calls"]:
+                    on_every_node(partial(leading.start, name))
+
+    async def finish(self):
+        """Go on until every deadline applies again, then stop, and check the final state."""
+        world, place = self._world, self._world.place
+        if world.plan.has_faults or world.hosts:
+            await world.until(lambda: world.conditions.calm(world.now))
+            await asyncio.sleep(place.poll_pause + place.prompt)
+            await asyncio.sleep(self._locks.expiry if self._locks else place.prompt)
+        world.is_ending = True
+        world.conditions.mark("step")
+        world.stir()
+        for host in world.hosts:
+            host.life.kill()
+        await self._holding.release(self.clients["client"].api)
+        processes = [*self.clients.values(), *(one.process for one in world.cluster.open)]
+        await world.until(lambda: all(task.done() for one in processes for task in one.tasks))
+        world.conditions.mark("step")
+        await self._leases.until_all_expired()
+        for process in (one.process for one in world.cluster.open):
+            await world.spawn(self._counting.check_all(process), process.life)
+        await self.clients["client"].api.aclose()
+        await self.clients["sync"].api.close()

@@ -1,0 +1,87 @@
+"""Locks, watches and waits that last through the events, on nodes and in a client."""
+
+import asyncio
+from contextlib import suppress
+
+import anyio
+
+from huffleraft import HuffleraftError
+from huffleraft.errors import HistoryGone
+from huffleraft.raftstore import Put
+from tests.verification.service_simulator.callers.watches import Cursor
+from tests.verification.service_simulator.replicated import Counters
+
+
+class Holding:
+    def __init__(self, world):
+        self._world = world
+        self._is_released = self._is_held = False
+        self._waits = {}
+        kinds = ("lock", "held_lock", "watch", "long_wait", "vain_wait")
+        self.kinds = {kind: getattr(self, f"_{kind}") for kind in kinds}
+
+    async def release(self, client):
+        """Let a missed renewal or wakeup show, and then end all these calls."""
+        if self._is_held:
+            await asyncio.sleep(self._world.place.ttl + 0.5)
+        self._is_released = True
+        for process, wait in self._waits.items():
+            if process.stays:  # a node that has closed must end the wait itself
+                wait.cancel()
+        if self._world.place.has_class:
+            await client.call(Counters.add, "last")
+
+    async def _lock(self, caller):
+        async with caller.api.lock("contended", ttl=self._world.place.ttl) as lock:
+            if lock.is_held:  # the process may have been frozen since the grant
+                created = self._world.log.current("contended").created
+                assert lock.number == created, f"{lock.number} is held, but so is {created}"
+            await lock.transact(Put("fenced", b""))
+
+    async def _held_lock(self, caller):
+        world, key = self._world, self._world.unique("held").decode()
+        self._is_held = True
+        async with caller.api.lock(key, ttl=world.place.ttl) as lock:
+            while not self._is_released:
+                assert not lock.is_held or world.log.current(key).value == b"", f"{key} is gone"
+                caller.began = max(caller.began, world.now - 2 * world.place.ttl)
+                await world.sleep(0.2)
+            await lock.transact(Put("fenced", b""))
+
+    async def _long_wait(self, caller):
+        """Wait for the last write of the run. No later entry can make up for a missed wakeup."""
+        self._is_held = True
+        try:
+            found = await caller.api.wait_for(Counters.read, "last")
+        except HuffleraftError:
+            assert not caller.process.stays, "a wait without a timeout has failed"
+            raise
+        assert found == 1, f"the wait for the last write returned {found}"
+
+    async def _vain_wait(self, caller):
+        """Wait for something that never happens, until the timeout."""
+        world, seconds, began = self._world, caller.rng.uniform(0.05, 2), anyio.current_time()
+        with suppress(TimeoutError):
+            await caller.api.wait_for(Counters.read, "never", timeout=seconds)
+            raise AssertionError("a wait has ended although its condition is false")
+        late = anyio.current_time() - began - seconds
+        was_frozen = world.conditions.ended(("frozen", caller.process.life)) >= caller.began
+        world.require(
+            late > -0.001 and (late < 0.3 or was_frozen),
+            "timeout-kept",
+            f"a wait was {late:.2f} s late",
+        )
+
+    async def _watch(self, caller):
+        world, process = self._world, caller.process
+        cursor = Cursor(world, f"a watch on {process.name}", prefix="k/", can_move=False)
+        self._is_held = True
+        try:
+            async with caller.api.watch(prefix="k/") as changes:
+                cursor.has_started(at=changes.after)
+                while not self._is_released or cursor.pending():
+                    with cursor.waiting(), anyio.CancelScope() as self._waits[process]:
+                        cursor.deliver(await anext(changes))
+        except HistoryGone:
+            if cursor.earliest + 1 >= world.log.first_kept():
+                raise

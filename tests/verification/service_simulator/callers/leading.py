@@ -1,0 +1,162 @@
+"""Work in `leadership()` blocks on every node, and the promises that the manual makes about it."""
+
+import asyncio
+import math
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+
+from huffleraft import HuffleraftError
+from huffleraft.errors import Halted, LeadershipLost, Stopping
+from huffleraft.machine.commands import SessionStamp
+from tests.verification.service_simulator.callers.periodic import Periodic
+from tests.verification.service_simulator.cluster import Process
+from tests.verification.service_simulator.conditions import CUT, DELAY
+from tests.verification.service_simulator.replicated import FENCED, Counters
+
+
+@dataclass(eq=False)
+class _Block:
+    process: Process
+    term: int
+    last_index: float = math.inf
+    """The end of the node's log when the block ended."""
+
+
+class Leading:
+    def __init__(self, world):
+        self._world = world
+        self._blocks = []
+        self._tokens, self._sent, self._refused, self._applied = count(), {}, set(), {}
+        self._newest = None
+        self._periodic = Periodic(world)
+        self._led_at = math.inf
+        FENCED.append(self._check_command)
+        world.checks.append(self._check_someone_leads)
+
+    def start(self, name, process):
+        self._led_at = min(self._led_at, self._world.now)
+        process.tasks.append(self._world.spawn(self._run(name, process), process.life))
+
+    async def _run(self, name, process):
+        world = self._world
+        if name == "leader_loop":
+            work = self._periodic.run(partial(self._checked, process))
+        else:
+            work = self._fenced_calls(process)
+        task = asyncio.create_task(work)
+        while not (task.done() or world.is_ending):
+            await asyncio.wait([task], timeout=0.5)
+        if task.cancel():
+            await asyncio.wait([task])
+        else:
+            error = "a cancellation" if task.cancelled() else task.exception()
+            is_right = not process.stays and isinstance(error, Stopping | Halted)
+            world.require(is_right, "leader-works", f"{name} of {process.name} ended: {error!r}")
+
+    @asynccontextmanager
+    async def _checked(self, process, **options):
+        """Do what `process.api.leadership()` does."""
+        world, block = self._world, None
+        try:
+            async with process.api.leadership(**options) as lead:
+                self._enter(block := _Block(process, lead.term))
+                try:
+                    yield lead
+                finally:
+                    self._blocks.remove(block)
+        except LeadershipLost:
+            world.counts["leadership: lost"] += 1
+            is_calm = world.conditions.calm(world.now)
+            world.require(not is_calm, "leader-works", f"{process.name} lost its block for nothing")
+            raise
+        finally:
+            if block:
+                block.last_index = process.api.server.log.last_index
+                world.require(not lead.is_held, "fence-holds", "`is_held` outlasts its block")
+
+    def _enter(self, block):
+        world, name = self._world, block.process.name
+        world.counts["leadership: entered"] += 1
+        world.note(f"{name} enters a block in term {block.term}")
+        self._led_at = world.now
+        for other in self._blocks:
+            if other.process is not block.process and not other.process.is_dead:
+                world.counts["leadership: overlap"] += 1
+                text = f"{name} entered its block while {other.process.name} was in one"
+                world.require(self._may_overlap(), "blocks-apart", text)
+        self._blocks.append(block)
+
+    def _may_overlap(self):
+        """Whether one of the manual's causes applies."""
+        world, place, ended = self._world, self._world.place, self._world.conditions.ended
+        since = world.now - 1.1 * place.election_min
+        if max(ended("frozen"), ended(DELAY)) > since:
+            return True
+        is_slow = place.round_trip + place.drift * place.election_min >= place.heartbeat
+        has_closed = any(since < one.ended <= world.now for one in world.cluster.processes.values())
+        return ended(CUT) > since and (is_slow or has_closed)
+
+    def _check_someone_leads(self):
+        world = self._world
+        if any(one.process.is_open for one in self._blocks):
+            self._led_at = world.now
+        since = world.now - world.place.prompt - world.place.pace
+        if self._led_at < since and world.conditions.calm(since) and not world.is_ending:
+            world.fail("leader-works", "no node is in its block")
+
+    async def _fenced_calls(self, process):
+        """Send commands from tasks that outlive their block, and often leave it voluntarily."""
+        world, rng = self._world, self._world.rng(f"{process.name} fenced")
+        while True:
+            with suppress(LeadershipLost, TimeoutError):
+                timeout = rng.choice([None, None, 2 * world.place.pace])
+                async with self._checked(process, timeout=timeout) as lead:
+                    block = self._blocks[-1]
+                    self._require_applied(block)
+                    for _ in range(rng.choice([1, 10, 1_000])):
+                        await world.think(rng)
+                        sending = self._send(lead, block, rng)
+                        process.tasks.append(world.spawn(sending, process.life))
+                    await asyncio.sleep(rng.choice([0, 0.001]))
+                    if rng.random() < 0.3:
+                        raise TimeoutError  # as an error of the application
+
+    def _require_applied(self, block):
+        """Check that a new block sees all that earlier blocks have done, and will ever do."""
+        applied = block.process.api._node.applied
+        for token, index in self._applied.items():
+            is_seen = index <= applied or self._sent[token].term > block.term
+            self._world.require(is_seen, "fence-holds", f"a block began before index {index}")
+        if self._newest is None or block.term >= self._newest.term:
+            self._newest = block
+
+    async def _send(self, lead, block, rng):
+        token = next(self._tokens)
+        self._sent[token] = block
+        try:
+            if rng.random() < 0.7:
+                await lead.call(Counters.fenced, token)
+            else:
+                stamp = SessionStamp(await block.process.api.register_session(), 1)
+                await lead.call_once(stamp, Counters.fenced, token)
+                with suppress(HuffleraftError):
+                    await lead.call_once(stamp, Counters.fenced, token)
+        except HuffleraftError as error:
+            if error.definite:
+                self._refused.add(token)
+                self._world.require(token not in self._applied, "failed-never", repr(error))
+
+    def _check_command(self, token, index):
+        world, block = self._world, self._sent[token]
+        text = f"a command of {block.process.name} in term {block.term} is at index {index}"
+        if token in self._applied:
+            world.require(self._applied[token] == index, "at-most-once", f"{text} again")
+            return
+        self._applied[token] = index
+        world.counts["leadership: command"] += 1
+        world.require(token not in self._refused, "failed-never", text)
+        term = world.cluster.observer.history.committed[index - 1][0].term
+        is_inside = term == block.term and index <= block.last_index and block is self._newest
+        world.require(is_inside, "fence-holds", f"{text}, after its block")

@@ -1,0 +1,322 @@
+"""The operator, who makes one planned change at a time, and repeats requests that a fault fails."""
+
+import asyncio
+from contextlib import nullcontext
+from hashlib import sha256
+
+from huffleraft import HuffleraftError
+from huffleraft.client.backup_requests import BackupClient
+from huffleraft.codec.levels import NEWEST
+from huffleraft.errors import OutcomeUnknown, QuorumAtRisk, TransferRefused, TransferUndecided
+from tests.verification.service_simulator.aims import Aim
+from tests.verification.service_simulator.conditions import CHANGE, NO_SUCCESSOR, Severity
+from tests.verification.service_simulator.plans import NOTICE
+
+_EXCUSED_SECONDS = {QuorumAtRisk.code: 1.0, TransferRefused.code: 1.0, TransferUndecided.code: 0.05}
+"""How long after a start or a stop the operator may have to repeat a request."""
+
+
+_PERMANENT = ("member-refused", "no-such-member", "bad-request", "internal")
+
+
+class SkippedError(Exception):
+    """The step is impossible now, or would leave no majority running."""
+
+
+def _require(condition):
+    if not condition:
+        raise SkippedError
+
+
+class Changes:
+    """*clients* has the processes of the sites `client` and `sync`."""
+
+    def __init__(self, world, clients, thread):
+        self._world, self._cluster = world, world.cluster
+        self._clients, self._thread = clients, thread
+        self._rng = world.rng("changes")
+        self._changed_at = world.now
+        self._is_hurried = False
+        self._via = self._aim = None
+
+    async def make(self, step):
+        world = self._world
+        if step.pause:
+            await world.sleep(step.pause)
+        if step.aimed and self._rng.random() < 0.7:  # so that most of them meet a healthy cluster
+            await world.until(lambda: world.conditions.no_fault(world.now))
+        world.stir()
+        if step.pause or step.aimed:
+            await world.sleep(NOTICE)
+        world.conditions.mark("step")
+        running = self._cluster.running
+        member = running[step.of % len(running)]
+        asker = None if step.via in self._clients else running[step.via % len(running)]
+        self._via = asker.process if asker else self._clients[step.via]
+        world.note(f"--- {step.change} {member.id} via {self._via.name}")
+        with world.conditions.during(CHANGE), Aim(world, step.aimed, member, asker) as self._aim:
+            try:
+                await getattr(self, step.change)(member)
+            except SkippedError:
+                world.note("--- skipped")
+            else:
+                world.counts[f"change: {step.change}"] += 1
+        self.check_roles()
+
+    def check_roles(self):
+        """Check that no member has changed its role unless the operator asked for that."""
+        voters = {one.id for one in self._cluster.members if one.votes}
+        extra = set(self._cluster.configuration.voters) - voters
+        self._world.require(not extra, "right-result", f"{sorted(extra)} should not vote")
+
+    async def add(self, _, machine=None):
+        await self._start(self._new_member(machine))
+
+    async def add_learner(self, _, machine=None):
+        await self._start(new := self._new_member(machine, learner=True))
+        return new
+
+    async def join(self, _):
+        """Add a voter, and wait for it as `cluster join` does."""
+        new = self._aim.subject = self._new_member()
+        self._cluster.launch(new)
+        await self._world.until(lambda: new in self._cluster.open)
+        self._changed_at = self._world.now
+        await self._until_done(lambda api: api.join(self._cluster.address(new), node_id=new.id))
+        self._require_committed(lambda now: new.id in now.voters, f"{new.id} does not vote")
+        await self._cluster.until_ready(new)
+        self._changed_at = self._world.now
+
+    async def promote(self, _):
+        learners = [one for one in self._cluster.running if not one.votes]
+        new = self._aim.subject = learners[0] if learners else await self.add_learner(None)
+        await self._until_done(
+            lambda api: api.change_members(promote=[new.id], **self._hurry(api)),
+            lambda now: new.id in now.voters,
+        )
+        new.votes = True
+
+    async def remove(self, member, *, force=False):
+        _require(self._has_majority(without=member, is_removed=True))
+        is_stopped = not member.should_run
+        member.is_leaving, member.process.stays = True, False
+        await self._ask(
+            lambda api: api.remove(member.id, force=force, **self._hurry(api)),
+            lambda now: member.id not in (*now.voters, *now.learners),
+        )
+        await self._forget(member, is_stopped=is_stopped)
+
+    async def force_remove(self, member):
+        with self._world.conditions.during(Severity.ANY):
+            await self.remove(member, force=True)
+            await self._world.faults.recovery()
+
+    async def remove_stopped(self, member):
+        """Remove a member while it is stopped. When it starts again, it must find that out."""
+        await self.stop(member)
+        await self.remove(member)
+
+    async def mistake(self, member):
+        """Request a change that must be refused."""
+        address = self._cluster.address(member)
+        voters = [one.id for one in self._cluster.members if one.votes]
+        mistakes = [
+            ("no-such-member", lambda api: api.remove("nobody")),
+            ("no-such-member", lambda api: api.change_members(promote=["nobody"])),
+            ("transfer-refused", lambda api: api.transfer_leadership("nobody")),
+            ("member-refused", lambda api: api.join(address, node_id="nobody")),
+            ("member-refused", lambda api: api.change_members(remove=voters)),
+            ("member-refused", lambda api: api.change_members(remove=[member.id] * 2)),
+        ]
+        for code, request in mistakes:
+            outcome = await self._ask(request, expected=code)
+            self._world.require(outcome == code, "right-result", f"{outcome} instead of {code}")
+
+    async def replace(self, member):
+        """Remove a member, and add a node at its address."""
+        await self.remove(member)
+        await (self.add if member.votes else self.add_learner)(None, member.machine)
+
+    async def swap(self, member):
+        """Add one voter and remove another in a single change."""
+        is_only = [one for one in self._cluster.members if one.votes] == [member]
+        _require(is_only or self._has_majority(without=member, is_removed=True))
+        await self._cluster.start(new := self._new_member(learner=True))
+        self._changed_at = self._world.now
+        member.is_leaving, member.process.stays = True, False
+        change = {"add": [self._cluster.address(new)], "remove": [member.id]}
+        with self._world.conditions.during(NO_SUCCESSOR) if is_only else nullcontext():
+            await self._until_done(
+                lambda api: api.change_members(**change, **self._hurry(api)),
+                lambda now: new.id in now.voters,
+            )
+            new.votes = True
+            await self._forget(member)
+
+    async def stop(self, member):
+        _require(self._has_majority(without=member, is_removed=False))
+        self._aim.reach("request")
+        world, began, process = self._world, self._world.now, member.process
+        others = [one for one in self._cluster.running if one.votes and one is not member]
+        await self._cluster.stop(member)
+        self._changed_at = world.now
+        # The leader's own vote counts, so one silent follower leaves enough for a handover.
+        is_mild = world.conditions.worst(began) <= Severity.FOLLOWER
+        if others and is_mild and not world.conditions.had(member, began):
+            has_led = process.api.server.vote.voted_for == member.id
+            is_replaced = process.api.server.leader or not has_led
+            world.require(is_replaced, "has-successor", f"{member.id} stopped without a successor")
+
+    async def start(self, _):
+        stopped = [one for one in self._cluster.members if not one.should_run]
+        _require(stopped)
+        await self._start(stopped[0])
+
+    async def restart(self, member):
+        await self.stop(member)
+        await self._start(member)
+
+    async def move(self, member):
+        """Restart a member at another address."""
+        _require(self._cluster.free_machines)
+        member = self._rng.choice(
+            [member, *(one for one in self._cluster.running if not one.votes)]
+        )
+        await self.stop(member)
+        with self._world.conditions.during(Severity.ANY):
+            member.machine = self._cluster.free_machines[0]
+            address = member.options["advertise"] = self._cluster.address(member)
+            await self._start(member)
+            await self._world.until(
+                lambda: self._cluster.configuration.address_of(member.id) == address
+            )
+            await self._world.faults.recovery()
+
+    async def transfer(self, _):
+        _require(sum(one.votes for one in self._cluster.running) > 1)
+        await self._ask(lambda api: api.transfer_leadership())
+
+    async def transfer_to(self, member):
+        _require(member.votes)
+        result = await self._ask(lambda api: api.transfer_leadership(member.id))
+        leader = getattr(result, "node_id", result)
+        self._world.require(leader == member.id, "right-result", f"{leader} took over instead")
+
+    async def snapshot(self, member):
+        if self._via.site == "node":
+            self._via = member.process
+        await self._ask(lambda api: api.take_snapshot())
+
+    async def backup(self, member):
+        """Do what `huffleraft cluster backup` does."""
+        world = self._world
+
+        def download():
+            began, least, data = world.now, world.log.acknowledged, b""
+            with self._cluster.new_client(BackupClient, member) as client:
+                made = client.make_backup()
+                while len(data) < made.size and (more := client.read_backup(made, len(data))):
+                    data += more
+                client.drop_backup(made)
+            world.require(made.index >= least, "right-result", f"{made} lacks index {least}")
+            if len(data) == made.size or world.conditions.no_fault(began):
+                is_intact = sha256(data).hexdigest() == made.sha256
+                world.require(is_intact, "right-result", f"the download differs from {made}")
+
+        self._via = self._clients["sync"]
+        await self._ask(lambda _: self._thread.run(download))
+
+    async def upgrade(self, _):
+        _require(len(self._cluster.running) == len(self._cluster.members))
+        await self._ask(lambda api: api.upgrade())
+        self._require_committed(lambda now: now.level == NEWEST, "nothing was upgraded")
+
+    async def idle(self, _):
+        """Pause the load for a while, so that the next change finds equally long logs."""
+        self._world.idle_until = self._world.now + 0.5 * self._world.place.pace
+        await self._world.sleep(0.3)
+
+    def _hurry(self, api):
+        """Return a short timeout for some requests to nodes, if a fault may fail them anyway."""
+        if hasattr(type(api), "node_id") and self._aim.has_faults and self._rng.random() < 0.5:
+            self._is_hurried = True
+            return {"timeout": self._rng.uniform(0.1, 1) * self._world.place.pace}
+        return {}
+
+    def _new_member(self, machine=None, *, learner=False):
+        cluster = self._cluster
+        _require(cluster.free_machines)
+        seed = cluster.address(self._rng.choice(cluster.running))
+        return cluster.new_member(machine or cluster.free_machines[-1], join=seed, learner=learner)
+
+    async def _start(self, member):
+        self._aim.subject = member
+        self._aim.reach("request")
+        await self._cluster.start(member)
+        self._changed_at = self._world.now
+
+    async def _forget(self, member, *, is_stopped=False):
+        self._require_committed(lambda now: member.id not in now.voters, f"{member.id} still votes")
+        if is_stopped:
+            self._cluster.launch(member)
+        await member.supervisor
+        self._cluster.members.remove(member)
+
+    async def _until_done(self, request, has_effect=None):
+        while not (await self._ask(request, has_effect)).done:
+            await self._world.sleep(0.05)
+        if has_effect:
+            self._require_committed(has_effect, "the change is not done")
+
+    async def _ask(self, request, has_effect=None, *, expected=None):
+        """Repeat *request* until it succeeds, or fails with the code *expected*.
+
+        *has_effect* recognizes the configuration that it asks for.
+        """
+        world = self._world
+        self._aim.reach("request")
+        while True:
+            via, began = self._via if self._via.is_open else self._clients["client"], world.now
+            self._is_hurried = False
+            outcome = await self._attempt(via, request)
+            if not isinstance(outcome, HuffleraftError):
+                return outcome
+            if outcome.code == expected:
+                return expected
+            world.note(f"--- {via.name} got {outcome!r:.200}")
+            world.counts[f"repeated: {outcome.code}"] += 1
+            seconds = _EXCUSED_SECONDS.get(outcome.code, 0)
+            allowed = seconds and seconds * world.place.pace + world.place.latency
+            is_excused = self._is_hurried or world.conditions.excuses(outcome, began)
+            if began >= self._changed_at + allowed and not is_excused:
+                world.fail("change-succeeds", f"{via.name} got: {outcome}")
+            await world.sleep(
+                0.05 if world.conditions.no_fault(began) else self._rng.uniform(0.1, 2)
+            )
+            if outcome.code in _PERMANENT and via.stays and not expected:
+                world.fail("change-succeeds", f"no fault explains this: {outcome}")
+            if not outcome.definite:
+                has_effect = None
+            elif has_effect and has_effect(self._cluster.configuration):
+                world.fail("failed-never", f"the change took effect, despite {outcome!r}")
+
+    async def _attempt(self, via, request):
+        async def ask():
+            try:
+                return await request(via.api)
+            except HuffleraftError as error:
+                return error
+
+        asking = self._world.spawn(ask(), via.life)
+        while not (asking.done() or via.is_dead):
+            await asyncio.wait([asking], timeout=0.1)
+        return asking.result() if asking.done() else OutcomeUnknown("the caller was killed")
+
+    def _require_committed(self, holds, complaint):
+        self._world.require(
+            holds(self._cluster.configuration), "right-result", f"after success, {complaint}"
+        )
+
+    def _has_majority(self, *, without, is_removed):
+        voters = sum(one.votes for one in self._cluster.members) - (is_removed and without.votes)
+        return 2 * sum(one.votes for one in self._cluster.running if one is not without) > voters

@@ -1,0 +1,277 @@
+"""Embedded nodes on jepsen-lite's simulated network. A node that exits is started again."""
+
+import asyncio
+import math
+from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import count
+
+from huffleraft import Client, NodeSettings, RaftMachine, RaftStore
+from huffleraft.client import Patience
+from huffleraft.core import Leader, Limits
+from huffleraft.errors import (
+    HuffleraftError,
+    MemberRemoved,
+    SeedsSilent,
+    StorageFailed,
+    StorageFull,
+)
+from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
+from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
+from tests.verification.observer.cluster import ClusterObserver
+from tests.verification.observer.nodes import ObservedNodes
+from tests.verification.service_simulator.conditions import CHANGE
+from tests.verification.service_simulator.disks import Disk, announce_reads
+from tests.verification.service_simulator.replicated import Counters
+
+
+@dataclass(eq=False)
+class Process:
+    """A client, or one start of a node. An application outlives the node that it has closed."""
+
+    name: str
+    site: str
+    api: object = None
+    life: Incarnation | None = None
+    stays: bool = True
+    """False once the node is being stopped or removed, or has died. Its calls may then fail."""
+    is_ready: bool = False
+    ended: float = math.inf
+    close: asyncio.Event = field(default_factory=asyncio.Event)
+    gone: asyncio.Event = field(default_factory=asyncio.Event)
+    tasks: list = field(default_factory=list)
+    """The application's tasks."""
+
+    @property
+    def is_open(self):
+        return self.api is not None and not self.gone.is_set()
+
+    @property
+    def is_dead(self):
+        return self.life is not None and self.life.is_dead
+
+
+@dataclass(eq=False)
+class Member:
+    id: str
+    machine: str
+    disk: Disk
+    clock: MachineClock
+    options: dict
+    votes: bool
+    should_run: bool = True
+    has_joined: bool = False
+    is_leaving: bool = False
+    held_down: int = 0
+    """The number of faults that keep it from starting."""
+    process: Process | None = None
+    supervisor: asyncio.Task | None = None
+
+
+class Cluster:
+    def __init__(self, world):
+        self._world = world
+        self.members = []
+        self.processes = {}
+        """Every start of a node, by its incarnation."""
+        self.configuration = None
+        """The latest committed configuration."""
+        self.elected = 0.0
+        """When a node last became the leader."""
+        self.hashes = {}
+        """The state hashes that nodes have reported, by index."""
+        self._on_open, self.on_step = [], []
+        self._commit_index = 0
+        self.observer = ClusterObserver("nodes")
+        if not world.plan.checks_cores:
+            self.observer.checks_invariants, self.observer.monitor = False, None
+        self._observed = ObservedNodes(self.observer, lambda error: world.fail("observer", error))
+        announce_reads()
+        self._ids = (f"m{number}" for number in count(1))
+
+    @property
+    def settings(self):
+        place = self._world.place
+        # Small messages make a joining node pass through the earlier configurations.
+        limits = Limits(entries_per_append=64, catch_up_entries=64)
+        return NodeSettings(
+            heartbeat=place.heartbeat,
+            election_min=place.election_min,
+            election_max=2 * place.election_min,
+            request_timeout=place.timeout,
+            stop_timeout=place.timeout,
+            forward=place.forward,
+            lease_reads=place.lease_reads,
+            limits=replace(limits, trailing_entries=10) if place.snapshot_entries else limits,
+            snapshot_entries=place.snapshot_entries or 30_000,
+            verify_interval=place.verify_interval,
+        )
+
+    def address(self, member):
+        return self._world.network.addresses[member.machine]
+
+    def new_client(self, kind=Client, of=None, **patience):
+        """Return a client of all machines, or only of the member *of*."""
+        endpoints = self.address(of) if of else list(self._world.network.addresses.values())
+        return kind(endpoints, patience=Patience(**{"total": self._world.place.timeout} | patience))
+
+    @property
+    def open(self):
+        return [one for one in self.members if one.process and one.process.is_open]
+
+    @property
+    def leader(self):
+        """The member that leads in the latest term, or None."""
+        leading = [one for one in self.open if isinstance(one.process.api.server.role, Leader)]
+        return max(leading, key=lambda one: one.process.api.server.current_term, default=None)
+
+    @property
+    def running(self):
+        """The members that should run: the leader, and then the others, latest start first."""
+        leader = self.leader
+        running = [one for one in reversed(self.members) if one.should_run]
+        return sorted(running, key=lambda one: one is not leader)
+
+    @property
+    def free_machines(self):
+        taken = {member.machine for member in self.members}
+        return [one for one in self._world.links.machines if one not in taken]
+
+    def is_whole(self, index):
+        """Whether all members that should run have links, the same leader, and *index* applied."""
+        leader, members = self.leader, [one for one in self.running if not one.is_leaving]
+        if leader is None or not all(one in self.open for one in members):
+            return False
+        nodes = {one.id: one.process.api._node for one in members}
+        return all(
+            node.server.leader == leader.id
+            and node.applied >= index
+            and all(map(node._context.network.reaches, nodes.keys() - {name}))
+            for name, node in nodes.items()
+        )
+
+    def on_every_node(self, start):
+        """Call *start* with the process of each node that is open, or opens later."""
+        self._on_open.append(start)
+        for member in self.open:
+            start(member.process)
+
+    def new_member(self, machine, **options):
+        place = self._world.place
+        disk, clock = Disk(slowness=place.disk_seconds), MachineClock(place.drift)
+        return Member(next(self._ids), machine, disk, clock, options, not options.get("learner"))
+
+    async def bootstrap(self):
+        place, machines = self._world.place, self._world.links.machines
+        for machine in machines:
+            await self._world.network.add(machine)
+        listed = {}
+        initial = [self.new_member(one, bootstrap=listed) for one in machines[: place.voters]]
+        listed.update({member.id: self.address(member) for member in initial})
+        await asyncio.gather(*map(self.start, initial))
+        for machine in self.free_machines[: place.learners]:
+            await self.start(self.new_member(machine, join=list(listed.values()), learner=True))
+        if place.learners or place.round_trip:
+            self._world.conditions.mark(CHANGE)
+
+    def launch(self, member):
+        self.members = [*(one for one in self.members if one is not member), member]
+        member.should_run = True
+        member.supervisor = self._world.spawn(self._supervise(member))
+
+    async def start(self, member):
+        """Open the node, and wait as the manual says."""
+        self.launch(member)
+        await self.until_ready(member)
+
+    async def until_ready(self, member):
+        await self._world.until(lambda: member in self.open and member.process.is_ready)
+        if self._world.plan.has_faults:
+            await self._world.until(lambda: self._has_its_role(member))
+        member.has_joined = True
+
+    def _has_its_role(self, member):
+        """Whether a fault can no longer undo the entry that `joined` has seen."""
+        now = self.configuration
+        return now is not None and member.id in (now.voters if member.votes else now.members)
+
+    async def stop(self, member):
+        member.should_run = False
+        self.terminate(member.process)
+        await member.supervisor
+
+    def terminate(self, process):
+        process.stays = False
+        process.close.set()
+
+    def kill(self, process):
+        if not process.gone.is_set():
+            process.life.kill()
+            self._exited(process)
+
+    def _exited(self, process):
+        process.stays, process.ended = False, self._world.now
+        self._observed.stopped(process.life)
+        process.gone.set()
+
+    async def _supervise(self, member):
+        while member.should_run:
+            if not member.held_down:
+                member.disk.locked = False  # a killed node could not release it
+                life = Incarnation(member.machine, member.disk.boot + 1, member.clock)
+                process = Process(member.id, "node", life=life, stays=not member.is_leaving)
+                member.process = self.processes[life] = process
+                self._world.spawn(self._host(member, process), life)
+                await process.gone.wait()
+            if member.should_run:
+                await self._world.sleep(0.05)
+
+    async def _host(self, member, process):
+        world, began = self._world, self._world.now
+        opening = partial(RaftMachine.open, Counters) if world.place.has_class else RaftStore.open
+        if member.has_joined and world.rng("options").random() < 0.5:  # as in a unit file
+            kept = member.options.keys() & {"advertise"}
+            member.options = {"create": False} | {name: member.options[name] for name in kept}
+        options = {"node_id": member.id, "listen": self.address(member), **member.options}
+        options |= {"settings": self.settings, "observe": self._stepped}
+        try:
+            async with opening(member.disk, **options) as process.api:
+                for listener in self._on_open:
+                    listener(process)
+                process.tasks.append(world.spawn(self._become_ready(process), process.life))
+                await process.close.wait()
+            world.require(process.close.is_set(), "no-crash", f"{member.id} halted silently")
+        except MemberRemoved:
+            world.require(member.is_leaving, "no-crash", f"{member.id} takes itself for removed")
+            member.should_run = False
+        except (StorageFailed, StorageFull) as error:
+            has_bad_disk = world.conditions.had(("bad disk", member), began)
+            world.require(has_bad_disk, "no-crash", f"{member.id} halted: {error}")
+        except SeedsSilent as error:
+            world.require(not world.conditions.no_fault(began), "change-succeeds", error)
+        self._exited(process)
+
+    async def _become_ready(self, process):
+        try:
+            await process.api.joined()
+            is_listed = process.name in process.api.server.configuration.members
+            self._world.require(
+                is_listed or process.api.boot > 1 or not process.stays,
+                "claims-true",
+                "`joined` was early",
+            )
+            while process.is_open and not await process.api.ready():
+                await self._world.sleep(0.01)
+            process.is_ready = True
+        except HuffleraftError:
+            if process.stays:
+                raise
+
+    def _stepped(self, old, event, new, effects):
+        if new.commit_index > self._commit_index:
+            self._commit_index = new.commit_index
+            self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)
+        if new.leader == new.id != old.leader:
+            self.elected = self._world.now
+        for listener in self.on_step:
+            listener(old, event, new, effects)

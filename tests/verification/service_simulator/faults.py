@@ -1,0 +1,251 @@
+"""The faults of nodes, links, disks and clients' hosts."""
+
+import asyncio
+from collections import Counter
+from contextlib import contextmanager
+
+from jepsen_lite.machine.proxy.links import Fate, Link
+from tests.verification.service_simulator.conditions import CUT, DELAY, Severity
+from tests.verification.service_simulator.plans import NOTICE, OF_HOSTS, OF_ONE_NODE, SILENCING
+
+_QUEUES = ("requests_outstanding", "messages_waiting", "frames_waiting", "entries_unapplied")
+
+
+class Faults:
+    """A member or a host is itself a condition in `world.conditions` while a fault hits it."""
+
+    def __init__(self, world):
+        self._world, self._cluster, self._links = world, world.cluster, world.links
+        self._during = world.conditions.during
+        self._rng = world.rng("faults")
+        self._tasks = []
+        self._pauses = Counter()
+
+    @property
+    def are_over(self):
+        return all(task.done() for task in self._tasks)
+
+    def schedule(self, fault, target=None):
+        """Inject *fault* when it is due. Without a *target*, its role chooses one at that time."""
+        self._tasks.append(self._world.spawn(self._inject_later(fault, target)))
+
+    def maybe_kill(self, name):
+        """Kill the host *name* with probability one half, if the plan now has severe faults."""
+        world = self._world
+        is_due = world.now < world.plan.seconds * world.place.pace
+        if is_due and world.conditions.had(Severity.ANY, world.now) and self._rng.random() < 0.5:
+            for host in world.hosts:
+                if host.name == name:
+                    self._tasks.append(world.spawn(self._inject("kill_host", host, name, 0.5)))
+
+    async def _inject_later(self, fault, target):
+        world, rng = self._world, self._world.rng(str(fault))
+        if fault.at:
+            await world.sleep(max(0, fault.at - NOTICE))
+            world.stir()
+            await world.sleep(min(fault.at, NOTICE))
+        if fault.kind not in OF_HOSTS:
+            first, *others = self._cluster.running or self._cluster.members
+            target = target or (
+                first if fault.target == "leader" else rng.choice(others or [first])
+            )
+            await world.until(lambda: target.process)
+            await self._inject(fault.kind, target, target.id, fault.seconds)
+        elif world.hosts:
+            host = rng.choice(world.hosts)
+            await self._inject(fault.kind, host, host.name, fault.seconds)
+
+    async def _inject(self, kind, target, name, seconds):
+        world = self._world
+        world.counts[f"fault: {kind}"] += 1
+        world.note(f"--- {kind} {name}")
+        with self._during(self._severity(kind, target)):
+            with self._during(target), self._during("fault"):
+                await getattr(self, kind)(target, seconds)
+            world.note(f"--- end of {kind} {name}")
+            world.stir()
+            await self.recovery()
+
+    async def recovery(self):
+        """Wait until the cluster is whole again. `progress` limits how long that may take."""
+        index = len(self._cluster.observer.history.committed)
+        with self._during("recovery"):
+            await self._world.until(lambda: self._cluster.is_whole(index))
+
+    def _severity(self, kind, target):
+        voters = [one for one in self._cluster.members if one.votes]
+        has_quorum = 2 * sum(one.should_run and one is not target for one in voters) > len(voters)
+        if not (
+            kind in OF_ONE_NODE and has_quorum and self._world.conditions.no_fault(self._world.now)
+        ):
+            return Severity.ANY
+        is_mild = kind in SILENCING and target is not self._cluster.leader
+        return Severity.FOLLOWER if is_mild else Severity.ONE_NODE
+
+    # Processes.
+
+    async def freeze(self, member, seconds):
+        # The messages that waited for a deposed leader make it look up to date.
+        is_leading = member.process.is_open and member.process.api.server.leader == member.id
+        await self._pause(member.process.life, seconds)
+        if is_leading:
+            self._world.conditions.mark(DELAY)
+
+    async def _pause(self, life, seconds):
+        with self._paused(life), self._during(("frozen", life)), self._during("frozen"):
+            await self._world.sleep(seconds)
+
+    @contextmanager
+    def _paused(self, life):
+        self._pauses[life] += 1
+        life.pause()
+        yield
+        self._pauses[life] -= 1
+        if not self._pauses[life]:
+            life.resume()
+
+    def keep_busy(self, process):
+        """Hold up a node for moments around each event, so that its inputs arrive in batches.
+
+        This is a property of the place, and excuses no error.
+        """
+
+        async def hold_up():
+            while process.is_open:
+                await self._world.until_busy()
+                await asyncio.sleep(rng.uniform(0, 0.002))
+                with self._paused(process.life):
+                    await asyncio.sleep(rng.uniform(0, seconds))
+
+        rng = self._world.rng("busy")
+        if seconds := self._world.place.busy_seconds:
+            self._world.spawn(hold_up())
+
+    async def kill(self, member, seconds):
+        self._cluster.kill(member.process)
+        with _held_down(member):
+            await self._world.sleep(seconds)
+
+    async def freeze_and_kill(self, member, seconds):
+        await self.freeze(member, seconds / 4)
+        await self.kill(member, seconds / 2)
+
+    async def terminate(self, member, seconds):
+        """Close the node gracefully, whatever else is going on."""
+        self._cluster.terminate(member.process)
+        with _held_down(member):
+            await member.process.gone.wait()
+            await self._world.sleep(seconds)
+
+    async def outage(self, _member, seconds):
+        for one in self._cluster.open:
+            killing = self._inject("kill", one, one.id, seconds * self._rng.random())
+            self._tasks.append(self._world.spawn(killing))
+
+    async def late_responses(self, member, seconds):
+        """Delay the responses to clients until the node has been killed and has restarted."""
+        links = [Link(member.machine, host) for host in self._links.hosts]
+        async with self._links.cut(links, Fate.DELIVER):
+            await self._world.sleep(0.3)
+            await self.kill(member, seconds / 2)
+            await self._world.sleep(seconds / 2)
+
+    async def overload(self, member, seconds):
+        """Leave almost no room in one of the node's queues, as a heavy load would."""
+        if member.process.is_open:
+            settings, name = member.process.api._opened.settings, self._rng.choice(_QUEUES)
+            object.__setattr__(settings, name, self._rng.choice([1, 3]))
+            await self._world.sleep(seconds)
+            object.__setattr__(settings, name, getattr(self._cluster.settings, name))
+
+    # Links.
+
+    async def isolate(self, member, seconds):
+        others = [*self._links.machines, *self._links.hosts]
+        await self._cut(self._links.between(member.machine, others), seconds)
+
+    async def partition(self, member, seconds):
+        await self._cut(self._links.between(member.machine, self._links.machines), seconds)
+
+    async def mute(self, member, seconds):
+        await self._cut([Link(member.machine, one) for one in self._links.machines], seconds)
+
+    async def deafen(self, member, seconds):
+        await self._cut([Link(one, member.machine) for one in self._links.machines], seconds)
+
+    async def cut_link(self, member, seconds):
+        other = self._rng.choice(self._cluster.members)
+        with self._during(other):
+            await self._cut(self._links.between(member.machine, [other.machine]), seconds)
+
+    async def _cut(self, links, seconds):
+        async with self._links.cut(links, self._rng.choice(list(Fate))):
+            with self._during(CUT):
+                await self._world.sleep(seconds)
+        self._world.conditions.mark(DELAY)  # the links may now deliver what they have held
+
+    async def disconnect(self, member, seconds):
+        """Close the connections to the peers, and refuse new ones, as a broken proxy does."""
+        self._links.reset(member.process.life, self._links.machines)
+        with self._links.refusing(self._links.between(member.machine, self._links.machines)):
+            await self._world.sleep(seconds)
+
+    async def reset(self, member, seconds):
+        """Close all connections of the node, up to three times."""
+        for _ in range(self._rng.randint(1, 3)):
+            self._links.reset(member.process.life, [*self._links.machines, *self._links.hosts])
+            await self._world.sleep(min(seconds / 3, 0.2))
+
+    async def slow_links(self, member, seconds):
+        links = self._links.between(member.machine, [*self._links.machines, *self._links.hosts])
+        with self._during(DELAY):
+            with self._links.slowed({link: self._rng.uniform(0, 0.6) for link in links}):
+                await self._world.sleep(seconds)
+            await self._world.sleep(0.6)
+
+    # Disks.
+
+    async def slow_disk(self, member, seconds):
+        member.disk.slowness = slowness = self._rng.choice([0.05, 0.2, 1])
+        with self._during(DELAY):  # a response waits for the disk
+            await self._world.sleep(seconds)
+            member.disk.slowness = self._world.place.disk_seconds
+            await self._world.sleep(slowness)
+
+    async def full_disk(self, member, seconds):
+        member.disk.full = True
+        with self._during(("bad disk", member)), self._during(DELAY), _held_down(member):
+            await self._world.sleep(seconds)
+        member.disk.full = False
+
+    async def broken_disk(self, member, seconds):
+        """Make the disk fail, and restart the node once it has been repaired."""
+        member.disk.failure, member.process.stays = "input/output error", False
+        with self._during(("bad disk", member)), _held_down(member):
+            await self._world.sleep(seconds)
+            await self.terminate(member, 0)
+        member.disk.failure = None
+
+    # Hosts.
+
+    async def freeze_host(self, host, seconds):
+        await self._pause(host.life, seconds)
+
+    async def kill_host(self, host, seconds):
+        if not host.life.is_dead:
+            host.life.kill()
+            await self._world.sleep(seconds)
+            host.start()
+
+    async def isolate_host(self, host, seconds):
+        await self._cut(self._links.between(host.name, self._links.machines), seconds)
+
+    async def drop_responses(self, host, seconds):
+        await self._cut([Link(one, host.name) for one in self._links.machines], seconds)
+
+
+@contextmanager
+def _held_down(member):
+    member.held_down += 1
+    yield
+    member.held_down -= 1

@@ -1,0 +1,42 @@
+"""Lowers the limits on buffers, sessions and long polls, so that short runs reach them."""
+
+from huffleraft.client import long_polls
+from huffleraft.http import change_streams
+from huffleraft.http.limits import HttpSettings
+from huffleraft.runtime.snapshots import sender
+from jepsen_lite.targets.huffleraft.simulation import sockets
+from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, small_limits
+
+_LIMITS = {
+    # Tiny pages of the state hash cost much time here, and no client notices them.
+    **{name: value for name, value in SMALL.items() if "frozen_state" not in name},
+    "machine.limits.SESSIONS_MAX": 48,
+    "client.asynchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
+    "client.synchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
+    "client.messages.CONNECTIONS": 6,
+    "client.pipelining._ALONE": 1,
+    "client.pipelining._BATCH_BYTES": 800,
+    "http.limits.SLICE_BYTES": 300,
+}
+
+
+_CHUNK_BYTES = 500
+
+
+def limits_of(place, rng):
+    """Return a context manager for the limits of *place*. Some last until the process exits."""
+    streams = 3 if place.scarce_polls == "node" else 1_000
+    polls = 4 if place.scarce_polls == "process" else 1_000
+    settings = HttpSettings(streams=counted("long polls of a node", streams))
+    allowed = counted("long polls of a process", polls)
+    change_streams.HttpSettings = lambda: settings
+    long_polls._long_polls_allowed = lambda: allowed
+    if place.round_trip < 0.01:  # with longer ones, such a small window would be too slow
+        sender.CHUNK_BYTES = _CHUNK_BYTES
+        sender.WINDOW_BYTES, sender.BUDGET_BYTES = 4 * _CHUNK_BYTES, 8 * _CHUNK_BYTES
+    if not place.latency:  # on a long link, a small buffer would limit the bandwidth
+        sockets.BUFFER_BYTES = rng.choice([2_000, sockets.BUFFER_BYTES])
+    if not place.has_small_limits:
+        return small_limits({})
+    change_streams.MARK_SECONDS = rng.choice([0.2, change_streams.MARK_SECONDS])
+    return small_limits(_LIMITS | {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])})

@@ -1,0 +1,34 @@
+"""Copies what the nodes log into the journal, and checks that no warning lacks a cause."""
+
+import logging
+
+from huffleraft.codec.levels import IDENTITIES_OFF
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from tests.verification.service_simulator.cluster import Process
+
+
+class NodeLogs(logging.Handler):
+    """If there is a *folder*, each node also gets a log file in it."""
+
+    def __init__(self, world, folder):
+        super().__init__()
+        self._world, self._folder = world, folder
+        logging.getLogger("huffleraft").handlers = logging.getLogger("asyncio").handlers = [self]
+
+    def emit(self, record):
+        world, text = self._world, self.format(record)
+        process = world.cluster.processes.get(NODE.get(), Process("client", "client"))
+        world.note(f"{process.name}: {text}")
+        if self._folder:
+            path = (
+                self._folder / "nodes" / (process.life.node if process.life else "client") / "log"
+            )
+            path.parent.mkdir(parents=True, exist_ok=True)
+            with path.open("a", encoding="utf-8") as log:
+                log.write(f"{world.now:.3f} {process.name} {record.levelname} {text}\n")
+        if record.exc_info or record.name == "asyncio":
+            world.fail("no-crash", f"{process.name} logged: {text}")
+        elif record.levelno > (logging.INFO if process.stays else logging.WARNING):
+            is_expected = text == IDENTITIES_OFF and world.place.level
+            has_cause = not world.conditions.no_fault(world.now - world.place.timeout)
+            world.require(is_expected or has_cause, "no-warning", f"{process.name} logged: {text}")

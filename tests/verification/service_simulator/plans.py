@@ -1,0 +1,142 @@
+"""What one run does, and how to find the smallest part of it that fails."""
+
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from tests.verification.service_simulator.places import Place
+
+NOTICE = 0.05
+"""How many seconds before an event the callers become busy."""
+
+# Callers. A call is made at a site: on every `node`, by a `client`, or by a `sync` client.
+WRITES = ("set", "cas", "add", "transact")
+KEY_CALLS = (*WRITES, "delete", "get", "page", "scan", "stale_get", "changes", "refused", "revoke")
+HELD = ("lock", "watch", "lease", "held_lock", "regrant")
+METHODS = ("command", "query", "raising")
+NODE_METHODS = ("read", "stale_read", "met_wait", "short_wait", "long_wait", "vain_wait")
+PROGRAMS = ("requests", "blocking", "watches", "streams", "locks", "node_locks", "flood")
+LEADING = ("leader_loop", "fenced_calls")
+
+# Faults, which are methods of `Faults`.
+SILENCING = ("freeze", "isolate", "partition")
+OF_ONE_NODE = (*SILENCING, "kill", "freeze_and_kill")
+OF_HOSTS = ("freeze_host", "kill_host", "isolate_host", "drop_responses")
+FAULTS = (
+    *OF_ONE_NODE,
+    *("terminate", "outage", "late_responses", "overload"),
+    *("disconnect", "reset", "mute", "deafen", "cut_link", "slow_links"),
+    *("slow_disk", "full_disk", "broken_disk"),
+    *OF_HOSTS,
+)
+SHARP = ("freeze", "kill", "terminate", "disconnect", "reset")
+"""The faults that take effect at once, and so are the best to aim."""
+
+DISRUPTIVE = ("force_remove", "move")
+"""Changes that the manual describes, but not as planned changes that fail no call."""
+
+UNUSUAL = (*DISRUPTIVE, "remove_stopped", "mistake")
+
+_HANDOVER = ("transfer", "told", "election")
+_VOTERS = ("joint", "final")
+MOMENTS = {
+    **dict.fromkeys(["transfer", "transfer_to", "stop", "restart"], _HANDOVER),
+    **dict.fromkeys(["remove", "replace", "swap"], ("transfer", "told", *_VOTERS)),
+    **dict.fromkeys(["add", "join", "promote"], ("snapshot", *_VOTERS)),
+    **dict.fromkeys(["add_learner", "start", "move"], ("snapshot", "final")),
+    **dict.fromkeys(["force_remove", "remove_stopped"], _VOTERS),
+    "upgrade": ("final",),
+}
+"""The moments at which a fault can meet each change, besides its `request`. See `aims`."""
+
+
+def calls(place, sites):
+    """Return every caller that repeats one kind of call at one of *sites*."""
+    if place.has_class:
+        kinds = {"sync": METHODS, "client": METHODS, "node": (*METHODS, *NODE_METHODS, "once")}
+    else:
+        kinds = {"sync": (*KEY_CALLS, "renew"), "client": (*KEY_CALLS, *HELD)}
+        kinds["node"] = (*KEY_CALLS, *HELD, "once")
+    return [f"{site} {kind}" for site in sites for kind in (*kinds[site], "inspect")]
+
+
+class Fault(NamedTuple):
+    """A fault that begins *at* seconds after *moment*, on the node that has the role *target*."""
+
+    kind: str
+    target: str
+    at: float
+    seconds: float
+    moment: str = "start"
+
+    def __str__(self):
+        return f"{self.kind}({self.target}, {self.at} s after {self.moment}, for {self.seconds} s)"
+
+
+class Step(NamedTuple):
+    """A method of `Changes`, for the member *of*, requested through a member or a client.
+
+    Members are numbered when the step begins: 0 is the leader, and 1 the follower that started
+    last. A step therefore keeps a meaning if earlier ones are dropped.
+    """
+
+    change: str
+    of: int = 0
+    via: int | str = 1
+    pause: float = 0.0
+    aimed: tuple[Fault, ...] = ()
+
+    def __str__(self):
+        return " with ".join([f"{self.change}({self.of}, via {self.via})", *map(str, self.aimed)])
+
+
+@dataclass(frozen=True)
+class Plan:
+    """All its durations are multiplied by the pace of the place."""
+
+    seed: int
+    place: Place
+    callers: tuple[str, ...] = ()
+    steps: tuple[Step, ...] = ()
+    faults: tuple[Fault, ...] = ()
+    seconds: float = 0.0
+    """How long the callers run at least."""
+    is_busy: bool = False
+    """Whether calls are dense all the time, and not only around each event."""
+    repeats_calls: bool = True
+    checks_cores: bool = True
+    """Whether the core's invariants and the monitor run, which takes a third of the CPU time."""
+
+    @property
+    def has_faults(self):
+        return bool(self.faults) or any(one.aimed or one.change in DISRUPTIVE for one in self.steps)
+
+    def __str__(self):
+        parts = {"callers": self.callers, "changes": self.steps, "faults": self.faults}
+        lines = [f"  {name}: {', '.join(map(str, part))}" for name, part in parts.items() if part]
+        return "\n".join([str(self.place), *lines])
+
+
+def shrink(plan, fails):
+    """Drop callers and events, until dropping any further one makes `fails(plan)` false."""
+    while smaller := next(filter(fails, _smaller(plan)), None):
+        plan = smaller
+    return plan
+
+
+def _smaller(plan):
+    for name in ("callers", "faults", "steps"):
+        for fewer in _fewer(getattr(plan, name)):
+            yield replace(plan, **{name: fewer})
+    for at, step in enumerate(plan.steps):
+        for fewer in _fewer(step.aimed):
+            steps = (*plan.steps[:at], step._replace(aimed=fewer), *plan.steps[at + 1 :])
+            yield replace(plan, steps=steps)
+
+
+def _fewer(items):
+    """Yield *items* without all of them, then without each half, and so on down to single ones."""
+    size = len(items)
+    while size:
+        for at in reversed(range(0, len(items), size)):
+            yield items[:at] + items[at + size :]
+        size //= 2

@@ -1,0 +1,225 @@
+"""The searches, each of which turns a seed into a plan. All but `everything` are narrow."""
+
+from dataclasses import replace
+from random import Random
+
+from tests.verification.service_simulator import plans
+from tests.verification.service_simulator.places import Place, draw_place
+from tests.verification.service_simulator.plans import Fault, Plan, Step
+from tests.verification.service_simulator.scenes import SCENES
+
+TOUR = "every request through every caller"
+ROWS = {
+    "remove the leader": [Step("remove"), Step("remove", via=0)],
+    "replace the leader": [Step("replace", via="client")],
+    "remove a follower": [Step("remove", 1, via="client")],
+    "add a voter": [Step("add")],
+    "add and promote a learner": [Step("add_learner"), Step("promote")],
+    "replace a follower and add a voter": [Step("replace", 1, via=0), Step("add")],
+    "swap the leader": [Step("swap", via=0)],
+    "swap a follower": [Step("swap", 1, via=0)],
+    "restart the leader": [Step("add_learner"), Step("restart"), Step("restart")],
+    "restart a follower": [Step("restart", 1)],
+    "restart a new leader": [Step("transfer_to", 1, via=1), Step("restart")] * 2,
+    "transfer": [Step("transfer")],
+    "transfer beside a stopped node": [
+        Step("idle"),
+        Step("stop", 2),
+        Step("idle"),
+        Step("transfer"),
+        Step("start"),
+    ],
+    "snapshot": [Step("snapshot"), Step("snapshot", 1)],
+    "backup": [Step("backup"), Step("backup", 1)],
+    "upgrade": [Step("upgrade")],
+    TOUR: [
+        Step(change, 1, via)
+        for via in (0, "client", "sync")
+        for change in ("join", "promote", "remove", "remove", "transfer", "snapshot", "upgrade")
+    ],
+}
+CHANGES = sorted({step.change for steps in ROWS.values() for step in steps})
+CELLS = [(row, has_class) for has_class in (False, True) for row in ROWS]
+
+_OFTEN = ["remove", "replace", "restart", "restart", "stop"]
+_FELT_BY_CLIENTS = (*plans.OF_ONE_NODE, *plans.OF_HOSTS, "late_responses", "reset")
+_ONLY_ON_TOUR = ("scan", "stale_get", "changes", "refused", "revoke", "regrant", "once", "raising")
+"""These calls would double the time of the other rows."""
+_SITES = ("node", "client", "sync")
+
+
+_CALLS = (*plans.KEY_CALLS, *plans.HELD, *plans.METHODS, *plans.NODE_METHODS, "once", "inspect")
+_ALL_WORK = (*(f"call: {one}" for one in _CALLS), *(f"change: {one}" for one in CHANGES))
+REQUIRED = {"changes": _ALL_WORK, "maintenance": _ALL_WORK}
+"""For each search, what it must have reached after 50 seeds."""
+COMPLETES = {
+    "clients": (
+        *("request: answered", "SyncClient: request", "lock: granted"),
+        *("watch: change delivered", "stream: change delivered"),
+    ),
+    "everything": ("calls", "changes", "faults", "leadership: entered", "lease: expired"),
+}
+
+
+def everything(seed):
+    """Return a random subset of all callers and events, in a random place."""
+    rng = Random(f"everything {seed}")
+    place, seconds = draw_place(rng), rng.choice([4, 8, 12])
+    callers = rng.sample(plans.calls(place, _SITES), rng.choice([2, 5, 9]))
+    if place.has_class:
+        callers += [one for one in plans.LEADING if rng.random() < 0.6]
+    else:
+        callers += rng.sample(plans.PROGRAMS, rng.choice([0, 1, 1, 2]))
+    kinds = rng.sample(plans.FAULTS, rng.choice([0, 1, 3, 6, len(plans.FAULTS)]))
+    changes = rng.sample([*CHANGES, *_OFTEN, "remove", "swap", *plans.UNUSUAL], 5)
+    steps = [_draw_step(rng, rng.choice(changes)) for _ in range(rng.choice([0, 2, 4, 7]))]
+    steps = [one._replace(pause=round(rng.choice([0, 1, 4]) * rng.random(), 2)) for one in steps]
+    faults = []
+    if kinds and steps and rng.random() < 0.5:
+        steps = [one._replace(aimed=_aim(rng, one.change, kinds)) for one in steps[:3]]
+    elif kinds and rng.random() < 0.3:
+        faults = _one_at_a_time(rng, kinds, seconds, ["leader", "follower"])
+    elif kinds and rng.random() < 0.5:
+        faults = _storm(rng, [*kinds, *plans.SHARP], seconds)
+    elif kinds:
+        faults = _overlapping(rng, kinds, seconds)
+    for moment in ("snapshot", "election"):  # these may also follow another fault
+        if faults and rng.random() < 0.4:
+            kind, target = rng.choice([*kinds, *plans.SHARP]), rng.choice(["leader", "successor"])
+            faults.append(Fault(kind, target, rng.choice([0, 0.005, 0.015, 0.05]), 1.5, moment))
+    parts = tuple(callers), tuple(steps), tuple(faults)
+    return Plan(seed, place, *parts, seconds, checks_cores=rng.random() < 0.15)
+
+
+def changes(seed):
+    """Return a cell of the table. Any `len(CELLS)` consecutive seeds cover all of it."""
+    row, has_class = CELLS[seed % len(CELLS)]
+    level = 4 if row == "upgrade" else None
+    place = Place(has_class=has_class, level=level, latency=0.01, disk_seconds=0.004)
+    callers = plans.calls(place, _SITES if row == TOUR else _SITES[:2])
+    callers = [one for one in callers if row == TOUR or one.split()[1] not in _ONLY_ON_TOUR]
+    if has_class:
+        callers += plans.LEADING
+    elif row == TOUR:
+        callers.append("blocking")
+    return Plan(
+        seed,
+        place,
+        tuple(callers),
+        tuple(ROWS[row]),
+        is_busy=True,
+        repeats_calls=row != TOUR,
+        checks_cores=False,
+    )
+
+
+def maintenance(seed):
+    """Return five random changes, without faults."""
+    rng = Random(f"maintenance {seed}")
+    chosen = rng.choices([*CHANGES, *_OFTEN], k=5)
+    first = CHANGES[seed % len(CHANGES)]  # a later step may have to be skipped
+    chosen = [*(["stop"] if first == "start" else []), first, *chosen][:5]
+    place = Place(
+        voters=rng.choice([3, 3, 3, 4, 5]),
+        has_class=seed % 4 == 3,
+        level=rng.choice([4, 5, 6]) if "upgrade" in chosen else None,
+        disk_seconds=rng.choice([0.001, 0.01, 0.03]),
+        latency=rng.choice([0, 0.01, 0.03]),
+        snapshot_entries=100 if rng.random() < 0.3 else None,
+        forward=rng.random() < 0.3,
+        lease_reads=rng.random() < 0.3,
+    )
+    callers = plans.calls(place, _SITES[:2])
+    if not place.has_class:  # in rotation, so that a search soon has every call
+        callers = dict.fromkeys([f"node {rng.choice(plans.WRITES)}", *callers[seed % 5 :: 5]])
+    steps = tuple(_draw_step(rng, one) for one in chosen)
+    return Plan(seed, place, tuple(callers), steps, is_busy=True, checks_cores=False)
+
+
+def clients(seed, workload=None, faults=None, duration=20):
+    """Return one workload of clients, with faults for *duration* seconds and without changes."""
+    rng = Random(f"clients {seed}")
+    workload = workload or ("requests", "watches", "locks", "streams", "watches", "locks")[seed % 6]
+    drawn = rng.choice(["none", "follower", "one_node", "any", "any", "any"])
+    place = Place(
+        voters=rng.choice([3, 3, 3, 5]),
+        level=rng.choice([4, 5, 6, 6]),
+        drift=0.1,
+        heartbeat=0.13,
+        snapshot_entries=rng.choice([40, 5_000]),
+        forward=rng.random() < 0.5,
+        lease_reads=rng.random() < 0.5,
+        has_small_limits=True,
+    )
+    if workload in ("watches", "locks") and rng.random() < 0.25:
+        place = replace(place, scarce_polls=rng.choice(["node", "process"]))
+    events = {
+        "none": [],
+        "follower": _one_at_a_time(rng, plans.SILENCING, duration, ["follower"]),
+        "one_node": _one_at_a_time(rng, plans.OF_ONE_NODE, duration, ["leader", "follower"]),
+        "any": _overlapping(rng, [*plans.FAULTS, *_FELT_BY_CLIENTS * 3], duration),
+    }[faults or drawn]
+    beside = {"requests": ["blocking"], "locks": [] if events else ["crowd"]}.get(workload, [])
+    return Plan(seed, place, (workload, *beside), (), tuple(events), duration)
+
+
+def scenes(seed):
+    """Return a scene. Only the tests run these, so the search has no row in the table."""
+    return replace(list(SCENES.values())[seed % len(SCENES)], seed=seed)
+
+
+def _draw_step(rng, change):
+    return Step(change, rng.choice([0, 0, 1, 2]), rng.choice([0, 1, 1, 2, "client", "sync"]))
+
+
+def _draw_seconds(rng):
+    return round(rng.choice([0.2, 0.2, 1, 1, 3, 3, 7, 7, 20]) * rng.uniform(0.5, 1), 2)
+
+
+def _aim(rng, change, kinds):
+    """Return up to two faults that follow one moment of *change*."""
+    moment = rng.choice(["request", *plans.MOMENTS.get(change, ())])
+    kinds = [one for one in kinds if one not in plans.OF_HOSTS]
+    return tuple(
+        Fault(
+            rng.choice(rng.choice([kinds or plans.SILENCING, plans.SHARP])),
+            rng.choice(["leader", "successor", "successor", "subject", "asker", "asker"]),
+            round(number * rng.choice([0.005, 0.04, 0.5]) * rng.random(), 3),
+            _draw_seconds(rng),
+            moment,
+        )
+        for number in range(rng.choice([0, 1, 1, 2, 2]))
+    )
+
+
+def _one_at_a_time(rng, kinds, seconds, targets):
+    faults, at = [], 0.0
+    while (at := round(at + rng.uniform(0, 2), 2)) < seconds:
+        length = round(rng.choice([3, 6, 15]) * rng.uniform(0.8, 1), 2)
+        faults.append(Fault(rng.choice(kinds), rng.choice(targets), at, length))
+        at += length + 4
+    return faults
+
+
+def _storm(rng, kinds, seconds):
+    """Return many short faults, so that most of them meet the recovery from another."""
+    return [
+        Fault(
+            rng.choice(kinds),
+            rng.choice(["leader", "follower"]),
+            round(rng.uniform(0, seconds), 2),
+            rng.choice([0.05, 0.3, 0.8, 1.5]),
+        )
+        for _ in range(round(1.5 * seconds))
+    ]
+
+
+def _overlapping(rng, kinds, seconds):
+    faults, at = [], 0.0
+    while (at := at + rng.uniform(0, 2)) < seconds:
+        lengths = [min(_draw_seconds(rng), 7) for _ in range(rng.choice([1, 1, 2, 3]))]
+        for length in lengths:
+            target = rng.choice(["leader", "follower"])
+            faults.append(Fault(rng.choice(kinds), target, round(at + rng.random(), 2), length))
+        at += max(lengths)
+    return faults

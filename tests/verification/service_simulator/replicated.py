@@ -1,0 +1,38 @@
+"""The class that the nodes replicate if they are `RaftMachine`s."""
+
+from examples.scheduler.scheduler import Schedule
+from huffleraft import At, command, query
+
+FENCED = []
+"""Functions that get the token and the index of each `fenced` command that a node applies."""
+
+
+class Counters(Schedule):
+    values: dict[str, int]
+
+    def __init__(self):
+        self.values = {}
+
+    @command
+    def add(self, key: str) -> int:
+        self.values[key] = self.values.get(key, 0) + 1
+        return self.values[key]
+
+    @command
+    def add_and_raise(self, key: str) -> None:
+        self.values[key] = self.values.get(key, 0) + 1
+        raise ValueError(self.values[key])
+
+    @command
+    def fenced(self, token: int, at: At = At.FILLED_IN) -> int:
+        for listener in FENCED:
+            listener(token, at.index)
+        return at.index
+
+    @query
+    def read(self, key: str) -> int:
+        return self.values.get(key, 0)
+
+    @query
+    def read_all(self) -> dict[str, int]:
+        return self.values

@@ -1,0 +1,110 @@
+"""Runs a plan, and shrinks it if it fails. Import this after the clocks have been replaced."""
+
+import traceback
+from contextlib import ExitStack
+from dataclasses import replace
+
+from huffleraft.raftstore.lifecycle import bootstrap
+from jepsen_lite.targets.huffleraft.simulation import system
+from jepsen_lite.targets.huffleraft.simulation.run import simulated_runner
+from jepsen_lite.targets.huffleraft.small_limits import REACHED
+from tests.verification.search.result import Prepared, Result
+from tests.verification.search.worker import run_in_fork
+from tests.verification.service_simulator.aims import Aim
+from tests.verification.service_simulator.callers.application import Application
+from tests.verification.service_simulator.callers.blocking import MainThread
+from tests.verification.service_simulator.changes import Changes
+from tests.verification.service_simulator.claims import Claims
+from tests.verification.service_simulator.leftovers import Leftovers
+from tests.verification.service_simulator.limits import limits_of
+from tests.verification.service_simulator.node_logs import NodeLogs
+from tests.verification.service_simulator.plans import shrink
+from tests.verification.service_simulator.progress import Progress
+from tests.verification.service_simulator.public_methods import count_calls
+from tests.verification.service_simulator.succession import SuccessionChecks
+from tests.verification.service_simulator.world import World
+
+_LINES_SHOWN = 40
+_ATTEMPTS_MAX = 60
+"""Shrinking stops after this many runs, so that the search does not take it for a hang."""
+
+
+def run(plan, clock, folder, *, check=None, logs=None):
+    """Return the result of *plan*, or of its fewest callers and events that fail the same check.
+
+    With a *check*, the run goes on until that one fails. With that or *logs*, it is not shrunk.
+    """
+    if check or logs:
+        return simulate(plan, clock, check, logs and logs / str(plan.seed))
+    results = {}
+
+    def failures(one):
+        if one not in results and len(results) < _ATTEMPTS_MAX:
+            results[one] = run_in_fork(Prepared(lambda *_: simulate(one, clock)), one.seed, folder)
+        return results.get(one, Result()).failures
+
+    if not (first := next(iter(failures(plan)), None)):
+        return results[plan]
+    smallest = shrink(plan, lambda smaller: first in failures(smaller))
+    return replace(results[smallest], counts=results[plan].counts)
+
+
+def simulate(plan, clock, check=None, logs=None):
+    """Carry out *plan*. Call this only once per process."""
+    system.reseed(plan.seed)
+    bootstrap.NEWEST = plan.place.level or bootstrap.NEWEST
+    simulated_runner(clock, plan.seed)
+    world = World(plan)
+    NodeLogs(world, logs)
+    count_calls(world.counts)
+    thread = MainThread(world)
+    ending = {check, "no-hang"}
+    with limits_of(plan.place, world.rng("limits")):
+        task = world.spawn(_carry_out(world, thread))
+        try:
+            while not (
+                task.done() or (ending & world.failures.keys() if check else world.failures)
+            ):
+                thread.work()
+        except Exception:  # noqa: BLE001  # it is reported
+            world.fail("no-crash", traceback.format_exc())
+    world.counts.update({f"limit: {name}": count for name, count in REACHED.items()})
+    for kind in ("call", "change", "fault"):
+        counts = [count for name, count in world.counts.items() if name.startswith(f"{kind}: ")]
+        world.counts[f"{kind}s"] = sum(counts)
+    world.counts["simulated seconds"] = round(clock.seconds)
+    journal = world.journal[-_LINES_SHOWN:] if world.failures else []
+    return Result(+world.counts, world.failures, "\n".join([str(plan), *journal]))
+
+
+async def _carry_out(world, thread):
+    plan, progress, leftovers = world.plan, Progress(world), Leftovers(world)
+    SuccessionChecks(world)
+    Claims(world)
+    world.spawn(world.keep_checking())
+    await world.cluster.bootstrap()
+    application = Application(world, thread)
+    changes = Changes(world, application.clients, thread)
+    await application.start()
+    world.cluster.on_every_node(progress.start)
+    world.spawn(progress.probe_with_a_client())
+
+    world.cluster.on_every_node(world.faults.keep_busy)
+    lasting = world.spawn(world.sleep(plan.seconds))
+    with ExitStack() as aims:
+        for fault in plan.faults:
+            if fault.moment == "start":
+                world.faults.schedule(fault)
+            else:
+                aims.enter_context(Aim(world, [fault], world.cluster.members[0], None))
+        await world.sleep(0.1)
+        for step in plan.steps:
+            await changes.make(step)
+        await world.sleep(0.1)
+        await lasting
+        await world.until(lambda: world.faults.are_over)
+
+    await application.finish()
+    changes.check_roles()
+    await leftovers.check_idle()
+    await leftovers.close_all()

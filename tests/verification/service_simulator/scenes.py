@@ -1,0 +1,40 @@
+"""Small plans, most of which once failed. Unlike a seed, they survive changes to the presets."""
+
+from tests.verification.service_simulator.places import Place
+from tests.verification.service_simulator.plans import LEADING, Fault, Plan, Step
+
+_HANGS = Step("remove", via=0, aimed=(Fault("freeze", "successor", 0, 3, "transfer"),))
+_CLOSES = Fault("reset", "asker", 0, 0.01, "joint"), Fault("terminate", "asker", 0.02, 1, "joint")
+
+
+def _scene(place, callers=(), steps=(), faults=()):
+    return Plan(0, place, tuple(callers), tuple(steps), tuple(faults), seconds=1)
+
+
+SCENES = {
+    "a successor hangs": _scene(Place(), steps=[_HANGS]),
+    "one successor of four hangs": _scene(Place(voters=5), steps=[_HANGS]),
+    "a leader's connections close": _scene(
+        Place(has_class=True), LEADING, faults=[Fault("disconnect", "leader", 2, 1)]
+    ),
+    "a leader leaves one voter behind": _scene(
+        Place(voters=2, has_class=True), LEADING, [Step("force_remove")]
+    ),
+    "many keys expire on long links": _scene(
+        Place(latency=0.25, layout="all", heartbeat=0.3, election_min=2), ["flood"]
+    ),
+    "the asking node closes": _scene(
+        Place(voters=5), ["node watch"], [Step("remove", 2, aimed=_CLOSES)]
+    ),
+    "the only node hangs": _scene(
+        Place(voters=1), steps=[Step("add", pause=12)], faults=[Fault("freeze", "leader", 1, 2.5)]
+    ),
+    "a follower is cut off": _scene(
+        Place(), ["node set", "node get"], faults=[Fault("partition", "follower", 1, 12)]
+    ),
+    "the near follower restarts": _scene(
+        Place(latency=0.05, layout="one"),
+        ["client held_lock", "node add"],
+        [step for _ in range(2) for step in (Step("stop", 2), Step("start", pause=4))],
+    ),
+}

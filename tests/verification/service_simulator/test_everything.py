@@ -1,0 +1,91 @@
+"""Callers, changes and faults meet without harm, and each check catches a planted bug."""
+
+from contextlib import closing
+from functools import partial
+
+import pytest
+
+from tests.bugs.known_bugs.catalogue import select
+from tests.bugs.known_bugs.checks import Meeting
+from tests.support.planted import first_in_ci
+from tests.verification.search import adapters
+from tests.verification.search.table import Search
+from tests.verification.search.worker import Worker
+from tests.verification.service_simulator import plans, presets
+from tests.verification.service_simulator.places import Place
+from tests.verification.service_simulator.plans import Fault, Plan, Step, shrink
+from tests.verification.service_simulator.public_methods import METHODS
+from tests.verification.service_simulator.scenes import SCENES
+
+pytestmark = pytest.mark.timeout(600)  # they compute, beside other tests
+
+NOT_CALLED = {"SyncClient.lock": "it renews in a second thread; see `client_processes.py`"}
+"""The blocking nodes are left out as a whole, because they run their event loop in a thread."""
+
+
+def results(preset, seeds, **options):
+    with closing(Worker(Search(preset, "", partial(adapters.service, preset)), options)) as worker:
+        for seed in seeds:
+            worker.connection.send(seed)
+            yield worker.connection.recv()[0]
+
+
+@pytest.mark.parametrize(
+    "preset, seeds",
+    [
+        ("everything", [39]),
+        pytest.param("scenes", range(len(SCENES)), marks=pytest.mark.deep),
+    ],
+)
+def test_every_promise_holds_while_changes_meet_faults(preset, seeds):
+    ran = list(results(preset, seeds))
+
+    assert [(one.description, one.failures) for one in ran if one.failures] == []
+    assert any(one.counts["changes"] and one.counts["faults"] for one in ran)
+
+
+@pytest.mark.long
+def test_every_public_method_is_in_a_workload():
+    tours = [seed for seed, (row, _) in enumerate(presets.CELLS) if row == presets.TOUR]
+    called = {name for one in results("changes", tours) for name in one.counts}
+
+    assert {name for name in METHODS if f"method: {name}" not in called} == set(NOT_CALLED)
+
+
+@pytest.mark.long
+def test_random_plans_have_every_caller_event_and_size():
+    drawn = [presets.everything(seed) for seed in range(600)]
+    steps = [step for plan in drawn for step in plan.steps]
+    sites = "node", "client", "sync"
+    calls = {*plans.calls(Place(), sites), *plans.calls(Place(has_class=True), sites)}
+
+    assert {one for plan in drawn for one in plan.callers} == {
+        *calls,
+        *plans.PROGRAMS,
+        *plans.LEADING,
+    }
+    assert {one.kind for plan in drawn for one in plan.faults} == set(plans.FAULTS)
+    assert {step.change for step in steps if step.aimed} == {*presets.CHANGES, *plans.UNUSUAL}
+    assert {plan.place.voters for plan in drawn} == {1, 2, 3, 4, 5}
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("bug, check", first_in_ci(select(Meeting), name=lambda bug, _: bug.name))
+def test_a_planted_bug_is_caught(bug, check):
+    seeds = range(list(SCENES).index(check.scene), 10 * len(SCENES), len(SCENES))
+
+    with closing(results("scenes", seeds, bug=bug.name, check=check.name)) as ran:
+        assert any(check.name in one.failures for one in ran)
+
+
+def test_shrinking_keeps_only_the_callers_and_events_that_a_failure_needs():
+    kill, freeze = Fault("kill", "leader", 0, 1), Fault("freeze", "leader", 0, 1)
+    steps = Step("add"), Step("stop", aimed=(kill, freeze)), Step("start")
+    plan = Plan(0, Place(), ("locks", "flood", "node set"), steps, (kill, freeze))
+
+    def fails(one):
+        is_aimed = any(freeze in step.aimed for step in one.steps)
+        return is_aimed and "flood" in one.callers and kill in one.faults
+
+    needed = ("flood",), (Step("stop", aimed=(freeze,)),), (kill,)
+    assert shrink(plan, fails) == Plan(0, Place(), *needed)

@@ -1,0 +1,120 @@
+"""What all parts of one run share: its time, its tasks, its journal and its failures."""
+
+import asyncio
+import itertools
+import traceback
+from collections import Counter
+from contextlib import suppress
+from contextvars import Context
+
+from jepsen_lite.support.randomness import derive_rng
+from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
+from jepsen_lite.targets.huffleraft.simulation.sockets import SimulatedSocket
+from tests.verification.service_simulator.change_log import ChangeLog
+from tests.verification.service_simulator.cluster import Cluster
+from tests.verification.service_simulator.conditions import Conditions
+from tests.verification.service_simulator.faults import Faults
+from tests.verification.service_simulator.links import Links
+
+_CHECK_SECONDS = 0.05
+
+
+class World:
+    def __init__(self, plan):
+        self.plan, self.place = plan, plan.place
+        self.network = SimulatedSocket.network
+        self.counts = Counter()
+        """How often each situation occurred."""
+        self.failures = {}
+        """The first failure of each check."""
+        self.journal = []
+        self.checks = []
+        """Functions that are called many times a second."""
+        self.hosts = []
+        self.is_ending = False
+        """Whether the callers should begin no more calls."""
+        self.idle_until = 0.0
+        self._busy_until, self._stirred = 0.0, asyncio.Event()
+        self._numbers, self._streams = itertools.count(1), Counter()
+        self._tasks = []
+        self.log = ChangeLog(lambda: self.now)
+        self.conditions = Conditions(self)
+        self.links = Links(self)
+        self.cluster = Cluster(self)
+        self.faults = Faults(self)
+
+    @property
+    def now(self):
+        """The simulation's reference time. The clocks of nodes and hosts drift from it."""
+        return self.network.loop.now
+
+    def rng(self, name):
+        """Return a new random generator, which does not depend on those with other names."""
+        self._streams[name] += 1
+        return derive_rng(self.plan.seed, name, str(self._streams[name]))
+
+    def unique(self, key):
+        """Return a unique value for *key*."""
+        return f"{key}#{next(self._numbers)}".encode()
+
+    def note(self, text):
+        if not self.failures:
+            self.journal.append(f"{self.now:7.3f} {text}")
+
+    def require(self, condition, check, message):
+        if not condition:
+            self.failures.setdefault(check, f"at {self.now:.3f} s, {message}")
+
+    def fail(self, check, message):
+        self.require(False, check, message)
+
+    def spawn(self, coroutine, life=None):
+        """Run *coroutine* in the process *life*, or in none. An exception in it is a failure."""
+        context = Context()
+        context.run(NODE.set, life)
+        task = self.network.loop.create_task(coroutine, context=context, name="simulator")
+        task.add_done_callback(self._report_error, context=Context())
+        self._tasks.append(task)  # a task of a killed process must not be finalized
+        return task
+
+    def _report_error(self, task):
+        if not task.cancelled() and (error := task.exception()):
+            self.fail("no-crash", "".join(traceback.format_exception(error)))
+
+    async def keep_checking(self):
+        while True:
+            await self.sleep(_CHECK_SECONDS)
+            for check in self.checks:
+                check()
+
+    async def sleep(self, seconds):
+        """Sleep for *seconds* at the pace of the place."""
+        await asyncio.sleep(seconds * self.place.pace)
+
+    async def until(self, condition):
+        while not condition():
+            await self.sleep(0.01)
+
+    async def until_busy(self):
+        if self.now > self._busy_until:
+            await self._stirred.wait()
+
+    def stir(self):
+        """Make calls dense for a moment, because an event is about to happen."""
+        self._busy_until = self.now + 0.15 * self.place.pace
+        self._stirred.set()
+        self._stirred.clear()
+
+    async def rest(self, seconds):
+        """Sleep, but only until the next event is near. Return whether it is."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds * self.place.pace):
+                return await self._stirred.wait()
+        return False
+
+    async def think(self, rng):
+        """Pause between two calls. Between events, calls are sparse, which saves CPU time."""
+        if not self.plan.is_busy and self.now > self._busy_until:
+            await self.rest(rng.uniform(0, 2))
+        await self.sleep(rng.uniform(0, 0.02))
+        await self.until(lambda: self.now >= self.idle_until)
