@@ -194,7 +194,12 @@ class Changes:
 
     async def transfer(self, _):
         _require(sum(one.votes for one in self._cluster.running) > 1)
-        await self._ask(lambda api: api.transfer_leadership())
+        world, old = self._world, self._cluster.leader
+        term = self._cluster.observer.newest_term
+        result = await self._ask(lambda api: api.transfer_leadership())
+        is_new = not old or getattr(result, "node_id", result) != old.id
+        if self._cluster.observer.newest_term == term and not world.plan.has_faults:
+            world.require(is_new, "right-result", f"the transfer returned the old leader: {result}")
 
     async def transfer_to(self, member):
         _require(member.votes)

@@ -10,16 +10,16 @@ from jepsen_lite.targets.huffleraft.small_limits import SMALL, counted, small_li
 _LIMITS = {
     # Tiny pages of the state hash cost much time here, and no client notices them.
     **{name: value for name, value in SMALL.items() if "frozen_state" not in name},
-    "machine.limits.SESSIONS_MAX": 48,
     "client.asynchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
     "client.synchronous.PAGE_KEYS_MAX": SMALL["kv.queries.PAGE_KEYS_MAX"],
-    "client.messages.CONNECTIONS": 6,
     "client.pipelining._ALONE": 1,
     "client.pipelining._BATCH_BYTES": 800,
     "http.limits.SLICE_BYTES": 300,
 }
 
 
+_OF_SHORT_LINKS = {"machine.limits.SESSIONS_MAX": 48, "client.messages.CONNECTIONS": 6}
+"""Reaching these costs a request many round trips, which on long links it does not have."""
 _CHUNK_BYTES = 500
 
 
@@ -39,4 +39,8 @@ def limits_of(place, rng):
     if not place.has_small_limits:
         return small_limits({})
     change_streams.MARK_SECONDS = rng.choice([0.2, change_streams.MARK_SECONDS])
-    return small_limits(_LIMITS | {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])})
+    limits = _LIMITS | _OF_SHORT_LINKS | {"kv.history.HISTORY_BYTES": rng.choice([10_000, 1 << 20])}
+    if place.round_trip > 0.05:
+        for name in (*_OF_SHORT_LINKS, "machine.limits.ANSWER_BYTES_MAX"):  # it evicts sessions too
+            del limits[name]
+    return small_limits(limits)

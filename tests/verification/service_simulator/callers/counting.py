@@ -10,6 +10,7 @@ from itertools import count
 
 from huffleraft import HuffleraftError
 from huffleraft.errors import MethodRaised, SequencePassed, TooStale, TransactionRefused
+from huffleraft.kv.transactions import Transaction
 from huffleraft.machine.commands import SessionStamp
 from huffleraft.raftstore import Add, Compare, End, Grant, Put
 from tests.verification.service_simulator.conditions import DELAY
@@ -230,7 +231,7 @@ class Counting:
         api, prefix = caller.api, f"other/{next(self._keys)}"
         lease, keys = caller.rng.randrange(1 << 40, 1 << 50), [prefix + one for one in "abcde"]
         await api.transact(Grant(600, lease), *(Put(key, b"", lease) for key in keys))
-        await api.transact(End(lease))
+        await api.transact(caller.rng.choice([End(lease), Transaction(then=(End(lease),))]))
         left = [key for key in keys if self._world.log.current(key).value is not None]
         assert not left, f"a revoked lease still has {left}"
         assert await api.renew(lease) is None, "a revoked lease was renewed"
@@ -246,13 +247,14 @@ class Counting:
         raise AssertionError("a transaction added to a text")
 
     async def _changes(self, caller):
+        is_new = caller.key is None
         await self.kinds["set"](caller)
         log, key = self._world.log, caller.key
-        after = log.current(key).index - 1
+        after = 0 if is_new else log.current(key).index - 1
         try:
             found, index = await caller.api.changes(key, after=after)
         except HuffleraftError as error:
-            if error.code == "history-gone" and after + 1 < log.first_kept():
+            if error.code == "history-gone" and (is_new or after + 1 < log.first_kept()):
                 return
             raise
         assert found == (log.next_change(after, key.__eq__),), f"{key} has the changes {found}"

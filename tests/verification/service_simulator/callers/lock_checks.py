@@ -97,7 +97,9 @@ class LockChecks:
         for one in change.keys:
             if one.key in self._keys and one.created == change.index:
                 world.require(one.value in self._by_value, "lock-value", f"nobody asked for {one}")
-                self._by_number[change.index] = self._by_value[one.value]
+                self._by_number[change.index] = attempt = self._by_value[one.value]
+                if attempt.lock is None:  # a call that loses the key before it returns tries again
+                    attempt.tampered = math.inf
             elif one.key.startswith(TAMPERED):
                 victim = self._by_number[int(one.value)]
                 victim.tampered = min(victim.tampered, world.now)

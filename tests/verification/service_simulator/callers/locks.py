@@ -8,6 +8,8 @@ import math
 import time
 from contextlib import suppress
 
+import anyio
+
 from huffleraft.client import Client, Compare, Delete, End, OperationFailed, Put
 from huffleraft.errors import LockLost
 from jepsen_lite.targets.huffleraft.simulation.incarnation import NODE
@@ -68,7 +70,8 @@ class Locks:
             await self._attempt(client, rng)
 
     async def attempt_on_node(self, caller):
-        await self._attempt(caller.api, caller.rng)
+        with anyio.CancelScope(shield=True):  # it has its own cancellations, which it records
+            await self._attempt(caller.api, caller.rng)
 
     def _new_attempt(self, rng, **fields):
         world, key = self._world, rng.choice(KEYS)

@@ -86,6 +86,9 @@ class Requests:
         else:
             world.counts["request: answered"] += 1
             world.counts["request: replayed answer"] += getattr(outcome, "replayed", False)
+            if getattr(outcome, "replayed", False):
+                was_unknown = not all(attempt.definite for attempt in outcome.attempts)
+                world.require(was_unknown, "failed-never", f"a failed attempt wrote: {outcome}")
             world.require(
                 world.now - began < world.place.prompt or not world.conditions.calm(began),
                 "requests-prompt",
