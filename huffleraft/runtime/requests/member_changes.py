@@ -134,14 +134,18 @@ class MemberChanges:
         return first.is_quorum({server.id, *connected.difference(absent)})
 
     def encode_roles(self, payload: bytes) -> bytes:
-        """Encode the role, voter or learner, of each node that *payload* adds or promotes."""
-        configuration = self._context.server.configuration
+        """Encode the role, voter or learner, of each node that *payload* adds or promotes.
+
+        A concurrent request may have begun to promote such a node. That counts only once it is
+        committed and complete.
+        """
+        server = self._context.server
+        committed = server.log.configuration_at(server.commit_index, server.snapshot)
         roles = {}
         for node in decode_change(payload).raised:
-            if node in configuration.voters:
-                roles[node] = "voter"
-            elif node in configuration.learners:
-                roles[node] = "learner"
+            if node in (*committed.voters, *committed.learners):
+                votes = node in (committed.old_voters or committed.voters)
+                roles[node] = "voter" if votes else "learner"
         return encode_standings(roles)
 
     def risk(self, payload: bytes) -> HuffleraftError:

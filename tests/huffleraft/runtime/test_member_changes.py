@@ -7,7 +7,7 @@ from collections.abc import Collection
 import pytest
 
 from huffleraft.codec.fields import MEMBERS_MAX
-from huffleraft.core import ConfigurationRequested, Server
+from huffleraft.core import ConfigurationRequested, Server, step
 from huffleraft.errors import (
     ChangePending,
     FrameInvalid,
@@ -252,6 +252,17 @@ def test_a_change_of_many_that_puts_the_quorum_at_risk_names_them() -> None:
 
     assert isinstance(refused, QuorumAtRisk)
     assert "after this change to n2 and n3," in str(refused)
+
+
+def test_a_promotion_that_another_request_has_begun_is_not_reported_as_done() -> None:
+    server, admit = with_learner(), Admit("n4", "n4:1", False, False)
+    server, _ = acked(server, server.log.last_index, "n4")
+    server, _ = step(server, asked_for(admit, server))
+    assert "n4" in server.configuration.voters
+
+    roles = changes_of(server).encode_roles(encode_change(ChangeRequest((admit,))))
+
+    assert decode_standings(roles) == {"n4": "learner"}
 
 
 def test_an_answer_tells_the_standing_of_each_that_was_raised() -> None:
