@@ -270,7 +270,9 @@ class Cluster:
     def _stepped(self, old, event, new, effects):
         if new.commit_index > self._commit_index:
             self._commit_index = new.commit_index
-            self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)
+            self.configuration = new.configuration
+            if new.membership.index > new.commit_index:
+                self.configuration = new.log.configuration_at(new.commit_index, new.snapshot)
         if new.leader == new.id != old.leader:
             self.elected = self._world.now
         for listener in self.on_step:

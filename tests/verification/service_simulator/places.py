@@ -48,8 +48,12 @@ class Place:
 
     @property
     def prompt(self):
-        """The seconds within which something must happen when nothing disturbs it."""
-        return 1.0 + 12 * self.round_trip
+        """The seconds within which something must happen when nothing disturbs it.
+
+        A read through a busy follower takes up to seven round trips. On long links, a client may
+        first spend twice as long on attempts that it abandons.
+        """
+        return 1.0 + 21 * self.round_trip
 
     @property
     def timeout(self):
@@ -63,7 +67,7 @@ class Place:
 
     def expiry(self, ttl):
         """Return the seconds in which a steady leader ends a lease that is not renewed."""
-        return 1.25 * ttl + 1 + self.prompt
+        return 1.25 * ttl + 2 + 12 * self.round_trip
 
     @property
     def poll_pause(self):

@@ -4,16 +4,16 @@ from tests.bugs.known_bugs.bug import bug, patch
 from tests.bugs.known_bugs.checks import Clients
 
 BUGS = (
-    bug("holder-does-not-check-its-key", Clients("lock-loss-noticed", "locks", "none"),
+    bug("holder-does-not-check-its-key", Clients("lock-loss-noticed", "locks", "none", seed=2),
         patch("client.locking.locks",
               "if (yield from _is_intact(state, claim, deadline)) else None", "")),
     bug("transact-ignores-a-replaced-key", Clients("lock-guards", "locks", "none"),
         patch("client.locking.transactions", "if size + 2 <= STEPS_MAX else", "if False else")),
     bug("holder-detaches-its-own-key", Clients("lock-kept", "locks", "none"),
         patch("client.locking.transactions", "    inner = _keeping_lease(inner, claim)\n", "")),
-    bug("release-leaves-a-replaced-key", Clients("lock-freed", "locks", "none", seed=2),
+    bug("release-leaves-a-replaced-key", Clients("lock-freed", "locks", "none", seed=6),
         patch("client.locking.locks", "    elif claim.number:\n", "    elif False:\n")),
-    bug("expiry-leaves-a-replaced-key", Clients("lock-freed", "locks", "any"),
+    bug("expiry-leaves-a-replaced-key", Clients("lock-freed", "locks", "any", seed=2),
         patch("kv.lease_steps", "state.created != ticket.since:", "state.lease != lease:")),
     bug("cancelled-request-keeps-the-lock", Clients("lock-freed", "locks", "none", seed=2),
         patch("client.locking.locks",
@@ -23,7 +23,7 @@ BUGS = (
               "    if not claim.lease or (claim.is_granted and not claim.number):\n")),
     bug("cancellation-interrupts-the-release", Clients("lock-freed", "locks", "none", seed=2),
         patch("client.locking.async_lock", "tasks.start_soon(release)", "await release()")),
-    bug("waiters-overtake", Clients("lock-order", "locks", "none"),
+    bug("waiters-overtake", Clients("lock-order", "locks", "none", seed=2),
         Clients("lock-handover-cost", "locks", "none", seed=5),
         patch("client.locking.waiting", "    attempt = _queue\n", "    attempt = _race\n")),
     bug("handover-wakes-every-waiter", Clients("lock-handover-cost", "locks", "none", seed=5),
@@ -34,7 +34,7 @@ BUGS = (
               "self._ticket(lease), work.state(key)\n"
               "        if state and state.lease and not self._ticket(state.lease):\n"
               "            state = work.delete(key, state.lease) and None\n")),
-    bug("holder-outlives-its-lease", Clients("lock-exclusive", "locks", "any", seed=6),
+    bug("holder-outlives-its-lease", Clients("lock-exclusive", "locks", "any", seed=12),
         patch("client.locking.locks",
               "expiry = Deadline(claim.ttl)", "expiry = Deadline(2 * claim.ttl)")),
     bug("number-is-the-lease", Clients("lock-number", "locks", "none"),
@@ -42,7 +42,7 @@ BUGS = (
     bug("key-lacks-the-holders-value", Clients("lock-value", "locks", "none"),
         patch("client.locking.waiting",
               "Acquire(claim.key, claim.value,", 'Acquire(claim.key, b"",')),
-    bug("no-lock-at-level-4", Clients("lock-kept", "locks", "none", seed=2),
+    bug("no-lock-at-level-4", Clients("lock-kept", "locks", "none", seed=6),
         patch("client.locking.waiting",
               "attempt is _race or failure.code not in _NO_QUEUE", "True")),
     bug("timeout-is-ignored", Clients("lock-timeout", "locks", "none"),

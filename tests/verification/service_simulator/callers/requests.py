@@ -31,7 +31,7 @@ class Requests:
     def start(self, rng):
         Host(self._world, [self.bursts])
         Host(self._world, [with_new_clients(self._world, self._burst)])
-        total = rng.choice([0.4, 1]) * self._world.place.timeout
+        total = max(rng.choice([0.4, 1]) * self._world.place.timeout, self._world.place.prompt)
         Host(self._world, [self.bursts], total=total, sessions=rng.random() < 0.5)
 
     async def bursts(self, client, rng):

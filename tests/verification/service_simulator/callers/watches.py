@@ -170,7 +170,7 @@ class Watches:
                     await asyncio.sleep(rng.choice([0, 1]))
                     await self._follow(changes, cursor, rng)
             else:
-                seconds = _START_SECONDS + 6 * world.place.round_trip
+                seconds = _START_SECONDS + world.place.prompt - 1
                 asyncio.get_running_loop().call_later(seconds, self._start, cursor, began)
                 await self._follow(watch, cursor, rng)
 
