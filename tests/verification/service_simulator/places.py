@@ -5,8 +5,12 @@ from dataclasses import dataclass, fields
 
 ROUND_TRIPS_PER_ELECTION = 4
 """The manual's lower bound on `election_min`."""
-ROUND_TRIPS_PER_TTL = 30
-"""The manual's lower bound on the TTL of a lock that must stay held."""
+ROUND_TRIPS_PER_TTL = 60
+"""The manual's lower bound on the TTL of a lock that must stay held.
+
+A renewal makes two reads within two thirds of the TTL, and a handover may delay them. With 30, a
+client whose reads went through a busy follower lost its lock in one run of six.
+"""
 
 
 @dataclass(frozen=True)
