@@ -28,7 +28,7 @@ BUGS = (
         patch("client.async_transport", "if send.is_long_poll:", "if False:")),
     bug("stream-misreports-its-start", Clients("watch-exact", "streams", "none"),
         patch("http.routes.coordination", ".at(after, ", ".at(after + 1, ")),
-    bug("closed-stream-stops-the-listener", Clients("service-resumes", "streams", "any", seed=8),
+    bug("closed-stream-stops-the-listener", Clients("service-resumes", "streams", "any", seed=23),
         patch("system.socket_stream", "asyncio.shield(self._sent)", "self._sent")),
     bug("lost-history-is-skipped", Clients("watch-complete", "streams", "any"),
         patch("kv.watching", "if self._after + 1 < history.first:", "if False:")),
