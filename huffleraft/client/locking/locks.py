@@ -41,7 +41,7 @@ The timeout is normally the time left on the lock's lease, which may be zero.
 """
 
 _WITHDRAW_SECONDS: Final = 2.0
-"""The timeout, in seconds, for withdrawing a lock request that the cluster has not confirmed."""
+"""The minimum timeout, in seconds, for withdrawing a lock request that is not confirmed."""
 
 _WITHDRAWN_TTL: Final = 30
 """The TTL, in seconds, of the placeholder lease that cancels an unconfirmed lock request.
@@ -236,8 +236,8 @@ def release(state: ClientState, claim: Claim) -> Steps[bool]:
         return was_held
 
 
-def end_lease(state: ClientState, claim: Claim) -> Steps[bool]:
-    """End the claim's lease, if one may have been granted.
+def end_lease(state: ClientState, claim: Claim, seconds_min: float = 0.0) -> Steps[bool]:
+    """End the claim's lease, if one may have been granted. Try for at least *seconds_min*.
 
     Return False if the lock had already been lost.
     """
@@ -249,11 +249,12 @@ def end_lease(state: ClientState, claim: Claim) -> Steps[bool]:
         # The original request for the lease may still be in flight. Grant a placeholder lease with
         # the same id, so that the original request fails if it arrives later.
         steps.append(Grant(_WITHDRAWN_TTL, claim.lease))
-        seconds = _WITHDRAW_SECONDS
+        seconds = max(_WITHDRAW_SECONDS, claim.ttl / 5)  # slow links need long TTLs
     elif claim.number:
         # Delete the lock's key explicitly, because it may have been detached from the lease. Below
         # cluster version 5, ending the lease does not delete a detached key.
         steps.append(Transaction(claim.conditions[:1], (Delete(claim.key),)))
+    seconds = max(seconds, seconds_min)
     when = claim.conditions if claim.number else ()
     ending = transact(state, steps, when, steps, idempotent=True, max_seconds=seconds)
     done = yield from (urgently(ending) if claim.number else ending)

@@ -74,7 +74,7 @@ def acquire(state: ClientState, claim: Claim, timeout: float | None) -> Steps[No
                 return
             if not deadline.left > 0:
                 raise TimeoutError(f"the lock {claim.key!r} was not free within {timeout:g} s")
-        yield from end_lease(state, claim)
+        yield from end_lease(state, claim, state.patience.total)
 
 
 def _is_usable(state: ClientState, claim: Claim, deadline: Deadline) -> Steps[bool]:

@@ -14,6 +14,7 @@ from huffleraft.client import (
     state,
     watch_requests,
 )
+from huffleraft.client.locking.locks import Claim, end_lease
 from huffleraft.client.messages import unreachable
 from huffleraft.client.state import ClientState
 from huffleraft.errors import BadRequest, HistoryGone
@@ -161,3 +162,12 @@ def test_a_node_that_was_silent_is_tried_again_if_the_others_refuse_connections(
 
     assert cluster.run(get(client)).served.endpoint == NODES[0]
     assert cluster.now < 0.5
+
+
+@pytest.mark.parametrize("ttl, least, seconds", [(3, 0, 2), (30, 0, 6), (3, 20, 20)])
+def test_a_lock_request_is_withdrawn_with_the_time_that_slow_links_need(
+    connect, ttl, least, seconds
+):
+    client = connect(ModelCluster(NODES[0]), NODES[:1], Patience(total=20))
+
+    assert next(end_lease(client, Claim("k", b"", ttl, lease=7), least)).seconds == seconds

@@ -27,7 +27,12 @@ def test_locks_watches_and_requests_pass_all_checks_under_faults():
 def test_the_printed_command_reproduces_a_failure_under_another_python_hash_seed():
     bug = "--bug=write-is-repeated-without-a-session"
     first = simulate(
-        bug, "--check=at-most-once", "--workload=requests", "--faults=any", "--count=20"
+        bug,
+        "--check=at-most-once",
+        "--workload=requests",
+        "--faults=any",
+        "--seed=10",
+        "--count=20",
     )
     failure, _, rest = first.stdout.rpartition("\nto repeat: python -m tests.verification.search ")
     second = search(*rest.splitlines()[0].split(), hash_seed=1)
