@@ -45,8 +45,8 @@ async def expire_leases(node: Node, machine: KvStateMachine, clock_drift: float)
                 start += len(leases)
                 granted = await _end_round(node, machine, leases, term)
         # It is safe to ignore a failed write, because a new leader restarts every lease's TTL.
-        except* HuffleraftError as errors:
-            _log.debug("%d expired leases cannot be ended yet: %s", len(over), errors.exceptions[0])
+        except HuffleraftError as error:
+            _log.debug("%d expired leases cannot be ended yet: %s", len(over), error)
             over = []
         if not over:  # an ended lease may still have keys to delete, so sleep only when idle
             await anyio.sleep(TICK)
@@ -55,15 +55,29 @@ async def expire_leases(node: Node, machine: KvStateMachine, clock_drift: float)
 async def _end_round(
     node: Node, machine: KvStateMachine, leases: list[int], term: Term | None
 ) -> int:
-    """End *leases* concurrently. Return by how many the other leases have grown meanwhile."""
+    """End *leases* concurrently. Return by how many the other leases have grown meanwhile.
+
+    A busy node may refuse some entries, whose leases the next check finds again. This raises only
+    if all of them fail.
+    """
+    starts = range(0, len(leases), _AT_ONCE)
+    errors: list[HuffleraftError] = []
+
+    async def end(start: int) -> None:
+        try:
+            await _end(node, machine, leases[start : start + _AT_ONCE], term)
+        except HuffleraftError as error:
+            errors.append(error)
 
     def count_others() -> int:
         return len(machine.leases) - sum(lease in machine.leases for lease in leases)
 
     before = count_others()
     async with anyio.create_task_group() as tasks:
-        for start in range(0, len(leases), _AT_ONCE):
-            tasks.start_soon(_end, node, machine, leases[start : start + _AT_ONCE], term)
+        for start in starts:
+            tasks.start_soon(end, start)
+    if len(errors) == len(starts):
+        raise errors[0]
     return max(0, count_others() - before)
 
 

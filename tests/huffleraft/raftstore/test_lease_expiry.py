@@ -6,6 +6,7 @@ import anyio
 import pytest
 
 from huffleraft import MemoryDisk, RaftStore
+from huffleraft.errors import Overloaded
 from huffleraft.raftstore import Grant
 from huffleraft.raftstore.lifecycle import lease_expiry
 from tests.support.virtual_time import anyio_backend, virtual_clock  # noqa: F401
@@ -46,3 +47,19 @@ async def test_a_backlog_is_ended_in_rounds(store):
         await anyio.sleep(0.07)
 
     assert sizes >= {6, 4, 2}
+
+
+async def test_an_entry_that_is_refused_does_not_hold_up_the_others(store):
+    write, room = store._node.api.write, anyio.Lock()
+
+    async def one_at_a_time(command):
+        if room.locked():
+            raise Overloaded(60)
+        async with room:
+            return await write(command)
+
+    await store.transact(*(Grant(1, lease) for lease in range(1, 9)))
+    store._node.api.write = one_at_a_time
+    await anyio.sleep(4)
+
+    assert not store._opened.machine.leases
