@@ -20,7 +20,7 @@ from jepsen_lite.targets.huffleraft.simulation.incarnation import Incarnation
 from jepsen_lite.targets.huffleraft.simulation.machine_clock import MachineClock
 from tests.verification.observer.cluster import ClusterObserver
 from tests.verification.observer.nodes import ObservedNodes
-from tests.verification.service_simulator.conditions import CHANGE
+from tests.verification.service_simulator.conditions import CHANGE, REMOVAL
 from tests.verification.service_simulator.disks import Disk, announce_reads
 from tests.verification.service_simulator.replicated import Counters
 
@@ -244,6 +244,7 @@ class Cluster:
         except MemberRemoved:
             world.require(member.is_leaving, "no-crash", f"{member.id} takes itself for removed")
             member.should_run = False
+            world.conditions.mark(REMOVAL)
         except (StorageFailed, StorageFull) as error:
             has_bad_disk = world.conditions.had(("bad disk", member), began)
             world.require(has_bad_disk, "no-crash", f"{member.id} halted: {error}")
