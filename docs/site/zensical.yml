@@ -23,16 +23,16 @@ nav:
       - changelog.md
   - jepsen-lite:
       - Overview: jepsen-lite/index.md
-      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/crash-test.md, jepsen-lite/background-jobs.md, jepsen-lite/targets.md, jepsen-lite/workloads.md, jepsen-lite/choosing-faults.md, jepsen-lite/every-message.md, jepsen-lite/reports.md, jepsen-lite/gaps.md, jepsen-lite/replay.md, jepsen-lite/pytest.md, jepsen-lite/campaigns.md, jepsen-lite/maelstrom.md]
-      - Testing huffleraft: [jepsen-lite/testing-huffleraft.md, jepsen-lite/simulated-runs.md]
-      - Reference: [jepsen-lite/target-reference.md, jepsen-lite/faults.md, jepsen-lite/recovery.md, jepsen-lite/networks.md, jepsen-lite/clocks.md, jepsen-lite/power-loss.md, jepsen-lite/crash-model.md, jepsen-lite/recorders.md, jepsen-lite/checking-histories.md, jepsen-lite/models.md, jepsen-lite/isolation-levels.md, jepsen-lite/extending.md]
-      - What it finds: [defects.md, jepsen-lite/detection.md]
+      - jepsen-lite/testing-huffleraft.md
+      - Testing your system: [jepsen-lite/tutorial.md, jepsen-lite/crash-test.md, jepsen-lite/background-jobs.md, jepsen-lite/targets.md, jepsen-lite/workloads.md, jepsen-lite/faults.md, jepsen-lite/every-message.md, jepsen-lite/reports.md, jepsen-lite/gaps.md, jepsen-lite/replay.md, jepsen-lite/pytest.md, jepsen-lite/campaigns.md, jepsen-lite/maelstrom.md]
+      - Reference: [jepsen-lite/target-reference.md, jepsen-lite/recovery.md, jepsen-lite/networks.md, jepsen-lite/clocks.md, jepsen-lite/power-loss.md, jepsen-lite/crash-model.md, jepsen-lite/recorders.md, jepsen-lite/checking-histories.md, jepsen-lite/models.md, jepsen-lite/isolation-levels.md, jepsen-lite/extending.md]
+      - defects.md
   - Internals:
       - architecture.md
       - learn/reading-the-code.md
       - generated/rules.md
       - How it is checked:
-          [verification/index.md, verification/proof.md, tla.md, verification/model-checking.md, generated/spec-comparison.md, verification/exhaustive-search.md, verification/progress.md, verification/progress-check.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
+          [verification/index.md, verification/proof.md, tla.md, generated/spec-comparison.md, verification/exhaustive-search.md, verification/progress.md, generated/kill-matrix.md, generated/mutation.md, test-tools.md]
       - Decisions: [decisions/index.md, decisions/*]
       - benchmarks.md
       - detection-benchmark.md

@@ -1,7 +1,7 @@
 """The progress check for `Replica`: heal only a quorum, and leave every other fault in place.
 
 Once the quorum has recovered, each stage in this module puts it through one more event.
-docs/verification/progress-check.md states the bounds.
+tests/verification/progress/README.md states the bounds.
 
 These are the events after the recovery, each with what it requires:
 

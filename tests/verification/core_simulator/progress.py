@@ -1,6 +1,6 @@
 """The progress check for the core: heal only a quorum, and leave every other fault in place.
 
-docs/verification/progress-check.md states the bounds. Times are in milliseconds.
+tests/verification/progress/README.md states the bounds. Times are in milliseconds.
 
 These are the events after the recovery, each with what it requires:
 

@@ -1,7 +1,7 @@
 """Every exception to progress that a simulator allows.
 
 A simulator calls `Watcher.excuse` wherever it extends a deadline, exempts a member or helps the
-cluster. The table in docs/verification/progress-check.md is generated from this list.
+cluster.
 """
 
 from enum import Enum
