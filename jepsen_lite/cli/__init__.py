@@ -1,9 +1,9 @@
 """The `jepsen-lite` command line.
 
-Each subcommand has its own module, which delays slow imports until the subcommand runs. A
-subcommand returns its exit code, or raises `UsageError` if its arguments or input are unusable.
-This module registers the subcommands and turns any exception into a one-line message and an exit
-code (see `support.exits`).
+Each subcommand has its own module, which `root.py` imports only when the subcommand is looked up.
+That module delays slow imports until the subcommand runs. A subcommand returns its exit code, or
+raises `UsageError` if its arguments or input are unusable. This module turns any exception into a
+one-line message and an exit code (see `support.exits`).
 """
 
 import gc
@@ -11,43 +11,34 @@ import shlex
 import sys
 import traceback
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
-from typing import Annotated, Any, NoReturn
+from typing import Annotated, NoReturn
 
 import typer
-from typer.core import TyperGroup
 
-from jepsen_lite.cli import crash_test, help_text, maelstrom_options
-from jepsen_lite.cli.campaign import campaign
-from jepsen_lite.cli.check import FORMAT_HELP, check
-from jepsen_lite.cli.clean import clean
-from jepsen_lite.cli.doctor import doctor
-from jepsen_lite.cli.export import export
-from jepsen_lite.cli.run import run
-from jepsen_lite.cli.shrink import shrink
+from jepsen_lite.cli.root import Root
 from jepsen_lite.cli.streams import guarded
 from jepsen_lite.errors import FaultUnavailable, TargetError
 from jepsen_lite.support import exits
-from jepsen_lite.support.platforms import refuse_on_windows
 from jepsen_lite.support.values import printable_lines
 
-
-class _Commands(TyperGroup):
-    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        """Find the command that *args* name. Refuse it if it cannot run on this platform."""
-        if args[0] in self.commands.keys() - {"check", "export"} and "--help" not in args:
-            refuse_on_windows(f"`{args[0]}`")
-        return super().resolve_command(ctx, args)
-
+# A line with only \b stops typer from rewrapping the paragraph.
+_EXAMPLES = """\b
+Examples:
+  jepsen-lite doctor                         # see what this machine allows
+  jepsen-lite run                            # test five huffleraft nodes
+  jepsen-lite run --target etcd              # test another system
+  jepsen-lite crash-test --run A --check B   # test how a program saves files
+  jepsen-lite check runs/latest              # check a stored run again
+  jepsen-lite check --model kv history.edn   # check your own history"""
 
 app = typer.Typer(
     name="jepsen-lite",
-    cls=_Commands,
+    cls=Root,
     add_completion=False,
     rich_markup_mode=None,  # print help and errors as plain text, without boxes
     pretty_exceptions_enable=False,
-    epilog=f"{help_text.EXAMPLES}\n\n{exits.HELP}",
+    epilog=f"{_EXAMPLES}\n\n{exits.HELP}",
 )
 
 
@@ -67,20 +58,6 @@ def _jepsen_lite(
     ] = False,
 ) -> None:
     """Inject faults into a cluster and check the history that its clients observed."""
-
-
-_RUN_EPILOG = f"{maelstrom_options.HELP}\n\n{exits.HELP}"
-_with_maelstrom = partial(app.command, cls=help_text.RunCommand, epilog=_RUN_EPILOG)
-
-_with_maelstrom(epilog=f"{help_text.RUN_EXAMPLES}\n\n{_RUN_EPILOG}")(run)
-_with_maelstrom("test", help="The same as run --target maelstrom.")(run)
-app.command(epilog=f"{crash_test.EXAMPLES}\n\n{exits.HELP}")(crash_test.crash_test)
-app.command(epilog=f"{FORMAT_HELP}\n\n{exits.HELP}")(check)
-app.command()(export)
-app.command(epilog=exits.HELP)(shrink)
-_with_maelstrom()(campaign)
-app.command()(clean)
-app.command()(doctor)
 
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:

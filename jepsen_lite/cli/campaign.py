@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from jepsen_lite.cli import run_options
+from jepsen_lite.cli import help_text, run_options
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import INTERNAL, INTERRUPTED, TARGET, UNKNOWN, USAGE, UsageError
 from jepsen_lite.support.installing import install_command
@@ -33,7 +33,10 @@ if TYPE_CHECKING:
 
 DEFAULT_SECONDS: Final = 600.0
 
+app = typer.Typer()
 
+
+@app.command(cls=help_text.RunCommand, epilog=help_text.EPILOG)
 def campaign(
     context: typer.Context,
     target: Annotated[

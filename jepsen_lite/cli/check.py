@@ -18,6 +18,7 @@ import typer
 from jepsen_lite.model_table import model_names
 from jepsen_lite.outcome.gaps import GapEffect, with_effect
 from jepsen_lite.outcome.verdict import CannotCheck, Check, Verdict
+from jepsen_lite.support import exits
 from jepsen_lite.support.exits import UsageError
 from jepsen_lite.support.manual import page_path
 from jepsen_lite.support.values import printable
@@ -27,7 +28,14 @@ if TYPE_CHECKING:
     from jepsen_lite.history import History
     from jepsen_lite.run_checks import Results
 
+_FORMAT = page_path("jepsen-lite/checking-histories.md")
+_SEE = f"(see {_FORMAT} for the format)"
+_FORMAT_HELP = f"\b\nThis page has the full format of a history:\n  {_FORMAT}"
 
+app = typer.Typer()
+
+
+@app.command(epilog=f"{_FORMAT_HELP}\n\n{exits.HELP}")
 def check(
     path: Annotated[
         Path,
@@ -460,6 +468,3 @@ def _explain_missing_files(folder: Path) -> str | None:
 
 _JEPSEN_FILES = ("history.edn", "history.txt")
 _FINDINGS_SHOWN = 5
-_FORMAT = page_path("jepsen-lite/checking-histories.md")
-_SEE = f"(see {_FORMAT} for the format)"
-FORMAT_HELP = f"\b\nThis page has the full format of a history:\n  {_FORMAT}"

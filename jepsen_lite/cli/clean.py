@@ -7,7 +7,10 @@ import typer
 
 from jepsen_lite.machine.cleanup import kill_leftovers
 
+app = typer.Typer()
 
+
+@app.command()
 def clean(
     runs: Annotated[Path, typer.Option(help="Directory that holds run folders.")] = Path("runs"),
 ) -> int:

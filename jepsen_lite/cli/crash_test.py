@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from jepsen_lite.support import exits
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
 from jepsen_lite.support.values import printable_lines
@@ -16,13 +17,16 @@ from jepsen_lite.support.values import printable_lines
 if TYPE_CHECKING:
     from jepsen_lite.crashes.result import CrashResult
 
-EXAMPLES: Final = """\b
+_EXAMPLES: Final = """\b
 Examples:
   jepsen-lite crash-test --setup 'echo old > f' --run 'echo new > f' \\
       --check 'grep -x -e old -e new f'
   jepsen-lite crash-test --run "$PWD/save" --check "$PWD/verify" --errors EIO"""
 
+app = typer.Typer()
 
+
+@app.command(epilog=f"{_EXAMPLES}\n\n{exits.HELP}")
 def crash_test(  # one argument for each option
     *,
     run: Annotated[

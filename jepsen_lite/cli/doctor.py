@@ -2,7 +2,12 @@
 
 import sys
 
+import typer
 
+app = typer.Typer()
+
+
+@app.command()
 def doctor() -> int:
     """Show which faults and targets work on this machine.
 

@@ -10,7 +10,10 @@ import typer
 from jepsen_lite.cli.check import explained, resolve_history
 from jepsen_lite.support.exits import UsageError
 
+app = typer.Typer()
 
+
+@app.command()
 def export(
     path: Annotated[Path, typer.Argument(metavar="PATH", help="A history file, or a run folder.")],
     key: Annotated[

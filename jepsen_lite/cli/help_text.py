@@ -1,23 +1,15 @@
-"""The examples in `--help`, and the headings under which it lists the options of a run."""
+"""The help of the commands that start runs: examples, groups of options, and lists of names."""
 
 import textwrap
 from typing import Any, Final
 
-from jepsen_lite.cli.maelstrom_options import MaelstromCommand
+from jepsen_lite.cli import maelstrom_options
 from jepsen_lite.nemeses.built_in import BUILT_IN
 from jepsen_lite.shipped import MAELSTROM_WORKLOAD_CLASSES, WORKLOAD_CLASSES
+from jepsen_lite.support import exits
 from jepsen_lite.support.values import join_names
 
 # A line with only \b stops typer from rewrapping the paragraph.
-EXAMPLES: Final = """\b
-Examples:
-  jepsen-lite doctor                         # see what this machine allows
-  jepsen-lite run                            # test five huffleraft nodes
-  jepsen-lite run --target etcd              # test another system
-  jepsen-lite crash-test --run A --check B   # test how a program saves files
-  jepsen-lite check runs/latest              # check a stored run again
-  jepsen-lite check --model kv history.edn   # check your own history"""
-
 RUN_EXAMPLES: Final = """\b
 Examples:
   jepsen-lite run --nodes 3 --time-limit 20
@@ -26,6 +18,8 @@ Examples:
   jepsen-lite run --target etcd --workload set --faults pause
   jepsen-lite run --target redis --thorough
   jepsen-lite run --bin ./my-node --workload broadcast"""
+
+EPILOG: Final = f"{maelstrom_options.HELP}\n\n{exits.HELP}"
 
 _GROUPS: Final = {
     "Main options": "--target --workload --faults --nodes --time-limit --seed --thorough",
@@ -58,7 +52,7 @@ _NAMES: Final = {
 }
 
 
-class RunCommand(MaelstromCommand):
+class RunCommand(maelstrom_options.MaelstromCommand):
     """A command that starts runs. Its help lists the options in groups."""
 
     def format_options(self, ctx: Any, formatter: Any) -> None:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from jepsen_lite.cli import run_options
+from jepsen_lite.cli import help_text, run_options
 from jepsen_lite.errors import StartFailed, TargetError
 from jepsen_lite.support.exits import UsageError
 
@@ -26,7 +26,16 @@ if TYPE_CHECKING:
     from jepsen_lite.run.result import RunResult
     from jepsen_lite.run.stages import AnyRun
 
+app = typer.Typer()
 
+
+@app.command(cls=help_text.RunCommand, epilog=f"{help_text.RUN_EXAMPLES}\n\n{help_text.EPILOG}")
+@app.command(
+    "test",
+    cls=help_text.RunCommand,
+    help="The same as run --target maelstrom.",
+    epilog=help_text.EPILOG,
+)
 def run(
     context: typer.Context,
     target: Annotated[

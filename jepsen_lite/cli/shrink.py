@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from jepsen_lite.support import exits
 from jepsen_lite.support.durations import parse_duration
 from jepsen_lite.support.exits import UsageError
 
@@ -19,7 +20,10 @@ if TYPE_CHECKING:
 SHRUNK = "shrunk"
 """The subfolder of a run folder in which the smallest failing run is saved."""
 
+app = typer.Typer()
 
+
+@app.command(epilog=exits.HELP)
 def shrink(
     folder: Annotated[
         Path, typer.Argument(metavar="RUN_FOLDER", help="A failed run, such as runs/latest.")

@@ -301,8 +301,8 @@ def test_a_wrong_option_is_one_line(tmp_path, monkeypatch, capsys, arguments, me
 
 
 def test_a_campaign_has_every_option_of_a_run_that_applies():
-    commands = get_command(app).commands
-    run, campaign = ({one.name for one in commands[name].params} for name in ("run", "campaign"))
+    commands = (get_command(app).get_command(None, name) for name in ("run", "campaign"))
+    run, campaign = ({one.name for one in command.params} for command in commands)
 
     # A seed is a single run, and a campaign has its own summary.
     assert run - campaign == {"keep", "twice", "runs", "thorough", "verbose"}

@@ -76,10 +76,8 @@ def plan(tmp_path, monkeypatch):
     (tmp_path / "go/bin/node").symlink_to(sys.executable)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys.modules["jepsen_lite.cli.run"], "_new_folder", stop)
-    monkeypatch.setattr(
-        sys.modules["jepsen_lite.cli.campaign"], "_run_target", lambda *given: stop(given)
-    )
+    monkeypatch.setattr("jepsen_lite.cli.run._new_folder", stop)
+    monkeypatch.setattr("jepsen_lite.cli.campaign._run_target", lambda *given: stop(given))
     return plan
 
 
