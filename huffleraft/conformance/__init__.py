@@ -13,7 +13,8 @@ The check cannot observe these mistakes:
 
 - Results: the same wrong state on every node; a read that is not reported where it is served;
   results that are skipped at the very end; a wrong snapshot file that no node restores.
-- Writes: a sync that is missing or does not reach the disk.
+- Writes: a sync that is missing or does not reach the disk; a write that no restart reads back,
+  which `Report.storage_not_covered` names by its kind.
 - Messages: one that is not reported, is lost or misdirected, or leaves after `Halt`.
 - Timers: one that is slightly late; a late election timer; a single old clock reading; clock drift
   or a suspend that does not happen during the run.

@@ -17,7 +17,7 @@ from huffleraft.conformance.records import (
     read_records,
 )
 from huffleraft.conformance.replay import Replay
-from huffleraft.conformance.report import Evidence, Findings, Moment, Report, Situation
+from huffleraft.conformance.report import Evidence, Findings, Moment, Report, Situation, WriteKind
 from huffleraft.conformance.restarts import Restarts
 from huffleraft.conformance.safety import Safety
 from huffleraft.conformance.stalls import Activity, explain_stalls
@@ -85,11 +85,12 @@ def check(
     return Report(
         violations,
         tuple(missing),
-        covered=tuple(one.value for one in Situation if one in findings.covered),
+        covered=tuple(one.value for one in (*Situation, *WriteKind) if one in findings.covered),
         not_covered=tuple(one.value for one in Situation if one not in findings.covered),
         nodes=tuple(files),
         starts=len(timers),
         records=count,
+        storage_not_covered=tuple(one.value for one in WriteKind if one not in findings.covered),
     )
 
 

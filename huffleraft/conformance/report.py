@@ -45,10 +45,12 @@ class Report:
     covered: tuple[str, ...]
     """The situations that occurred in the run, such as "restart"."""
     not_covered: tuple[str, ...]
-    """The situations that did not occur in the run, and so were not checked."""
+    """The situations that did not occur, and so were not checked, except those of the storage."""
     nodes: tuple[NodeId, ...]
     starts: int
     records: int
+    storage_not_covered: tuple[str, ...] = ()
+    """The kinds of write that no restart read back, such as "restart after truncation"."""
 
     @property
     def verdict(self) -> Literal["conforms", "violated", "too little to judge"]:
@@ -68,6 +70,8 @@ class Report:
             lines.append(f"Covered: {', '.join(self.covered) or 'only elections and commands'}.")
             if self.not_covered:
                 lines.append(f"Not covered: {', '.join(self.not_covered)}.")
+            if self.storage_not_covered:
+                lines.append(f"Not covered for the storage: {', '.join(self.storage_not_covered)}.")
             if Situation.STATE.value in self.not_covered:
                 lines.append("The state machines were not compared; give each Recorder state=.")
         return "\n".join(lines)
@@ -87,6 +91,19 @@ class Situation(Enum):
     CLOCK_RATE = "clock rate"
     STATE = "state"
     JOURNAL = "journal"
+
+
+class WriteKind(Enum):
+    """A kind of write. Each value names the situation in which a restart reads it back."""
+
+    TERM = "restart after new term"
+    VOTE = "restart after vote"
+    COMMAND = "restart after command"
+    CONFIGURATION = "restart after membership change"
+    TRUNCATION = "restart after truncation"
+    SNAPSHOT = "restart after snapshot"
+    SNAPSHOT_INSTALL = "restart after snapshot install"
+    COMPACTION = "restart after compaction"
 
 
 class Evidence(Enum):
@@ -111,7 +128,7 @@ class Findings:
     """Collects violations, coverage and evidence from all the files of a recording."""
 
     def __init__(self) -> None:
-        self.covered: set[Situation] = set()
+        self.covered: set[Situation | WriteKind] = set()
         self.reported: set[tuple[NodeId, Evidence]] = set()
         """The kinds of report that each node's host made at least once."""
         self.expected: set[tuple[NodeId, Evidence]] = set()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from dataclasses import fields, is_dataclass
 
+from huffleraft.conformance.read_back import kinds_read_back
 from huffleraft.conformance.records import Started
 from huffleraft.conformance.replay import Replay
 from huffleraft.conformance.report import Findings, Moment, Situation
+from huffleraft.conformance.writes import Writes
 from huffleraft.core import Configuration
 from huffleraft.core.invariants import Image
 from huffleraft.driver import DiskImage
@@ -26,7 +28,7 @@ class Restarts:
         """Note how a run ended. Writes not reported as synced may or may not be on disk."""
         self._previous = replay
         self._applied = max(self._applied, replay.server.last_applied)
-        images = list(replay.writes.images.values())
+        images = [one.image for one in replay.writes.written.values()]
         if replay.writes.has_synced or replay.writes.has_sent:
             self._used_boot = max(self._used_boot, replay.server.boot)
             self._possible = images
@@ -43,6 +45,8 @@ class Restarts:
         if previous is None:
             return
         self._findings.covered.add(Situation.RESTART)
+        if previous.is_faithful:
+            self._note_read_back(previous.writes, disk)
         is_next = previous.start + 1 == started.start
         if is_next and previous.last_step_offset >= started.previous_size:
             self._findings.add(
@@ -72,6 +76,13 @@ class Restarts:
                 started.last_applied,
                 self._applied,
             )
+
+    def _note_read_back(self, writes: Writes, disk: DiskImage) -> None:
+        """Count the kinds of write that *disk* has kept from the previous run."""
+        for written in writes.written.values():
+            if _holds(disk, written.image):  # the oldest match claims the least
+                self._findings.covered.update(kinds_read_back(writes.start, written, disk))
+                return
 
     def _explain_disk(self, disk: DiskImage, previous: Replay, moment: Moment) -> None:
         synced = self._possible[0]

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from huffleraft import core
 from huffleraft.conformance.journals import Stored
+from huffleraft.conformance.read_back import Written
 from huffleraft.conformance.records import Sent, Synced, digest_message
 from huffleraft.conformance.report import Evidence, Findings, Moment, Situation
 from huffleraft.core import Server, WriteNumber
-from huffleraft.core.invariants import Image
 
 
 class Writes:
@@ -19,8 +19,10 @@ class Writes:
         self._findings = findings
         self.durable: WriteNumber = 0
         """The last write that the host reported as synced."""
-        self.images = {0: _image(server)}
+        self.written = {0: Written.at_start(server)}
         """The disk contents after each write, by write number, from `durable` onward."""
+        self.start = self.written[0].image
+        """The disk contents from which the run started."""
         self.has_synced = False
         self.has_sent = False
         self._issued: WriteNumber = 0
@@ -29,8 +31,8 @@ class Writes:
 
     def issued(self, write: core.Persist, server: Server) -> None:
         """Note a *write* by the step that produced *server*."""
+        self.written[write.write] = self.written[self._issued].after(server)
         self._issued = write.write
-        self.images[write.write] = _image(server)
         if write.snapshot is not None:
             # A store that does not keep old snapshots may send this newer snapshot in place of the
             # one that a SendSnapshot asked for.
@@ -80,7 +82,7 @@ class Writes:
             )
         else:
             for number in range(self.durable, write):
-                del self.images[number]
+                del self.written[number]
             self.durable = write
 
     def persisted(self, write: WriteNumber, moment: Moment) -> None:
@@ -129,7 +131,3 @@ class Writes:
                 sent.name,
                 needs=Evidence.SYNC,
             )
-
-
-def _image(server: Server) -> Image:
-    return Image(server.vote, server.snapshot, server.log)

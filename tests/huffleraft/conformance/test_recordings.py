@@ -49,7 +49,8 @@ def test_a_pass_says_what_the_run_covered(recording):
     report = assert_conforms(recording)
     assert {"restart", "reads"} <= set(report.covered)
     assert {"snapshot install", "membership change", "halt"} <= set(report.not_covered)
-    assert re.fullmatch(r"Conforms \(nodes: 4, starts: 5, .*\nCovered: .*\nNot .*", str(report))
+    lines = r"Conforms \(nodes: 4, starts: 5, .*\nCovered: .*\nNot covered: .*\nNot covered for .*"
+    assert re.fullmatch(lines, str(report))
 
 
 @pytest.mark.long
